@@ -182,8 +182,10 @@ impl Operation {
     /// The operation's failure, if it fails only because steps were withheld.
     pub(crate) fn withheld_failure(&self) -> Option<Failure> {
         let failures = &self.facts.failures;
-        let is_cause = (self.withholding.as_ref()?.has_parked || !failures.is_empty())
-            && failures.iter().all(|step| self.is_withheld(Key::forward(*step)));
+        // A delete that was in flight and left its object is a leak in a stack that rolls back, and otherwise a failure.
+        let is_unfinished =
+            self.withholding.as_ref()?.has_parked || !failures.is_empty() || !self.facts.leaks.is_empty();
+        let is_cause = is_unfinished && failures.iter().all(|step| self.is_withheld(Key::forward(*step)));
         let message = "The operation was interrupted. Its remaining deletes and replacements were not started, \
                        and are left to the next plan.";
         is_cause.then(|| Failure::new(WireCode::Canceled, message))
