@@ -107,10 +107,13 @@ impl OwnerSearch {
         let (Some(first), Some(second)) = (own.subject.target.as_deref(), theirs.as_ref()) else {
             return Ok(if extent == Extent::Everywhere { Likeness::Alike } else { Likeness::Unknown });
         };
+        // Its scope may still be asked for, which is better evidence than a read.
+        let is_unasked = own.endpoint.is_some() && !own.may_connect;
         let named_place = match compare_place_keys(&own.subject.properties, &config(first), other.object) {
             NamedPlace::Compared(likeness) => likeness,
             NamedPlace::Part(part) => match self.scope_of_side(own).await? {
-                scope if scope.is_empty() => return Ok(Likeness::Unknown),
+                scope if scope.is_empty() && is_unasked => return Ok(Likeness::Unknown),
+                scope if scope.is_empty() => Likeness::Unknown,
                 scope if scope.as_str().ends_with(Scope::default().part(&part).as_str()) => Likeness::Alike,
                 _ => Likeness::Different,
             },
@@ -132,8 +135,7 @@ impl OwnerSearch {
                     here == there || named_place == Likeness::Alike && !here.is_apart_from(&there);
                 return Ok(if is_shared { Likeness::Alike } else { Likeness::Different });
             }
-            // Its scope may still be asked for, which is better evidence than a read.
-            if !there.is_empty() && own.endpoint.is_some() && !own.may_connect {
+            if !there.is_empty() && is_unasked {
                 return Ok(Likeness::Unknown);
             }
         }

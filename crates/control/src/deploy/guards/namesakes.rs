@@ -41,16 +41,18 @@ pub(super) async fn check(
     if search.has_seen_group() {
         found.extend(assessor.overwritten_in_groups(clearance, prepared).await?);
     }
-    // Once a new target exists, the run decides.
-    let is_new_target = |target: &TargetName| {
+    // Nothing can be said about a new target whose configuration only the run knows.
+    let is_unknown_target = |target: &TargetName| {
         let creates = |step: &&Step| matches!(step.action, Action::Create | Action::Replace);
         let mut created = plan.steps.iter().filter(creates);
-        created.any(|step| step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == target.as_str())
+        !declared.endpoints.contains_key(target)
+            && created
+                .any(|step| step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == target.as_str())
     };
     namesakes.retain(|namesake| {
         namesake.is_certain
             || !namesake.is_new
-                && plan.step(namesake.step).is_some_and(|step| !is_new_target(&step.target.name))
+                && plan.step(namesake.step).is_some_and(|step| !is_unknown_target(&step.target.name))
     });
     if namesakes.is_empty() && !found.has_errors() {
         return Ok(());

@@ -141,6 +141,9 @@ async fn a_read_decides_if_only_one_target_has_a_scope() {
         dev["Targets"][0]["Config"]["IsAnonymous"] = json!(true);
         dev
     };
+    let World { control, admin, .. } = &scene.world;
+    let warnings = control.formae().plan(admin, &scene.world.request(dev("x"))).await.unwrap().warnings;
+    assert!(warnings[0].message.ends_with("if both are in one place"), "{warnings:?}");
     scene.world.apply(dev("y")).await.unwrap();
     refusal(scene.world.apply(dev("x")).await);
 }
