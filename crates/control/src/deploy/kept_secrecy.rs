@@ -4,7 +4,6 @@ use formwork_core_model::{
     Catalog, Desired, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Path, Ref, RefTarget, Row, Secret,
     Segment, Stored, StoredLeaf, digest_of,
 };
-use formwork_forma_model::secret;
 use formwork_planner::{referred_value, secret_paths};
 
 /// The shortest value that is recognised as a secret at another path, in bytes. Shorter ones are equal by chance.
@@ -61,14 +60,14 @@ pub(crate) fn keep_secrecy(
                 });
             }
             let identifies = rules.identity().iter().any(|own| own.contains(path));
-            (!identifies && stated.has(value, path, present, key)).then(|| secret(value.clone()))
+            (!identifies && stated.has(value, path, present, key)).then(|| with_secret_literals(value))
         });
     }
 }
 
 /// Whether a value is a text with references, and none of its parts is secret.
 fn is_public_text(value: &Expr, rows: &[Row]) -> bool {
-    let Expr::Leaf(ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = value else { return false };
+    let Expr::Leaf(ExprLeaf::Template(parts)) = value else { return false };
     let is_public = |reference: &Ref| {
         let RefTarget::Resource { label, .. } = &reference.to else { return true };
         let row = rows.iter().find(|row| row.label == *label && row.current.is_some());
@@ -96,7 +95,7 @@ pub(crate) fn own_digest(leaf: &StoredLeaf) -> Option<Digest> {
 
 /// A text with references, with its literal parts as secrets.
 pub(crate) fn with_secret_text(value: &Expr) -> Expr {
-    let Expr::Leaf(ExprLeaf::Template(parts)) = value else { return secret(value.clone()) };
+    let Expr::Leaf(ExprLeaf::Template(parts)) = value else { return value.clone() };
     let part = |part: &Part| match part {
         Part::Text(text) => Part::Secret(Secret::new(Json::from(&**text))),
         other => other.clone(),
@@ -112,7 +111,9 @@ pub(crate) fn is_secret_at(sent: &Stored, path: &Path) -> bool {
 /// A value whose literals are secret. A reference is as secret as the value that it leads to.
 pub(crate) fn with_secret_literals(value: &Expr) -> Expr {
     rewritten(value, &Path::root(), &mut |_, value| match value {
-        Expr::Plain(_) => Some(secret(value.clone())),
+        Expr::Plain(plain) if !plain.is_null() => {
+            Some(Expr::Leaf(ExprLeaf::Secret(Secret::new(plain.clone()))))
+        }
         Expr::Leaf(ExprLeaf::Once(inner)) => {
             Some(Expr::Leaf(ExprLeaf::Once(Box::new(with_secret_literals(inner)))))
         }

@@ -238,7 +238,7 @@ async fn forgetting_secret_content_warns_that_discovery_can_read_it() {
     let warnings =
         world.control.state().forget_resources(&world.admin, &request).await.unwrap().planned.warnings;
     let warning =
-        warnings.iter().find(|warning| warning.message.contains("once the blob is unmanaged")).unwrap();
+        warnings.iter().find(|warning| warning.message.contains("state that reaches the blob")).unwrap();
     assert_eq!(
         warning.hint.as_deref(),
         Some("run `chmod 600` on `pin`, or apply it with `secretText` first")

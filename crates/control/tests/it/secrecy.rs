@@ -1,7 +1,7 @@
 //! A secret stays secret, and otherwise behaves like any value (INV-39).
 
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ForgetResources, PlannedForma, RequestOptions, RollBack};
+use formwork_control::{DestroySelector, ForgetResources, PlannedForma, RequestOptions, RollBack};
 use formwork_core_model::{DiagnosticCode, Json, NativeId, OperationId, WireCode, mask};
 use serde_json::json;
 
@@ -125,11 +125,12 @@ impl World {
 
 #[tokio::test(start_paused = true)]
 async fn a_rollback_keeps_a_value_secret_that_was_marked_since() {
-    for later in [vec![with_value(secret(TOKEN))], vec![with_value(secret("another")), forma("a", 0)]] {
+    for (later, is_destroyed) in [(TOKEN, false), ("another", true)] {
         let world = World::with(Cloud::default(), forma("a", 0)).await;
         let first = world.applying(with_value(TOKEN.into())).await;
-        for declared in later {
-            world.applying(declared).await;
+        world.applying(with_value(secret(later))).await;
+        if is_destroyed {
+            world.destroy(DestroySelector::Stack("a".to_owned())).await;
         }
         let planned = world.rolling_back(first).await;
         assert_eq!([&world.live("a0")["value"], &world.live("a1")["uses"]], [TOKEN; 2]);

@@ -7,7 +7,7 @@ use crate::deploy::kept_secrecy::{
     StatedSecrets, is_secret_at, own_digest, rewritten, sent, with_secret_literals, with_secret_text,
 };
 use formwork_core_model::{
-    Catalog as _, ContentHint, Diagnostic, DiagnosticCode, Digest, Expr, ExprLeaf, InstanceKey, Path,
+    Catalog as _, ContentHint, Diagnostic, DiagnosticCode, Digest, Expr, ExprLeaf, InstanceKey, Json, Path,
     ResourceDesired, Row, RowId, Segment, Stored, TypeRules, digest_of,
 };
 use formwork_forma_model::{Annotations, secret};
@@ -26,6 +26,8 @@ struct Versions {
     /// The present ones or, if it was deleted, its last.
     latest: Stored,
     exists: bool,
+    /// The present texts with references whose literal parts are public, by path.
+    public_texts: Json,
 }
 
 impl PresentSecrets {
@@ -36,7 +38,14 @@ impl PresentSecrets {
             let Some(object) = &then.current else { continue };
             let present = resource.now.as_ref().and_then(sent);
             let latest = present.or(resource.last_sent.as_ref()).unwrap_or(&object.sent).clone();
-            let versions = Versions { earlier: object.sent.clone(), latest, exists: present.is_some() };
+            let annotations = resource.now.as_ref().and_then(|row| row.declared_metadata().annotations());
+            let [forms, _] = Annotations::changed_forms([annotations, None]);
+            let versions = Versions {
+                earlier: object.sent.clone(),
+                latest,
+                exists: present.is_some(),
+                public_texts: forms.unwrap_or_default(),
+            };
             resources.insert(then.id.clone(), versions);
         }
         let latest = resources.values().map(|versions| &versions.latest);
@@ -68,9 +77,14 @@ impl PresentSecrets {
                             .then(|| secret(value.clone()))
                     });
                 }
-                if matches!(value, Expr::Leaf(ExprLeaf::Template(_) | ExprLeaf::Formula(..))) {
+                if let Expr::Leaf(leaf @ (ExprLeaf::Template(_) | ExprLeaf::Formula(..))) = value {
+                    // It is secret through a reference alone. With secret literals, it would look like another text.
+                    if versions.public_texts.get(path.to_string()).is_some_and(|form| form != "setOnce") {
+                        return Some(value.clone());
+                    }
                     has_secret_text = true;
-                    return Some(with_secret_text(value));
+                    let is_formula = matches!(leaf, ExprLeaf::Formula(..));
+                    return Some(if is_formula { secret(value.clone()) } else { with_secret_text(value) });
                 }
                 if versions.earlier_secret(path).is_some() && !versions.is_unchanged(path, key) {
                     not_undone.push(path.clone());

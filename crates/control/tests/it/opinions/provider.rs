@@ -38,6 +38,8 @@ pub(super) struct Cloud {
     pub(super) receipts: Vec<ClientToken>,
     /// Whether an update of `value` needs a replacement once an operation runs.
     pub(super) changes_its_mind: bool,
+    /// The `key` that somebody sets by hand once an operation runs.
+    pub(super) key_during_apply: Option<&'static str>,
     made: u32,
 }
 
@@ -183,7 +185,10 @@ impl ResourcePlugin for Provider {
         private: Option<Private>,
     ) -> PrivateResult<ReadResult> {
         let ReadRequest { resource_type, native_id, redact_sensitive, .. } = request;
-        let cloud = self.called("read", context);
+        let mut cloud = self.called("read", context);
+        if let (Some(key), Some(_)) = (cloud.key_during_apply, &context.operation) {
+            cloud.objects.values_mut().for_each(|object| object["key"] = key.into());
+        }
         if resource_type.as_str() == THING {
             state(&cloud, &native_id, private);
         }

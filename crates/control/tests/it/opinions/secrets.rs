@@ -39,16 +39,8 @@ async fn a_secret_that_occurs_in_a_name_breaks_no_reference() {
     });
     let scene = Scene::with(&declared).await;
     assert_eq!(scene.object("b")["value"], "/orders/queue");
-    assert!(
-        scene.rows().await.iter().all(|row| row
-            .current
-            .as_ref()
-            .unwrap()
-            .echo
-            .masked()
-            .to_string()
-            .contains("/orders"))
-    );
+    let parameter = scene.rows().await.into_iter().find(|row| row.label.as_str() == "a").unwrap();
+    assert_eq!(parameter.current.unwrap().echo.masked()["name"], "/orders/queue");
     assert!(scene.plan(&declared).await.unwrap().plan.is_no_op());
 }
 
@@ -90,11 +82,9 @@ async fn a_secret_that_a_data_source_returns_stays_secret_whenever_it_is_read() 
 async fn a_secret_that_is_changed_after_the_plan_is_not_overwritten() {
     let declared = |key| json!({ "a": { "name": "a", "key": secret(key) } });
     let scene = Scene::with(&declared("placeholder")).await;
-    let operation = scene.start(&declared("the next one")).await.unwrap();
-    scene.provider.cloud().objects.values_mut().next().unwrap()["key"] = TOKEN.into();
-    scene.control.operations().wait(&operation).await.unwrap();
-    let record = scene.control.operations().record(&scene.admin, &operation).await.unwrap();
-    assert_eq!(record.failure.unwrap().code, WireCode::Drifted.as_str());
+    scene.provider.cloud().key_during_apply = Some(TOKEN);
+    let failure = scene.apply(&declared("the next one")).await.unwrap();
+    assert!(failure.contains("since the plan was made"), "{failure}");
     assert_eq!(scene.object("a")["key"], TOKEN);
 }
 
