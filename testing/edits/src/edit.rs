@@ -84,11 +84,25 @@ impl Editor {
     /// Makes an edit and describes it. Returns `None`, and changes nothing, if the forma has no room for it.
     pub(crate) fn attempt(&mut self, edit: Edit) -> Option<String> {
         let before = self.world.source.clone();
-        let described = self.make(edit).filter(|_| self.world.source.is_populated());
+        let described = self.make(edit).filter(|_| self.world.source.is_populated() && !self.is_ambiguous());
         if described.is_none() {
             self.world.source = before;
         }
         described
+    }
+
+    /// Whether a label has a new name that could be a rename in place, and no plain shift of a list explains that.
+    fn is_ambiguous(&self) -> bool {
+        let World { source, applied, .. } = &self.world;
+        let has_new_name = |new: &&Resource| {
+            applied.resources.iter().any(|old| old.label == new.label && old.name != new.name)
+        };
+        let mut renamed = source
+            .resources
+            .iter()
+            .filter(|new| self.backend.renames_in_place(new.name))
+            .filter(has_new_name);
+        renamed.any(|item| !is_plain_shift(applied, source, item))
     }
 
     fn make(&mut self, edit: Edit) -> Option<String> {
@@ -169,6 +183,17 @@ impl Editor {
         label
     }
 
+    /// Appends an item that is labelled by its position, unless that label is taken.
+    fn append_item(&mut self, container: u32, stack: &'static str, target: Role) {
+        let name = Name::Item { container, number: self.number() };
+        let label = positional_label(name, items_beside(&self.world.source, name).len());
+        let is_free = self.world.source.resources.iter().all(|other| other.label != label);
+        self.declare(name, stack, target);
+        if is_free && let Some(item) = self.world.source.resources.last_mut() {
+            item.label = label;
+        }
+    }
+
     fn add(&mut self) -> Option<String> {
         let at = self.choose(|_| true)?;
         let Resource { name, target, .. } = self.world.source.resources[at];
@@ -186,8 +211,7 @@ impl Editor {
         let container = numbers[self.dice.between(0, 1)];
         let label = self.declare(Name::Container(container), stack, Role::Main);
         for _ in 0..items {
-            let name = Name::Item { container, number: self.number() };
-            self.declare(name, stack, Role::Main);
+            self.append_item(container, stack, Role::Main);
         }
         format!("add {} as `{label}`, with {items} item(s)", Name::Container(container))
     }
@@ -223,8 +247,7 @@ impl Editor {
         };
         let grows = self.dice.one_in(2);
         if grows {
-            let name = Name::Item { container, number: self.number() };
-            self.declare(name, stack, target);
+            self.append_item(container, stack, target);
         }
         let (container, resources) = (Name::Container(container), &mut self.world.source.resources);
         let slots: Vec<usize> =
@@ -279,6 +302,33 @@ impl Editor {
             resources[at].label, targets[&target].label
         ))
     }
+}
+
+/// The items in the container of an item.
+fn items_beside(source: &Source, item: Name) -> Vec<&Resource> {
+    source.resources.iter().filter(|other| other.name.container() == item.container()).collect()
+}
+
+fn positional_label(item: Name, position: usize) -> String {
+    format!("{}-{position}", item.container().unwrap_or(item))
+}
+
+/// Whether the list of an item is labelled by position, and has only gained or lost items at its front.
+fn is_plain_shift(applied: &Source, source: &Source, item: &Resource) -> bool {
+    let mut lists = Vec::new();
+    for version in [applied, source] {
+        let items = items_beside(version, item.name);
+        let is_in_list = |(position, other): (usize, &&Resource)| {
+            other.label == positional_label(item.name, position)
+                && other.stack == item.stack
+                && other.target == item.target
+        };
+        if !items.iter().enumerate().all(is_in_list) {
+            return false;
+        }
+        lists.push(items.iter().map(|other| (other.name, &other.value)).collect::<Vec<_>>());
+    }
+    lists[0].ends_with(&lists[1]) || lists[1].ends_with(&lists[0])
 }
 
 /// Removes the items of a container from a forma.
