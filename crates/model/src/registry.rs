@@ -76,9 +76,6 @@ macro_rules! with_error_codes {
             /// An alias matches no resource.
             UnmatchedAlias("unmatched-alias", 200, 0, "unmatched-alias.md")
                 refines Diagnostic(DiagnosticCode::LooksRenamed);
-            /// An edit can be read as a rename of objects, and as a change of labels.
-            AmbiguousRename("ambiguous-rename", 400, 1, "ambiguous-rename.md")
-                refines Diagnostic(DiagnosticCode::LooksRenamed);
             /// An unquoted number loses part of its spelling.
             LostDigits("lost-digits", 200, 0, "lost-digits.md")
                 refines Diagnostic(DiagnosticCode::WrongType);
@@ -166,6 +163,9 @@ macro_rules! with_error_codes {
             /// A rule cannot judge a planned change.
             RuleUndecided("rule-undecided", 400, 1, "rule-undecided.md")
                 refines Diagnostic(DiagnosticCode::EvaluationFailed);
+            /// An edit can be read as a rename of objects, and as a change of labels.
+            AmbiguousRename("ambiguous-rename", 400, 1, "ambiguous-rename.md")
+                refines Diagnostic(DiagnosticCode::LooksRenamed);
         }
     };
 }
