@@ -2,8 +2,8 @@
 //! anything is encrypted with another one.
 
 use crate::ControlError;
+use crate::deploy::interrupted::{InterruptedOperation, PendingRollback};
 use crate::engine::RunningOperations;
-use crate::interrupted::{InterruptedOperation, PendingRollback};
 use crate::services::Services;
 use formwork_core_model::{InstanceKey, Json, OperationId, OwnerId, WireCode};
 use formwork_engine::{OperationHandle, Resumption};
@@ -70,7 +70,7 @@ impl Instance {
                 match open.record {
                     Ok(record) => interrupted.push(InterruptedOperation::load(&*self.reader, record).await?),
                     Err(error) => {
-                        tracing::error!(operation = %open.id, %error, "an operation can't be recovered")
+                        tracing::error!(operation = %open.id, %error, "an operation can't be recovered");
                     }
                 }
             }

@@ -55,7 +55,6 @@ mod host_access;
 mod ids;
 mod input;
 mod instance;
-mod interrupted;
 mod inventory;
 mod objects;
 mod operations;
@@ -85,6 +84,7 @@ pub use background::{
 pub use control::{Control, ControlOptions};
 pub use deploy::approval::{Decision, Participant, Requirement, ReviewStatus};
 pub use deploy::history::Provenance;
+pub use deploy::interrupted::{InterruptedOperation, PendingRollback, RollbackDelete};
 pub use deploy::rules::StoredRule;
 pub use deploy::{
     AffectedStacks, ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, InnerChange, PlanChange,
@@ -114,7 +114,6 @@ pub use history::{Blame, BlameQuery, BlamedProperty, History, HistoryFilter, Pro
 pub use host_access::{HostAccess, HostVariables};
 pub use input::{JsonMap, Parameters, TemplateInput};
 pub use instance::{Instance, key_of_store, with_inheritance};
-pub use interrupted::{InterruptedOperation, PendingRollback, RollbackDelete};
 pub use inventory::{
     DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge,
     FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, FormationDrift, Inventory, InventoryPolicy,

@@ -27,6 +27,7 @@ mod handler_limits;
 pub(crate) mod history;
 pub(crate) mod host;
 pub(crate) mod import;
+pub(crate) mod interrupted;
 pub(crate) mod kept_safeguards;
 pub(crate) mod kept_secrecy;
 pub(crate) mod locate;
