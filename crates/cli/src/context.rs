@@ -1,7 +1,7 @@
 //! The client library's context for this process, which runs one command.
 
-use crate::commands::RollbackPolicy;
 use crate::error::CommandError;
+use crate::rollback_policy::RollbackPolicy;
 use crate::{args, built_in, log, ui};
 use formwork_client::context::{Context, Notice, Observer, RollbackChoice};
 use formwork_client::error::Overrun;

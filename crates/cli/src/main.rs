@@ -14,6 +14,7 @@ mod exit;
 mod interrupt;
 mod log;
 mod parameters;
+mod rollback_policy;
 mod session;
 #[cfg(feature = "kubernetes")]
 mod sources;

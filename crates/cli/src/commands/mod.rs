@@ -22,7 +22,6 @@ mod formation_name;
 mod graph;
 mod history;
 mod import;
-mod interrupted;
 mod kubernetes;
 mod language;
 #[cfg(feature = "agents")]
@@ -55,12 +54,12 @@ mod unread;
 mod users;
 
 pub(crate) use environment::explain as explain_project;
-pub(crate) use interrupted::RollbackPolicy;
 
 use crate::args::{Agent, Command, Commands, Invocation, Schema, Static, Status};
 use crate::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::rollback_policy::RollbackPolicy;
 use crate::session::Session;
 use crate::ui::{machine, notice, style};
 use formwork_client::session::{Need, telemetry};

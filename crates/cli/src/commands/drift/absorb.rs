@@ -3,10 +3,10 @@
 use super::sharing::Sharing;
 use super::source::Source;
 use crate::args::Drift;
-use crate::commands::forma::{answers_yes, is_attended};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
+use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::{absorb as shown, error, plan, say};
 use formwork_absorb::{Drifted, EditedFile, Obstacle};
 use formwork_api::view::{Plan, decode};

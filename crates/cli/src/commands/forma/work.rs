@@ -16,13 +16,13 @@ use crate::session::supervision::ReviewRequest;
 use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::progress::Next;
+use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::{error, inventory as shown, plan, plan_report, say};
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{ErrorDetail, FormaCommand};
 
 use formwork_core_model::{ErrorCode, OperationStatus, Severity, SourceMap, WireCode};
 use serde_json::Value;
-use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -530,19 +530,4 @@ fn check_only_is_supported(request: &FormaCommand, planned: &FormaResult) -> Res
         ));
     }
     Ok(())
-}
-
-/// Whether the user can be prompted: stdin and stderr are both terminals.
-pub(in crate::commands) fn is_attended() -> bool {
-    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
-}
-
-/// Asks a yes/no question on the terminal. The default is no.
-pub(in crate::commands) fn answers_yes(question: &str) -> Result<bool, CommandError> {
-    let mut stderr = std::io::stderr();
-    write!(stderr, "\n{question} [y/N] ")?;
-    stderr.flush()?;
-    let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer)?;
-    Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
 }

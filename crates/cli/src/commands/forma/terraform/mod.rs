@@ -17,7 +17,7 @@ mod targets;
 mod translation;
 
 use super::options::RequestOptions;
-use super::work::{Route, Work, is_attended};
+use super::work::{Route, Work};
 use super::{extract, in_project, load_forma, quoted_path, unfinished_import};
 use crate::args::{self, FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
 use crate::commands::answer::send_request;
@@ -26,6 +26,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::hint;
+use crate::ui::prompt::is_attended;
 use crate::ui::{plan, say, text};
 use formwork_api::view::decode;
 use formwork_api::{

@@ -3,8 +3,8 @@
 //! `--yes` confirms a command's own plan, which never has those deletes. The objects may hold data by now, and the command
 //! may be the very one that is to save them. So only a person at a terminal and `cancel --yes` agree to the deletes.
 
-use super::forma::{answers_yes, is_attended};
 use crate::args::{Command, Import, Review, State, Static};
+use crate::ui::prompt::{answers_yes, is_attended};
 use formwork_client::context::RollbackChoice;
 
 /// The way in which a command decides.
@@ -22,7 +22,7 @@ impl RollbackPolicy {
 
     /// A command that goes ahead without a prompt keeps the objects. It may need the operation's locks, and it must not
     /// report success for objects that the rollback could still delete.
-    pub(super) fn of(command: &Command) -> Self {
+    pub(crate) fn of(command: &Command) -> Self {
         let Command::Static(command) = command else { return Self::UNCONFIRMED };
         let is_confirmed = match command {
             Static::Cancel(cancel) if cancel.yes => {
