@@ -187,8 +187,8 @@ impl Call {
             let changed = async {
                 kind.settle(&session, id).await?;
                 let found = shown(kind, &session, id, &[change.desired, prior]).await?;
-                let Some(mut current) = found.or_else(|| kind.may_leave_no_trace().then(|| prior.clone()))
-                else {
+                let is_assumed = change.is_repeat && kind.may_leave_no_trace();
+                let Some(mut current) = found.or_else(|| is_assumed.then(|| prior.clone())) else {
                     return Err(Failure::gone(&format!("`{}`", id.native())));
                 };
                 check_fixed(kind, &current, change.desired)?;

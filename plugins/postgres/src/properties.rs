@@ -12,6 +12,8 @@ pub(crate) struct Change<'a> {
     pub(crate) desired: &'a Json,
     /// Properties that were declared and are no longer.
     removed: BTreeSet<&'a str>,
+    /// Whether it only writes the same properties again.
+    pub(crate) is_repeat: bool,
 }
 
 impl<'a> Change<'a> {
@@ -21,12 +23,12 @@ impl<'a> Change<'a> {
             let removes = operation.get("op")?.as_str()? == "remove" && !path.contains('/');
             (removes && desired.get(path).is_none()).then_some(path)
         });
-        Self { desired, removed: removed.collect() }
+        Self { desired, removed: removed.collect(), is_repeat: patch.as_array().is_some_and(Vec::is_empty) }
     }
 
     /// Nothing was declared before.
     pub(crate) fn anew(desired: &'a Json) -> Self {
-        Self { desired, removed: BTreeSet::new() }
+        Self { desired, removed: BTreeSet::new(), is_repeat: false }
     }
 
     /// What to make of a property: its declared value; the default if it is declared no longer; and

@@ -88,7 +88,7 @@ pub(crate) trait Kind: Send + Sync {
         Ok(None)
     }
 
-    /// Whether an object can be updated although a read finds nothing of it. The update itself then checks that it can exist.
+    /// Whether an object can be written again although a read finds nothing of it.
     fn may_leave_no_trace(&self) -> bool {
         false
     }

@@ -145,7 +145,7 @@ async fn a_grant_on_all_tables_covers_each_table_that_the_role_does_not_own() {
     fixture.sql("CREATE TABLE app.later ()").await;
     let seen = fixture.seen(GRANT_ON_ALL, &id, Some(&made)).await;
     assert_eq!(seen["privileges"], json!([]));
-    assert_eq!(seen["$uncovered"], json!([format!("{}/app/later", fixture.database)]));
+    assert_eq!(seen["$uncovered"], json!([id.as_str().replace("TABLES/on_all", "later")]));
     succeeded(fixture.delete(GRANT_ON_ALL, &id).await);
     assert!(!may(&fixture, "on_all", "t", "SELECT").await && may(&fixture, "on_all", "own", "DELETE").await);
     assert_eq!(fixture.read(GRANT_ON_ALL, &id, Some(&made)).await.error_code, Some(NotFound));

@@ -61,7 +61,8 @@ fn a_plan_does_not_show_the_removal_of_a_content_that_would_stay() {
 #[test]
 fn a_grant_on_all_tables_reaches_those_that_are_added() {
     let Some(server) = TestPostgres::shared() else { return };
-    server.execute("postgres", "CREATE ROLE covering; CREATE SCHEMA covered");
+    server.execute("postgres", "CREATE ROLE covering; CREATE ROLE beside; CREATE SCHEMA covered");
+    server.execute("postgres", "ALTER DEFAULT PRIVILEGES IN SCHEMA covered GRANT INSERT ON TABLES TO beside");
     let home = Home::new();
     home.run(&["project", "init", ".", "--include", "postgres"]).ok();
     let run = |stack: &str, resources: &[&str]| {
