@@ -249,7 +249,10 @@ mod tests {
     #[test]
     fn the_types_of_one_object_have_one_kind() {
         let attributes = json!({ "filename": "a" });
-        assert_eq!(identity("local_sensitive_file", &attributes), identity("local_file", &attributes));
+        assert_eq!(
+            identity("local_sensitive_file", &attributes).kind,
+            identity("local_file", &attributes).kind
+        );
         let object = identity("aws_s3_bucket_object", &json!({ "bucket": "a", "key": "b" }));
         assert!(object.kind == "s3object" && object.is_identified_by_name);
     }
