@@ -9,7 +9,7 @@ use super::misspelt_stacks::StackLabels;
 use super::reaped::ReapedTargets;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges};
-use super::targets::{mark, still_replaced};
+use super::targets::{TargetReplacements, mark, still_replaced};
 use super::{FormaPlanner, Formae, adoption, safeguards, selection};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{PLAN, stack_request};
@@ -230,15 +230,7 @@ impl FormaPlanner {
             Some(&request.forma),
         )?);
         self.stacks.add_emptied(request, &stacks, &mut desired).await?;
-        ReapedTargets::among(&targets).demand_declared(&request.forma)?;
-        self.demand_versions(&request.forma, &targets).await?;
-        let replacements = self.replacements(&request.forma, &targets)?;
-        mark(&mut desired, &replacements);
-        super::secret_settings::seal(&mut desired, &request.forma, &targets);
-        self.demand_valid(&request.forma, &desired, &targets)?;
-        if self.leaves_targets_alone(&desired, targets) {
-            desired.stacks.retain(|stack| !is_target_stack(&stack.id));
-        }
+        let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
         let mut input = FormaPlanInput::new(desired);
         input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
         self.allow_moves(p, request, &stacks, &mut input).await?;
@@ -305,6 +297,25 @@ impl FormaPlanner {
             prepared,
             ApplyChecks { planner: self, request: whole, narrowed, scope: named, forced, warnings: kept },
         ))
+    }
+
+    /// Checks a forma against the stored targets, and leaves their stack in `desired` only if one of them may change.
+    async fn prepare_targets(
+        &self,
+        forma: &Arc<Forma>,
+        desired: &mut Desired,
+        targets: Vec<Row>,
+    ) -> Result<TargetReplacements, ControlError> {
+        ReapedTargets::among(&targets).demand_declared(forma)?;
+        self.demand_versions(forma, &targets).await?;
+        let replacements = self.replacements(forma, &targets)?;
+        mark(desired, &replacements);
+        super::secret_settings::seal(desired, forma, &targets);
+        self.demand_valid(forma, desired, &targets)?;
+        if self.leaves_targets_alone(desired, targets) {
+            desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+        }
+        Ok(replacements)
     }
 
     /// Whether planning the targets alone changes nothing, which avoids planning all resources twice. If a target
