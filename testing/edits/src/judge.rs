@@ -56,7 +56,7 @@ pub(crate) fn faults(expected: &Expected, outcome: &Outcome<'_>) -> Vec<String> 
             faults.extend(differences(objects, &Outcome { before: &before, replaced, ..*outcome }));
         }
         Expected::Reports(_) | Expected::Refused(_) | Expected::Renames { .. } => {
-            faults.extend(changes(outcome))
+            faults.extend(changes(outcome));
         }
         Expected::Stops => {}
     }

@@ -143,7 +143,7 @@ impl Player<'_> {
             Expected::Leaves(objects) | Expected::Renames { objects, .. }
                 if self.report.faults.is_empty() =>
             {
-                self.mark(objects)?
+                self.mark(objects)?;
             }
             _ => {}
         }

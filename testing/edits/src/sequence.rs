@@ -251,8 +251,8 @@ impl Writer {
     }
 
     fn push(&mut self, command: Command, context: Context, manner: Manner) {
-        let run = self.unpredicted(command.clone());
-        let expected = self.editor.world.run(&command, context);
+        let run = self.unpredicted(command);
+        let expected = self.editor.world.run(&run.command, context);
         self.steps.push(Step::Run(Box::new(Run { context, manner, expected, ..run })));
     }
 

@@ -199,10 +199,12 @@ impl CommandError {
     pub(crate) fn exit(&self) -> Exit {
         match self {
             Self::Api { error, .. } | Self::Refused { error, .. } => Exit::for_code(&error.body.code),
-            Self::Argument(_) | Self::Parameter(_) | Self::UnknownCode { .. } => Exit::Usage,
+            Self::Argument(_)
+            | Self::Parameter(_)
+            | Self::UnknownCode { .. }
+            | Self::Session(SessionError::UnconfirmedRollback { .. }) => Exit::Usage,
             Self::Session(SessionError::Project(error)) if error.is_usage() => Exit::Usage,
             Self::Session(SessionError::ForeignOperation { .. }) => Exit::Conflict,
-            Self::Session(SessionError::UnconfirmedRollback { .. }) => Exit::Usage,
             Self::Interrupted => Exit::Interrupted,
             _ => Exit::Failed,
         }

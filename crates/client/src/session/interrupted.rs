@@ -94,10 +94,10 @@ impl Resumer {
                 }
                 Ok(None) => {}
                 Err(reason) if reason.is_operation_left() && first_left.is_none() => {
-                    first_left = Some(reason)
+                    first_left = Some(reason);
                 }
                 Err(reason) if reason.is_operation_left() => {
-                    self.context.notify(Notice::LeftInterrupted(&reason))
+                    self.context.notify(Notice::LeftInterrupted(&reason));
                 }
                 Err(error) => return Err(error),
             }

@@ -14,6 +14,7 @@ const MAX_FILE: usize = 4096;
 
 /// The options of a request that plans or starts an operation. The default allows no exception.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent flag of the request")]
 pub struct RequestOptions {
     /// The hash of the approved plan. Any other plan is rejected.
     pub plan_hash: Option<PlanHash>,

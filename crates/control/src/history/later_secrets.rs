@@ -75,7 +75,9 @@ impl History {
                 for entry in batch {
                     // A damaged record of another operation must not hide these.
                     if let (Ok(record), Ok(about)) = (entry.operation, read_entry::<Provenance>(entry.body)) {
-                        open.iter_mut().for_each(|operation| operation.follow(&record, &about));
+                        for operation in open.iter_mut() {
+                            operation.follow(&record, &about);
+                        }
                     }
                 }
             }

@@ -49,6 +49,7 @@ impl Catalog for Table {
     }
 }
 
+#[expect(clippy::unnecessary_wraps, reason = "the scripted plugin asks for this signature")]
 fn review(request: &ReviewRequest) -> Option<Review> {
     let desired = request.desired_properties.as_ref().map(|desired| desired.expose().clone());
     let Some(desired) = desired else { return Some(Review::default()) };

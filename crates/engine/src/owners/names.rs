@@ -342,7 +342,7 @@ mod tests {
             sent: sent.into(),
             observed: None,
             drifted_since: None,
-            kept_marks: std::collections::BTreeMap::new(),
+            kept_marks: BTreeMap::new(),
             certainty: Certainty::Certain,
         }
     }

@@ -105,7 +105,7 @@ impl Editor {
         let number = self.number();
         match edit {
             Edit::Change => {
-                self.config.resources[index].value = self.any_value(self.config.resources[index].kind, index)
+                self.config.resources[index].value = self.any_value(self.config.resources[index].kind, index);
             }
             Edit::Relabel => self.config.resources[index].label = format!("r{number}"),
             Edit::Move => {
