@@ -75,7 +75,7 @@ impl History {
                 for entry in batch {
                     // A damaged record of another operation must not hide these.
                     if let (Ok(record), Ok(about)) = (entry.operation, read_entry::<Provenance>(entry.body)) {
-                        for operation in open.iter_mut() {
+                        for operation in &mut open {
                             operation.follow(&record, &about);
                         }
                     }
