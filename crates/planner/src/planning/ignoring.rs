@@ -7,7 +7,7 @@ use super::draft::Draft;
 use super::request_index::{RequestIndex, Seen};
 use crate::change::{Bag, Subject, Verdict, judge};
 use formwork_core_model::{
-    Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Planned, Stored,
+    CHANGED_SECRETS, Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Path, Planned, Stored,
 };
 
 /// The observations that have ignored changes, without those, each with the index of its node.
@@ -15,7 +15,8 @@ pub(super) fn quiet_observations(world: &RequestIndex<'_>) -> Vec<(usize, Stored
     let quiet = world.nodes.iter().enumerate().filter_map(|(at, node)| {
         let ignored = node.ignored.as_ref()?;
         let (object, seen) = world.row_object(node.row?)?;
-        let quiet = (*seen != object.echo)
+        // An update that keeps an ignored secret reports its change too, so the echo may contain that report.
+        let quiet = (*seen != object.echo || seen.at(&Path::of([CHANGED_SECRETS])).is_some())
             .then(|| ignored.as_answered(world.kind(node.kind).schema(), seen, &object.echo))?;
         (quiet != *seen).then_some((at, quiet))
     });

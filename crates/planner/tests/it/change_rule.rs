@@ -159,9 +159,13 @@ fn secrets() -> Vec<Row> {
         row("another secret", json!({"token": {"$digest": "new"}}), old(), "update token"),
         row("a write-only property never drifts", old(), old(), "no-op").seen(json!({"token": "***"})),
         row("nor by its absence", old(), old(), "no-op").seen(json!({})),
-        row("a secret that the observation lacks never drifts", nested("old"), nested("old"), "no-op")
+        row("a secret that the provider never returns does not drift", nested("old"), nested("old"), "no-op")
+            .echo(json!({"value": {"url": "u"}}))
             .seen(json!({"value": {"url": "u"}})),
-        row("what is beside it does", nested("old"), nested("old"), "update value~")
+        row("one that it returned and now lacks does", nested("old"), nested("old"), "update value~")
+            .seen(json!({"value": {"url": "u"}})),
+        row("so does what is beside a secret", nested("old"), nested("old"), "update value~")
+            .echo(json!({"value": {"url": "u"}}))
             .seen(json!({"value": {"url": "v"}})),
         row("a changed secret is not already there", nested("new"), nested("old"), "update value")
             .seen(json!({"value": {"url": "u"}})),
