@@ -28,18 +28,17 @@ enum Reading {
 }
 
 impl FormaStacks {
-    /// Adds the stacks that a reconcile certainly empties to its desired state.
-    ///
-    /// # Errors
-    /// `VALIDATION_FAILED` for a stack that it may be meant to empty.
+    /// Adds the stacks that a reconcile certainly empties to its desired state. Returns those that it may be meant to
+    /// empty, which is an [error](in_doubt) unless the plan moves their resources out.
     pub(super) async fn add_emptied(
         &self,
         request: &ApplyForma,
         stacks: &[NamedStack],
         desired: &mut Desired,
-    ) -> Result<(), ControlError> {
+    ) -> Result<Vec<StackId>, ControlError> {
+        let mut doubtful = Vec::new();
         if request.mode != Mode::Reconcile {
-            return Ok(());
+            return Ok(doubtful);
         }
         let filled: Vec<StackId> =
             desired.stacks.iter().map(|stack| stack.id.clone()).filter(|id| !is_target_stack(id)).collect();
@@ -61,10 +60,10 @@ impl FormaStacks {
                     desired.stacks.push(StackDesired { on_failure: request.on_failure, ..emptied });
                 }
                 Reading::Untouched => {}
-                Reading::Doubtful => return Err(in_doubt(request, declared)),
+                Reading::Doubtful => doubtful.push(stack.id.clone()),
             }
         }
-        Ok(())
+        Ok(doubtful)
     }
 
     /// `filled` has the stacks for which the forma declares resources.
@@ -131,7 +130,8 @@ impl FormaStacks {
     }
 }
 
-fn in_doubt(request: &ApplyForma, stack: &Stack) -> ControlError {
+/// The error for a stack that keeps resources, although the forma may be meant to empty it.
+pub(super) fn in_doubt(request: &ApplyForma, stack: &Stack) -> ControlError {
     let message = format!("The stack `{}` is declared without resources, but still has some", stack.label);
     let hint = format!(
         "to delete them, run `{}`. To keep them, leave the stack out of this forma, or apply with `--mode patch`",

@@ -7,7 +7,9 @@ use super::stacks::NamedStack;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
 use crate::{ApplyForma, ControlError, Principal, access};
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, ErrorCode, Mode, Path, Plan, ProjectId, Row, RowId, StackId,
+};
 use formwork_forma_model::{Forma, Stack};
 use std::collections::BTreeSet;
 
@@ -26,10 +28,14 @@ pub(super) struct FormaRun<'a> {
 
 impl FormaStacks {
     /// A warning for each stack that a forma declares without resources and that keeps some.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if it is one of the `doubtful` ones, which the forma may be meant to empty.
     pub(super) async fn emptied_stacks(
         &self,
         request: &ApplyForma,
         known: &[NamedStack],
+        doubtful: &[StackId],
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let forma = &request.forma;
@@ -40,6 +46,9 @@ impl FormaStacks {
             let count = untouched(&self.reader.rows(&known.id).await?, plan).len();
             if count == 0 {
                 continue;
+            }
+            if doubtful.contains(&known.id) {
+                return Err(super::emptying::in_doubt(request, stack));
             }
             let label = &stack.label;
             let message = format!(

@@ -229,7 +229,7 @@ impl FormaPlanner {
             &NamedStack::docs(&stacks),
             Some(&request.forma),
         )?);
-        self.stacks.add_emptied(request, &stacks, &mut desired).await?;
+        let doubtful = self.stacks.add_emptied(request, &stacks, &mut desired).await?;
         let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
         let mut input = FormaPlanInput::new(desired);
         input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
@@ -287,7 +287,7 @@ impl FormaPlanner {
             settings.extend(SettingChange::of_takeovers(&planning.plan, &relocations.places));
         }
         settings::attach(&mut planning.plan, settings);
-        kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
+        kept.extend(self.stacks.emptied_stacks(request, &stacks, &doubtful, &planning.plan).await?);
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
         let prepared = self.pipeline.assessor.prepare(planning, rows).await?;
         self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
