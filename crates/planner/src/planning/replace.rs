@@ -254,11 +254,10 @@ impl<'a> Draft<'_, 'a> {
         let place = declaration_place(self.world, resource);
         let mut error = error.at(place).hint("set its deletion policy to `delete` or `retain` first");
         if resource.deletion_policy != DeletionPolicy::Protect {
-            error.notes.push(
-                "lifting a protection takes an apply of its own. For that apply, take the change back, or list the \
-                 changed properties in `ignoreChanges` (`ignore_changes` in a template)"
-                    .to_owned(),
-            );
+            error.notes.extend([
+                "lifting a protection takes an apply of its own, without this change".to_owned(),
+                "if it cannot be taken back, ignore the changed properties in that apply".to_owned(),
+            ]);
         }
         self.found.push(error);
     }
