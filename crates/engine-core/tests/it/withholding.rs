@@ -14,7 +14,7 @@ fn resumed(world: &World, original: &Run, entries: usize, provider: &Provider, u
     provider.attempts.clear();
     let undos: BTreeSet<StepId> = undos.iter().copied().map(StepId).collect();
     let mut run = Run::recovered_with(world, original, entries, provider, |operation| {
-        operation.withhold_deletes(undos)
+        operation.withhold_deletes(undos);
     });
     run.finish();
     run
