@@ -48,14 +48,17 @@ fn a_plan_shows_properties_targets_and_only_the_secrets_that_change() {
 }
 
 #[test]
-fn a_stack_declared_without_resources_keeps_them_and_the_plan_says_how_to_destroy_it() {
+fn a_stack_declared_without_resources_is_emptied_only_by_the_file_that_declared_them() {
     let (home, cloud) = project();
     home.write("main.pkl", forma(&bucket("one", "")));
     apply(&home, &[]).ok();
-    home.write("main.pkl", forma(""));
-    let applied = apply(&home, &[]).ok().stderr;
+    home.write("other.pkl", forma(""));
+    let applied = home.run(&["apply", "other.pkl", "--yes"]).ok().stderr;
     assert!(applied.contains("`formwork destroy --query stack:site`"), "{applied}");
     assert_eq!(names(&cloud), ["one"]);
-    home.run(&["destroy", "--query", "stack:site", "--yes"]).ok();
+    home.write("main.pkl", forma(""));
+    home.run(&SIMULATE).exits(10);
+    apply(&home, &[]).ok();
+    assert!(names(&cloud).is_empty());
     assert!(!apply(&home, &[]).ok().stderr.contains("warning"));
 }
