@@ -97,6 +97,7 @@ fn stack_never_selects_another_stack_than_the_one_it_names() {
     assert!(run(&home, "destroy --stack pages --yes").exits(2).stderr.contains("--formwork-stack pages"));
     home.write("main.pkl", format!("{}{properties}", FORMA.replace(r#""site""#, "properties.stack")));
     assert!(run(&home, "destroy --stack pages --yes").exits(2).stderr.contains("--formwork-stack pages"));
+    home.write("main.pkl", format!("{FORMA}{properties}"));
     assert!(run(&home, "destroy --dry-run").exits(2).stderr.contains("pass `--formwork-dry-run`"));
     assert!(run(&home, "destroy --help").ok().stdout.contains("--formwork-dry-run"));
     run(&home, "destroy --formwork-stack pages --yes").ok();
