@@ -40,7 +40,7 @@ pub use opinion::{
 pub use partial_text::{PartialText, TextPart};
 pub use planning::{
     RowMove, adopted_certainty, can_rename, conceal_in_step, conceal_like, plan_move, renames_object,
-    request_replacement, stored_text,
+    request_replacement,
 };
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;

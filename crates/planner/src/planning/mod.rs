@@ -40,7 +40,7 @@ mod shifted_list;
 mod tiers;
 
 pub use adopt::adopted_certainty;
-pub use coverage::stored_text;
+
 pub use in_place::{can_rename, renames_object};
 pub use live_secrets::{conceal_in_step, conceal_like};
 pub(crate) use make::make;
