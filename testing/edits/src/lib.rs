@@ -8,6 +8,7 @@
 //!
 //! The oracle shares the assumptions of those who wrote the product, so [`versus`] lets OpenTofu judge instead.
 
+mod aws_client;
 mod backend;
 mod campaign;
 mod dice;

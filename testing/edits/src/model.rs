@@ -278,8 +278,8 @@ impl Source {
         self.resources.iter().any(|it| it.target == role)
     }
 
-    /// Whether both stacks and the main target have a resource. An apply leaves a stack without resources alone, and a
-    /// target without resources may lead anywhere.
+    /// Whether both stacks and the main target have a resource. The oracle does not model the rules for emptying a
+    /// stack, and a target without resources may lead anywhere.
     pub(crate) fn is_populated(&self) -> bool {
         self.uses(Role::Main) && STACKS.iter().all(|stack| self.resources.iter().any(|it| it.stack == *stack))
     }

@@ -3,6 +3,7 @@
 //! No oracle predicts anything. Each tool has a directory and an emulator of its own, and the test lists both itself.
 //! `config`, `edit`, `hcl`, `pkl` and `judge` are pure. `testing/README.md` describes the method.
 
+mod account;
 mod config;
 mod edit;
 mod hcl;
@@ -15,9 +16,11 @@ mod tofu;
 use crate::Error;
 use crate::campaign::{in_parallel, install_provider};
 use crate::project::Program;
+use formwork_rig::Moto;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 pub use play::Report;
 
@@ -42,6 +45,7 @@ impl Comparison<'_> {
     pub fn run(&self, seeds: &[u64], each: &(dyn Fn(Report) -> ControlFlow<()> + Sync)) -> Result<(), Error> {
         let program = Program { path: self.formwork, plugins: self.plugins, without_law: None };
         let is_stopped = AtomicBool::new(false);
+        let spare = SpareEmulators::default();
         for uses_aws in [false, true] {
             let share: Vec<u64> = seeds.iter().copied().filter(|seed| has_aws(*seed) == uses_aws).collect();
             if share.is_empty() || is_stopped.load(Ordering::Relaxed) {
@@ -54,12 +58,29 @@ impl Comparison<'_> {
             }
             let plugins: Vec<&str> = plugins.iter().map(String::as_str).collect();
             in_parallel(&share, self.jobs, program, &plugins, &|project, seed| {
-                let flow = each(play::play(seed, project)?);
+                let emulators = uses_aws.then(|| spare.take()).transpose()?;
+                let flow = each(play::play(seed, project, emulators.as_ref())?);
+                spare.give_back(emulators);
                 is_stopped.fetch_or(flow.is_break(), Ordering::Relaxed);
                 Ok(flow)
             })?;
         }
         Ok(())
+    }
+}
+
+/// The pairs of emulators that no sequence is using. Starting a pair takes several seconds.
+#[derive(Default)]
+struct SpareEmulators(Mutex<Vec<[Moto; 2]>>);
+
+impl SpareEmulators {
+    fn take(&self) -> Result<[Moto; 2], Error> {
+        let spare = self.0.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        spare.map_or_else(|| Ok([Moto::start()?, Moto::start()?]), Ok)
+    }
+
+    fn give_back(&self, emulators: Option<[Moto; 2]>) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).extend(emulators);
     }
 }
 

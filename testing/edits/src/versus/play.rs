@@ -5,12 +5,13 @@ use super::edit::Editor;
 use super::judge::{self, ACCEPTED_REFUSALS, Effect, Listing};
 use super::site::Site;
 use super::tofu::{Outcome, Tofu};
-use super::{has_aws, hcl, pkl};
+use super::{has_aws, hcl, pkl, providers};
 use crate::Error;
 use crate::model::SECRET;
 use crate::oracle::CHANGES;
 use crate::play::differing_parts;
 use crate::project::{Project, Ran};
+use formwork_rig::Moto;
 use std::fmt;
 use std::ops::ControlFlow;
 
@@ -47,15 +48,15 @@ impl fmt::Display for Report {
 }
 
 /// Plays a seed's sequence until it ends, has a fault, or the tools have gone different ways.
-pub(super) fn play(seed: u64, project: &Project<'_>) -> Result<Report, Error> {
+pub(super) fn play(seed: u64, project: &Project<'_>, emulators: Option<&[Moto; 2]>) -> Result<Report, Error> {
     project.reset()?;
-    let uses_aws = has_aws(seed);
+
     let mut player = Player {
         project,
-        tofu: Tofu::new()?,
-        ours: Site::new(uses_aws)?,
-        theirs: Site::new(uses_aws)?,
-        editor: Editor::new(seed, uses_aws),
+        tofu: Tofu::new(providers(has_aws(seed)))?,
+        ours: Site::new(emulators.map(|[ours, _]| ours))?,
+        theirs: Site::new(emulators.map(|[_, theirs]| theirs))?,
+        editor: Editor::new(seed, has_aws(seed)),
         forma: String::new(),
         report: Report { seed, ..Report::default() },
     };

@@ -8,11 +8,12 @@ use std::collections::BTreeSet;
 
 /// Two resources with one object race in an apply, which may fail or lose it. A user would apply again.
 const MOST_APPLIES: usize = 4;
+const SETTINGS: &str = "overrides.tfrc";
 
 pub(super) struct Tofu {
     terraform: Terraform,
     directory: tempfile::TempDir,
-    is_initialised: bool,
+
     pub(super) variables: Variables,
 }
 
@@ -33,23 +34,24 @@ impl Outcome {
 }
 
 impl Tofu {
-    pub(super) fn new() -> Result<Self, Error> {
+    pub(super) fn new(providers: impl Iterator<Item = &'static str>) -> Result<Self, Error> {
+        let terraform = Terraform::locate()?;
         let directory = tempfile::tempdir()?;
-        Ok(Self {
-            terraform: Terraform::locate()?,
-            directory,
-            is_initialised: false,
-            variables: Variables::new(),
-        })
+        // Each command computes the checksums of installed providers, which takes a second for AWS, but not of these.
+        let mut overrides = Vec::new();
+        for name in providers {
+            let mut path = terraform.provider(name)?;
+            path.pop();
+            overrides.push(format!(r#""registry.terraform.io/hashicorp/{name}" = "{}""#, path.display()));
+        }
+        let installation = format!("dev_overrides {{\n{}\n}}", overrides.join("\n"));
+        let settings = format!("disable_checkpoint = true\nprovider_installation {{\n{installation}\n}}\n");
+        std::fs::write(directory.path().join(SETTINGS), settings)?;
+        Ok(Self { terraform, directory, variables: Variables::new() })
     }
 
-    pub(super) fn declare(&mut self, hcl: &str) -> Result<(), Error> {
-        std::fs::write(self.directory.path().join("main.tf"), hcl)?;
-        if !self.is_initialised {
-            formwork_rig::output_of(self.terraform.tofu(self.directory.path())?.arg("init"))?;
-            self.is_initialised = true;
-        }
-        Ok(())
+    pub(super) fn declare(&self, hcl: &str) -> Result<(), Error> {
+        Ok(std::fs::write(self.directory.path().join("main.tf"), hcl)?)
     }
 
     pub(super) fn plan(&self) -> Result<Outcome, Error> {
@@ -73,6 +75,7 @@ impl Tofu {
 
     fn run(&self, arguments: &[&str]) -> Result<Outcome, Error> {
         let mut command = self.terraform.tofu(self.directory.path())?;
+        command.env("TF_CLI_CONFIG_FILE", self.directory.path().join(SETTINGS));
         let output = command.args(arguments).arg("-json").envs(self.variables.iter().cloned()).output()?;
         let mut outcome = Outcome::default();
         for line in String::from_utf8_lossy(&output.stdout).lines() {
