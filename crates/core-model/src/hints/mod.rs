@@ -27,6 +27,7 @@ pub struct PluginHints {
     host_settings: BTreeMap<String, Vec<HostSetting>>,
     confined: BTreeSet<String>,
     nesting: BTreeSet<String>,
+    complete_reads: BTreeSet<String>,
     clone_settings: BTreeMap<String, String>,
     loss_consents: BTreeMap<TypeName, String>,
 }
@@ -72,6 +73,11 @@ impl PluginHints {
     /// Records that a namespace's targets configure other plugins, under the key `Targets`. Each must be allowed too.
     pub fn add_nested_targets(&mut self, namespace: &str) {
         self.nesting.insert(namespace.to_ascii_uppercase());
+    }
+
+    /// Records that a namespace's reads return every value that its writes do, so that a missing secret has been removed.
+    pub fn add_complete_reads(&mut self, namespace: &str) {
+        self.complete_reads.insert(namespace.to_ascii_uppercase());
     }
 
     /// Adds the setting with which a namespace's target says that its server is a copy of another.
@@ -122,6 +128,11 @@ impl PluginHints {
     /// Whether a namespace has [nested targets](Self::add_nested_targets).
     pub fn nests_targets(&self, namespace: &str) -> bool {
         self.nesting.contains(&namespace.to_ascii_uppercase())
+    }
+
+    /// Whether a namespace has [complete reads](Self::add_complete_reads).
+    pub fn has_complete_reads(&self, namespace: &str) -> bool {
+        self.complete_reads.contains(&namespace.to_ascii_uppercase())
     }
 
     /// Each namespace that has a [clone setting](Self::add_clone_setting), with that setting.

@@ -24,6 +24,7 @@ pub(super) fn add(hints: &mut PluginHints, is_built_in: impl Fn(&str) -> bool) {
     hints.add_loss_consent("POSTGRES::Database::Table".into(), "allowDataLoss");
     for (namespace, setting) in [(LOCAL, root()), (K8S, kubeconfig()), (POSTGRES, socket())] {
         hints.trust_as_confined(namespace);
+        hints.add_complete_reads(namespace);
         if !is_built_in(namespace) {
             hints.add_host_setting(namespace, setting);
         }
