@@ -234,7 +234,7 @@ pub const FILES: &[FileEntry] = &[
     FileEntry {
         path: "$FORMWORK_DATA_DIR/agent.lock",
         mode: Some(0o600),
-        doc: "The lock that a server holds alone, and that commands without one share. Each of those also has a `command-*.lock`.",
+        doc: "The lock that a server holds alone, and that commands without one share. Each of those also has a `command-*.lock`, and a console has `console.lock`.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/agent.sock",

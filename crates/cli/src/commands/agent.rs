@@ -8,7 +8,9 @@ use crate::interrupt::StopRequest;
 use crate::ui::server_name::SERVER;
 use crate::ui::{machine, say};
 use formwork_client::error::SessionError;
-use formwork_client::session::{Holder, Host, Recovery, current, destination, restored, running_command};
+use formwork_client::session::{
+    Holder, Host, Role, current, destination, open_console, restored, running_command,
+};
 use formwork_config::Settings;
 use formwork_server::Tls;
 use rustix::process::{Pid, Signal, kill_process};
@@ -54,7 +56,7 @@ async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, C
     settings.tls_key = arguments.tls_key.clone().or(settings.tls_key);
     let listen = listener(&settings, arguments)?;
     let mut stop = StopRequest::listen();
-    let host = match occupy(&settings, listen.as_ref(), Recovery::AsServer, &mut stop).await? {
+    let host = match occupy(&settings, listen.as_ref(), Role::Server, &mut stop).await? {
         Started::Here(host) => host,
         Started::Already(pid) => {
             return Err(CommandError::Agent(format!("the server is already running (pid {pid})")));
@@ -82,16 +84,16 @@ pub(super) enum Started {
     Interrupted,
 }
 
-/// Makes this process the agent. If commands are using the data directory, it waits for them to end.
+/// Makes this process the agent or the console. If commands are in the way, it waits for them to end.
 pub(super) async fn occupy(
     settings: &Settings,
     listen: Option<&(SocketAddr, Option<Tls>)>,
-    recovery: Recovery,
+    role: Role,
     stop: &mut StopRequest,
 ) -> Result<Started, CommandError> {
     let mut has_announced_wait = false;
     loop {
-        if let Some(host) = Host::resident(&context(), settings, listen.cloned(), recovery).await? {
+        if let Some(host) = Host::resident(&context(), settings, listen.cloned(), role).await? {
             return Ok(Started::Here(Box::new(host)));
         }
         let command = match holder(settings)? {
@@ -110,7 +112,11 @@ pub(super) async fn occupy(
     }
 }
 
+/// The process that holds the data directory alone, or else its console, which `server status` and `server stop` see too.
 fn holder(settings: &Settings) -> Result<Option<Holder>, CommandError> {
+    if let Some(console) = open_console(settings)? {
+        return Ok(Some(console));
+    }
     let path = settings.data_dir.agent_lock();
     current(&path).map_err(|source| SessionError::Lock { path, source }.into())
 }

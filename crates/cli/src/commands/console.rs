@@ -1,4 +1,4 @@
-//! `console`: prints and opens a link that signs a browser in. If no agent runs, this process becomes one.
+//! `console`: prints and opens a link that signs a browser in. If no agent runs, this process serves the console.
 
 use super::agent::{self, Started};
 use crate::args::{Console, Global};
@@ -11,7 +11,7 @@ use crate::ui::server_name::SERVER;
 use crate::ui::{json, say};
 use formwork_api::HttpMethod;
 use formwork_client::session::destination::Destination;
-use formwork_client::session::{Need, Recovery};
+use formwork_client::session::{Need, Role};
 use formwork_config::{Environment, Settings};
 use std::io::{self, IsTerminal as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -29,7 +29,7 @@ pub(super) async fn run(global: &Global, arguments: &Console) -> Result<Exit, Co
     let settings = Settings { public_url: None, ..destination.settings()? };
     let listen = Some((address(&settings, arguments)?, None));
     let mut stop = StopRequest::listen();
-    let host = match agent::occupy(&settings, listen.as_ref(), Recovery::AsCommand, &mut stop).await? {
+    let host = match agent::occupy(&settings, listen.as_ref(), Role::Console, &mut stop).await? {
         Started::Here(host) => host,
         Started::Already(_) => return show_link(global, arguments).await,
         Started::Interrupted => return Ok(Exit::Interrupted),
@@ -60,7 +60,7 @@ fn address(settings: &Settings, arguments: &Console) -> Result<SocketAddr, Comma
 }
 
 async fn show_link(global: &Global, arguments: &Console) -> Result<Exit, CommandError> {
-    let session = Session::connect(global, Need::Read).await?;
+    let session = Session::connect(global, Need::Console).await?;
     let answer = session.client().request(HttpMethod::Post, "/console/links", &[], None).await;
     let server = session.address().map(|address| address.trim_end_matches('/').to_owned());
     session.leave().await;

@@ -160,7 +160,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
 fn runtime(command: &Command) -> Result<tokio::runtime::Runtime, CommandError> {
     let mut builder = match need(command) {
         Need::Nothing => tokio::runtime::Builder::new_current_thread(),
-        Need::Check | Need::Read | Need::Follow | Need::Cancel | Need::Write => {
+        Need::Check | Need::Read | Need::Console | Need::Follow | Need::Cancel | Need::Write => {
             tokio::runtime::Builder::new_multi_thread()
         }
     };

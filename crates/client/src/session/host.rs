@@ -1,10 +1,10 @@
-//! The server in this process: for its own command alone, or as the data directory's agent.
+//! The server in this process: for its own command alone, for the console, or as the data directory's agent.
 
 use super::agents::Agents;
 use super::background::{purge, run_periodic_jobs};
 use super::interrupted::Resumer;
 use super::jobs::Jobs;
-use super::lock::{DataLock, Holder};
+use super::lock::{DataLock, Holder, console_lock, open_console};
 use super::need::Need;
 use super::neighbours::{DirectoryNeighbours, StartTurn};
 use super::schema_source::InstalledSchemas;
@@ -46,18 +46,21 @@ pub struct Host {
     server: Mutex<Option<Serving>>,
     plugins: Arc<Plugins>,
     resumer: Resumer,
-    recovery: Recovery,
-    /// The last field, so that the lock is released after everything else is dropped.
+    role: Role,
+    /// The locks come last, so that they are released after everything else is dropped.
+    _console_lock: Option<DataLock>,
     lock: Option<DataLock>,
 }
 
-/// The interrupted operations that an agent resumes.
+/// The clients that a host serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Recovery {
-    /// All, in full: the user has started a server.
-    AsServer,
-    /// Those that a command would, without their deletes: the user has only asked for the console.
-    AsCommand,
+pub enum Role {
+    /// All commands of the data directory. It resumes every interrupted operation, in full.
+    Server,
+    /// Browsers. Commands run beside it, with their own variables, and it resumes nothing that they leave behind.
+    Console,
+    /// Its own command.
+    Command,
 }
 
 /// The sockets of a host.
@@ -77,14 +80,18 @@ impl Host {
         settings: &Settings,
         need: Need,
     ) -> Result<Option<Self>, SessionError> {
+        // The console has its lock before it listens.
+        if need == Need::Console && open_console(settings)?.is_some() {
+            return Ok(None);
+        }
         let nothing_stored = !settings.data_dir.exists() && matches!(settings.database, Database::Sqlite(_));
         if need == Need::Nothing || (need != Need::Write && nothing_stored) {
             return Self::in_memory(context, settings).await.map(Some);
         }
-        Self::serve(context, settings, Holder::command(now_millis()), None).await
+        Self::serve(context, settings, Role::Command, None).await
     }
 
-    /// Starts serving the data directory as its agent. Returns `None` if another process holds its lock.
+    /// Starts serving the data directory as its agent or its console. Returns `None` if another process is in the way.
     ///
     /// # Errors
     /// The data directory, the store, the instance key, the plugins' settings or a socket cannot be used.
@@ -92,18 +99,13 @@ impl Host {
         context: &'a Context,
         settings: &'a Settings,
         listen: Option<(SocketAddr, Option<Tls>)>,
-        recovery: Recovery,
+        role: Role,
     ) -> BoxFuture<'a, Result<Option<Self>, SessionError>> {
         Box::pin(async move {
             if super::destination::names_database(context)? {
                 stores::demand_state_in_override(settings).await?;
             }
-            let Some(mut host) =
-                Self::serve(context, settings, Holder::resident(now_millis()), listen).await?
-            else {
-                return Ok(None);
-            };
-            host.recovery = recovery;
+            let Some(host) = Self::serve(context, settings, role, listen).await? else { return Ok(None) };
             host.recover().await?;
             restored::announce(context, settings, &host.control).await?;
             Ok(Some(host))
@@ -123,13 +125,14 @@ impl Host {
         Ok(Self {
             context: context.clone(),
             resumer: Resumer::new(context.clone(), control.clone()),
-            recovery: Recovery::AsCommand,
+            role: Role::Command,
             control,
             agents,
             client,
             token,
             server: Mutex::new(None),
             plugins,
+            _console_lock: None,
             lock: None,
         })
     }
@@ -155,14 +158,23 @@ impl Host {
     async fn serve(
         context: &Context,
         settings: &Settings,
-        holder: Holder,
+        role: Role,
         listen: Option<(SocketAddr, Option<Tls>)>,
     ) -> Result<Option<Self>, SessionError> {
         context.observer.start_logging(settings.log);
         let custom = custom_types(settings)?;
         let sign_on = sign_on::relying_party(settings)?;
         settings.data_dir.prepare().map_err(SessionError::Config)?;
-        let Some(mut lock) = take_lock(settings, holder).await? else { return Ok(None) };
+        let Some(mut lock) = take_lock(settings, role).await? else { return Ok(None) };
+        let mut console = None;
+        if role == Role::Console {
+            let path = console_lock(settings.data_dir.path());
+            let taken = DataLock::take(&path, Holder::resident(lock.holder.since));
+            let Ok(taken) = taken.map_err(|source| SessionError::Lock { path, source })? else {
+                return Ok(None);
+            };
+            console = Some(taken);
+        }
         if is_shared(settings) {
             lock.bind_to_inode();
         }
@@ -178,11 +190,17 @@ impl Host {
         options.engine.neighbours = Some(Arc::new(neighbours));
         let (control, agents) = open_with(store, key, options, types).await?;
         let token = super::admin_token::register(context, &control, settings).await?;
-        drop(turn);
-        prepare_users(&control, settings, lock.holder.resident).await?;
         let socket = settings.data_dir.agent_socket();
+        // A killed server leaves its socket behind, which other commands would take for a sign of life. A console that
+        // starts now listens only after this turn.
+        if role == Role::Command && open_console(settings)?.is_none() {
+            let _ = std::fs::remove_file(&socket);
+        }
+        drop(turn);
+        let listens = role != Role::Command;
+        prepare_users(&control, settings, listens).await?;
         // Plugins have the variables and the directory of this process, so a command serves no other (INV-34).
-        let server = if lock.holder.resident {
+        let server = if listens {
             let mut listeners = Listeners::new();
             listeners.unix(&socket).await?;
             if let Some((address, tls)) = listen {
@@ -191,8 +209,6 @@ impl Host {
             let options = ServerOptions { sign_on, console: context.console, ..agents.server_options() };
             Some(Serving::start(&control, &plugins, listeners, settings, options))
         } else {
-            // A killed server leaves its socket behind, which other commands would take for a sign of life.
-            let _ = std::fs::remove_file(socket);
             None
         };
         let server = Mutex::new(server);
@@ -200,13 +216,14 @@ impl Host {
         Ok(Some(Self {
             context: context.clone(),
             resumer: Resumer::new(context.clone(), control.clone()),
-            recovery: Recovery::AsCommand,
+            role,
             control,
             agents,
             client,
             token,
             server,
             plugins,
+            _console_lock: console,
             lock: Some(lock),
         }))
     }
@@ -216,8 +233,8 @@ impl Host {
     /// # Errors
     /// The store can't be read or written.
     async fn recover(&self) -> Result<(), SessionError> {
-        if self.recovery == Recovery::AsCommand {
-            return self.resumer.resume_all(false).await;
+        if self.role == Role::Console {
+            return self.resumer.resume_canceled().await;
         }
         // The engine itself knows which processes of this data directory are dead.
         for operation in self.control.instance().recover(&|_| false).await? {
@@ -434,14 +451,14 @@ async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -
     }
 }
 
-/// Takes the data directory's lock: alone for an agent, and shared for a command. Returns `None` if another process is in
+/// Takes the data directory's lock: alone for an agent, and otherwise shared. Returns `None` if another process is in
 /// the way.
-async fn take_lock(settings: &Settings, holder: Holder) -> Result<Option<DataLock>, SessionError> {
+async fn take_lock(settings: &Settings, role: Role) -> Result<Option<DataLock>, SessionError> {
     let path = settings.data_dir.agent_lock();
-    let taken = if holder.resident {
-        DataLock::take(&path, holder).map(Result::ok)
+    let taken = if role == Role::Server {
+        DataLock::take(&path, Holder::resident(now_millis())).map(Result::ok)
     } else {
-        DataLock::share(&path, holder, &start_turn(settings).await?)
+        DataLock::share(&path, Holder::command(now_millis()), &start_turn(settings).await?)
     };
     taken.map_err(|source| SessionError::Lock { path, source })
 }

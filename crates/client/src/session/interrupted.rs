@@ -54,7 +54,15 @@ impl Resumer {
     /// Resumes the operations that are this command's to resume, and reports each other one once. With `wait`, it waits
     /// until they end.
     pub(super) async fn resume_all(&self, wait: bool) -> Result<(), SessionError> {
-        for operation in self.control.instance().interrupted().await? {
+        self.resume_each(self.control.instance().interrupted().await?, wait).await
+    }
+
+    async fn resume_each(
+        &self,
+        operations: Vec<InterruptedOperation>,
+        wait: bool,
+    ) -> Result<(), SessionError> {
+        for operation in operations {
             // A forced cancel may have come since the operation was left alone.
             if !operation.is_inert && self.memory().left.contains(&operation.record.id) {
                 continue;
@@ -70,6 +78,14 @@ impl Resumer {
             }
         }
         Ok(())
+    }
+
+    /// Like [`resume_all`](Self::resume_all), for a console, where a person can cancel an operation but has asked for no
+    /// other to go on. The console may have other variables than the command that started it.
+    pub(super) async fn resume_canceled(&self) -> Result<(), SessionError> {
+        let mut operations = self.control.instance().interrupted().await?;
+        operations.retain(|operation| operation.is_inert || operation.is_canceled);
+        self.resume_each(operations, false).await
     }
 
     /// Takes over those of the `canceled` operations that are interrupted, and returns them. Each finds its stored

@@ -2,7 +2,7 @@
 //! is none, this process serves its own command, and no other.
 
 use super::host::Host;
-use super::lock::current;
+use super::lock::{current, open_console};
 use super::need::Need;
 use crate::context::Context;
 use crate::error::SessionError;
@@ -96,10 +96,13 @@ impl LocalServer {
     }
 
     /// A client of the data directory's agent, if there is one. The command of an older version listens on the same
-    /// socket, and is ignored.
+    /// socket, and is ignored. So is a console, whose plugins have its own variables (INV-34), unless its link is wanted.
     async fn agent(&self) -> Result<Option<Client>, SessionError> {
         let path = self.settings.data_dir.agent_lock();
-        let holder = current(&path).map_err(|source| SessionError::Lock { path, source })?;
+        let mut holder = current(&path).map_err(|source| SessionError::Lock { path, source })?;
+        if holder.is_none() && self.need == Need::Console {
+            holder = open_console(&self.settings)?;
+        }
         let socket = self.settings.data_dir.agent_socket();
         if holder.is_none_or(|holder| !holder.resident) || !socket.exists() {
             return Ok(None);

@@ -1,14 +1,16 @@
-//! The lock of a data directory. A server or an operator's command holds it alone, and other commands share it. The
-//! operating system releases it when a process exits, so it is never stale.
+//! The lock of a data directory. A server or an operator's command holds it alone, and other commands and the console share it.
+//! The operating system releases it when a process exits, so it is never stale.
 
 use super::neighbours::{CommandFile, StartTurn, running_command};
+use crate::error::SessionError;
+use formwork_config::Settings;
 use formwork_core_model::OwnerId;
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The process that holds a data directory's lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -161,6 +163,20 @@ pub fn current(path: &Path) -> io::Result<Option<Holder>> {
         Err(rustix::io::Errno::WOULDBLOCK) => Ok(read_holder(&mut file)),
         Err(error) => Err(error.into()),
     }
+}
+
+/// The lock that a console holds alone, beside its share of the data directory's lock.
+pub(super) fn console_lock(directory: &Path) -> PathBuf {
+    directory.join("console.lock")
+}
+
+/// The process that serves the console of a data directory without being its server, if any.
+///
+/// # Errors
+/// The lock's file can't be opened.
+pub fn open_console(settings: &Settings) -> Result<Option<Holder>, SessionError> {
+    let path = console_lock(settings.data_dir.path());
+    current(&path).map_err(|source| SessionError::Lock { path, source })
 }
 
 fn read_holder(file: &mut File) -> Option<Holder> {

@@ -26,10 +26,10 @@ pub mod stores;
 pub mod telemetry;
 
 pub use device_sign_in::DeviceSignIn;
-pub use host::{Host, Recovery};
+pub use host::{Host, Role};
 pub use interrupted::Involvement;
 pub use left_behind::{Planned, ignore_local_state};
-pub use lock::{DataLock, Holder, current};
+pub use lock::{DataLock, Holder, current, open_console};
 pub use need::Need;
 pub use neighbours::running_command;
 

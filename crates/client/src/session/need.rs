@@ -9,6 +9,8 @@ pub enum Need {
     Check,
     /// Read access. A missing store is not created.
     Read,
+    /// Read access through the console, if one is open: the command asks for a link to it.
+    Console,
     /// Read access, and the right to resume the operation that the command follows.
     Follow,
     /// Write access that resumes only the operations which the command has canceled, and only after it has.

@@ -19,6 +19,8 @@ pub struct InterruptedOperation {
     pub environment: Option<String>,
     /// Whether ending it changes no object, because it comes from a backup or is canceled by force.
     pub is_inert: bool,
+    /// Whether a cancel of it is requested.
+    pub is_canceled: bool,
 }
 
 impl InterruptedOperation {
@@ -26,9 +28,16 @@ impl InterruptedOperation {
         let entry = reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
         // A damaged entry records no project, and must not keep every command from starting.
         let about = entry.and_then(|entry| read_entry::<Provenance>(entry).ok()).unwrap_or_default();
-        let is_forced = matches!(reader.cancel_request(&record.id).await, Ok(Some(true)));
-        let is_inert = is_forced || is_restored(&record);
-        Ok(Self { record, project: about.report.project, environment: about.report.environment, is_inert })
+        let cancel = reader.cancel_request(&record.id).await.ok().flatten();
+        let is_inert = cancel == Some(true) || is_restored(&record);
+        let is_canceled = cancel.is_some();
+        Ok(Self {
+            record,
+            project: about.report.project,
+            environment: about.report.environment,
+            is_inert,
+            is_canceled,
+        })
     }
 
     /// Whether a command without a server may resume it, in this project and environment. The command's credentials may be

@@ -38,8 +38,16 @@ fn the_console_opens_without_any_set_up() {
     let overview = send(address, "GET /api/v1/overview", cookie.expect(&signed_in), "");
     assert!(overview.ends_with(r#"{"stacks":[]}"#), "{overview}");
 
+    // A command runs beside it with its own variables, and the console shows its operation.
+    home.write("kb.yaml", "resources:\n  Kb:\n    type: memory\n    properties: { name: kb }\n");
+    let broken = [("FORMATION_RESOURCE_TYPES_CONFIG", "missing.json")];
+    assert!(home.run_with(&["list-formations"], &broken).stderr.contains("missing.json"));
+    home.deploy("notes", "kb.yaml", &[]);
+    let overview = send(address, "GET /api/v1/overview", cookie.expect(&signed_in), "");
+    assert!(overview.contains("notes"), "{overview}");
+
     let start = format!("http://{address}/ui/#code=");
-    assert!(home.run(&["console"]).ok().stdout.starts_with(&start), "it uses the agent that runs");
+    assert!(home.run(&["console"]).ok().stdout.starts_with(&start), "it uses the console that is open");
     let token = std::fs::read_to_string(home.data().join("admin.token")).expect("the token file");
     let (laptop, url) = (Home::new(), format!("http://{address}"));
     let remote = laptop.run_with(&["console"], &[("FORMWORK_URL", &url), ("FORMWORK_TOKEN", token.trim())]);
