@@ -34,6 +34,7 @@ impl Hooks for Finisher {
                 if let Some(deletion) = forma::emptied(&*self.reader, &stack.id, ending).await? {
                     writes.extend([deletion, crate::deploy::forgotten_guest(&stack.id)]);
                     writes.push(KnownDrift::deletion(&stack.id));
+                    writes.push(crate::deploy::confirmations::deletion(&stack.id));
                 } else {
                     writes.extend(forma::unconfirmed_outputs::confirm(&*self.reader, object, ending).await?);
                 }

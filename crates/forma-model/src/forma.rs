@@ -47,6 +47,9 @@ pub struct Forma {
     pub inputs: Option<SourceInputs>,
     /// The lookups that it was evaluated with.
     pub lookups: Vec<crate::Lookup>,
+    /// For each lookup, its `target` and `arguments` as they were sent, with which a saved plan repeats it. Empty if the
+    /// client has not recorded them.
+    pub lookup_questions: Vec<formwork_core_model::Secret<Json>>,
     /// The API versions of the schema packages that its project has in place of the plugins', by namespace. The client
     /// has checked the declared targets against those packages.
     pub package_versions: BTreeMap<String, Vec<String>>,

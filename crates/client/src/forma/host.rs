@@ -87,7 +87,7 @@ impl FormaHost {
         }
         self.host.keep_trees();
         let (mut forma, warnings) = evaluated?;
-        forma.lookups = self.host.lookups.made();
+        self.host.lookups.add_made(&mut forma);
         self.demand_sound_lookups(&forma)?;
         forma.guard_credentials(formwork_platform::Platform::catalog);
         forma.inputs = Some(SourceInputs::of(&forma, &self.variables()));

@@ -3,7 +3,9 @@
 use super::{Lookups, Source};
 use crate::error::LoadError;
 use formwork_api::{ClientError, Detail, KnownRefusal, LookupRequest};
-use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Json, Path};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Json, Path, Secret,
+};
 use formwork_forma::{Forma, Lookup, LookupKind};
 use pkl_core::host::{ReadError, Resource, ResourceReader};
 use pkl_core::reader::percent_decode_strict;
@@ -86,15 +88,16 @@ impl LookupReader {
         (log.made, log.failure) = (Vec::new(), None);
     }
 
-    /// The distinct lookups since [`begin`](Self::begin).
-    pub(crate) fn made(&self) -> Vec<Lookup> {
-        let mut made = Vec::new();
-        for (_, lookup) in &self.log().made {
-            if !made.contains(lookup) {
-                made.push(lookup.clone());
+    /// Gives a forma the distinct lookups since [`begin`](Self::begin), with their questions.
+    pub(crate) fn add_made(&self, forma: &mut Forma) {
+        for (question, lookup) in &self.log().made {
+            if !forma.lookups.contains(lookup) {
+                forma.lookups.push(lookup.clone());
+                let question =
+                    serde_json::json!({ "target": question.target, "arguments": question.arguments });
+                forma.lookup_questions.push(Secret::new(question));
             }
         }
-        made
     }
 
     /// Runs an evaluation that gets the answers of `first`'s last one, whatever the configuration of its targets.

@@ -18,6 +18,7 @@
 
 pub(crate) mod approval;
 mod assess;
+pub(crate) mod confirmations;
 mod consult;
 mod conventions;
 pub(crate) mod describe;

@@ -37,6 +37,8 @@ pub struct RequestOptions {
     pub review_id: Option<String>,
     /// When the plan was made, if the request applies a saved one. The use case that opens the plan sets it.
     pub saved_at: Option<SavedAt>,
+    /// For a plan file: the number of each stack's latest apply without changes when it was made, by the stack's name.
+    pub saved_confirmations: BTreeMap<String, u64>,
     /// Whether the request only asks if a saved plan or a review would run. It gets every check, and starts nothing.
     pub dry_run: bool,
 }

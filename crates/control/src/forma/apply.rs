@@ -62,6 +62,10 @@ impl Formae {
         let p = &self.planner.clear(p, &project, Purpose::Apply, &request.forma).await?;
         let assessed = self.assess_forma(p, &project, request, Intent::Run).await?;
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
+        if applied.operation.is_none() && !request.options.dry_run {
+            let parts = super::confirmed_parts::of(request, &applied.planned.plan);
+            self.pipeline.assessor.confirm(&project, parts).await?;
+        }
         self.record_files(self.file_changes(&project, request, &applied.planned.warnings).await?).await;
         applied.planned.lookups.clone_from(&request.forma.lookups);
         Ok(applied)

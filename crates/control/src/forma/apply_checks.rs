@@ -4,6 +4,7 @@ use super::FormaPlanner;
 use super::cascade::{self, CascadedChange, RequestScope, demand_asked_for};
 use super::drift::drift_error;
 use super::forced::Forced;
+use super::whole_numbers::WholeNumber;
 use crate::deploy::{Assessment, FrontEndChecks, GuardContext, Intent, RefusalKind};
 use crate::{ApplyForma, ControlError};
 use async_trait::async_trait;
@@ -49,6 +50,25 @@ impl FrontEndChecks for ApplyChecks<'_> {
         if !unforced.is_empty() {
             let error = drift_error(&self.request.forma, context.prepared, &unforced);
             self.planner.refuse_drift(context, error, assessment).await?;
+        }
+        Ok(())
+    }
+
+    async fn check_blockers(
+        &self,
+        context: &GuardContext<'_>,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        let numbers = WholeNumber::all(&self.request.forma);
+        if numbers.is_empty() {
+            return Ok(());
+        }
+        let stacks = &self.planner.stacks;
+        let losses =
+            stacks.losses_by_numbers(&numbers, context.prepared, &assessment.changes, &self.forced).await?;
+        let relabelled = stacks.stacks_relabelled_by_numbers(&numbers, self.request, context.plan).await?;
+        for error in losses.into_iter().chain(relabelled) {
+            assessment.refuse(RefusalKind::Rejected, error);
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use super::address::{Address, find};
 use crate::deploy::{Overwrite, ResourceKey, key_of};
 use crate::{ApplyForma, ControlError, DriftFound, ResourceDrift};
 use formwork_core_model::{Action, Desired, Diagnostic, DiagnosticCode, Mode, Path, Plan, is_target_stack};
-use formwork_forma_model::stack_id;
+use formwork_forma_model::{Forma, stack_id};
 use formwork_rules::shell_word;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,6 +44,16 @@ impl<'r> Forced<'r> {
         let replaced = selection.replace.iter().filter_map(|name| find(name, &addresses, "").ok());
         forced.replaced = replaced.map(|at| keys[at].clone()).collect();
         Ok(forced)
+    }
+
+    /// The whole forma of the request.
+    pub(super) fn forma(&self) -> &Forma {
+        &self.request.forma
+    }
+
+    /// Whether `--replace` names a resource.
+    pub(super) fn replaces(&self, resource: &ResourceKey) -> bool {
+        self.replaced.contains(resource)
     }
 
     /// The resources that may adopt a discovered object only as it is. A plain `--force` is about drift, and so takes over

@@ -5,17 +5,21 @@
 //! by another instance is rejected.
 
 use super::Formae;
+use super::lookups::SavedRead;
 use super::origin::{Origin, Owners};
 use super::saved_destroy::SavedDestroy;
 use super::stacks::NamedStack;
 use super::start::{labels_of, show_or_start};
 use crate::access::stacks::{APPLY, DESTROY};
+use crate::deploy::confirmations::{LatestConfirmations, PartsByStack};
 use crate::deploy::history::Notes;
 use crate::deploy::{
     Arrivals, AssessRequest, Effects, FrontEndWarnings, Intent, PreparedPlan, Preview, Purpose, SavedAt,
     StoredSettings,
 };
-use crate::{AppliedForma, ApplyForma, ControlError, DestroyForma, PlannedForma, Principal, RequestOptions};
+use crate::{
+    AppliedForma, ApplyForma, ControlError, DestroyForma, PlanChange, PlannedForma, Principal, RequestOptions,
+};
 use formwork_core_model::{
     ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
     RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
@@ -102,7 +106,16 @@ struct SealedPart {
     /// The number of the project's latest operation when planning began.
     #[serde(default)]
     after_operation: Option<u64>,
-    /// The request of a destroy, which needs no other member but `after_operation`.
+    /// The latest confirmations of the stacks that it changes.
+    #[serde(default)]
+    confirmations: LatestConfirmations,
+    /// If it changes nothing: the parts of stacks that applying it confirms.
+    #[serde(default)]
+    confirms: PartsByStack,
+    /// The reads of data sources that it repeats.
+    #[serde(default)]
+    reads: Vec<SavedRead>,
+    /// The request of a destroy, which needs no other members but `after_operation` and `confirmations`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     destroy: Option<SavedDestroy>,
 }
@@ -142,6 +155,13 @@ impl Formae {
             self.assess_forma(p, &project, request, intent).await?.preview()?;
         let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
         let file_changes = self.file_changes(&project, request, &shown.warnings).await?;
+        let confirmations = self.confirmations_before(&prepared.plan, &shown.changes).await?;
+        let reads = self.reads_to_repeat(p, request, &prepared.plan, &shown.changes).await?;
+        let confirms = if prepared.plan.is_no_op() {
+            super::confirmed_parts::of(request, &prepared.plan)
+        } else {
+            PartsByStack::new()
+        };
         let public = PublicPart {
             formwork_plan: if request.forma.lookups.is_empty() { FORMAT } else { FORMAT_WITH_LOOKUPS },
             lookups: request.forma.lookups.clone(),
@@ -171,6 +191,9 @@ impl Formae {
             notes: prepared.notes,
             file_changes,
             after_operation,
+            confirmations,
+            confirms,
+            reads,
             destroy: None,
         };
         let text = self.seal_parts(public, &prepared.secrets, &rest)?;
@@ -202,9 +225,19 @@ impl Formae {
                 plan: Plan::clone(&planned.plan),
             };
             let destroy = Some(SavedDestroy::of(request));
-            let rest = SealedPart { after_operation, destroy, ..SealedPart::default() };
+            let confirmations = self.confirmations_before(&planned.plan, &planned.changes).await?;
+            let rest = SealedPart { after_operation, confirmations, destroy, ..SealedPart::default() };
             Ok((planned, self.seal_parts(public, &SecretSlots::new(), &rest)?))
         })
+    }
+
+    async fn confirmations_before(
+        &self,
+        plan: &Plan,
+        changes: &[PlanChange],
+    ) -> Result<LatestConfirmations, ControlError> {
+        let assessor = &self.pipeline.assessor;
+        assessor.latest_confirmations(&plan.project, &assessor.changed_parts(plan, changes)).await
     }
 
     fn seal_parts(
@@ -247,6 +280,7 @@ impl Formae {
             }
             let options = RequestOptions {
                 saved_at: Some(SavedAt::of(rest.after_operation, public.created_at)),
+                saved_confirmations: rest.confirmations,
                 dry_run: request.simulate || request.options.dry_run,
                 ..request.options.for_saved_plan()
             };
@@ -282,6 +316,7 @@ impl Formae {
             }
             demand_rows_unchanged(&public.plan, &rest.used, &rows)?;
             self.demand_lookups_unchanged(&public.plan, &public.lookups).await?;
+            self.demand_answers_unchanged(p, &project, &rest.reads, request.simulate).await?;
             let prepared = PreparedPlan {
                 secrets,
                 observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),
@@ -300,6 +335,9 @@ impl Formae {
                 self.pipeline.assessor.assess(prepared, request, &FrontEndWarnings(Vec::new())).await?;
             let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
             if !options.dry_run {
+                if applied.operation.is_none() {
+                    self.pipeline.assessor.confirm(&project, rest.confirms).await?;
+                }
                 self.record_files(rest.file_changes).await;
             }
             applied.planned.lookups = public.lookups;

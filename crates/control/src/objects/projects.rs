@@ -200,6 +200,7 @@ impl Projects {
                 }
                 formwork_identity::tokens::revoke_all_of(tx, &project)?;
                 crate::deploy::approval::delete_all(tx, &project)?;
+                crate::deploy::confirmations::delete_all(tx, &project)?;
                 crate::deploy::former_secrets::delete_all(tx, &project)?;
                 tx.delete(&crate::deploy::rules::StoredRules::id(&project))?;
                 tx.delete(project.as_str())?;

@@ -156,8 +156,8 @@ impl Reviews {
         Ok(all)
     }
 
-    /// Marks an open review as outdated if it is too old, or another operation has changed one of its stacks. Nothing is
-    /// written.
+    /// Marks an open review as outdated if it is too old, another operation has changed one of its stacks, or an apply has
+    /// confirmed what it changes. Nothing is written.
     async fn refreshed(&self, mut record: ReviewRecord) -> Result<ReviewRecord, ControlError> {
         if !record.doc.status.is_open() {
             return Ok(record);
@@ -170,6 +170,13 @@ impl Reviews {
                 reason =
                     Some(format!("`{stack}` has changed since it was submitted. Submit the plan again."));
             }
+        }
+        if reason.is_none() {
+            let parts = record.doc.changed_parts();
+            let assessor = &self.pipeline.assessor;
+            let confirmed =
+                assessor.later_confirmation(&record.project, &parts, &record.doc.confirmations).await?;
+            reason = confirmed.map(|reason| format!("{reason} Submit the plan again."));
         }
         if reason.is_some() {
             (record.doc.status, record.doc.reason) = (ReviewStatus::Outdated, reason);

@@ -145,6 +145,8 @@ impl Reviews {
         for names in [&mut stacks, &mut affected].into_iter().filter(|names| names.is_empty()) {
             names.insert("*".to_owned());
         }
+        let parts = self.pipeline.assessor.changed_parts(plan, &planned.changes);
+        let confirmations = self.pipeline.assessor.latest_confirmations(&plan.project, &parts).await?;
         Ok(ReviewDoc {
             status: ReviewStatus::Pending,
             command: request.command().to_owned(),
@@ -153,6 +155,8 @@ impl Reviews {
             environment: None,
             formation: None,
             after,
+            parts: Some(parts),
+            confirmations,
             affected,
             changes: Provenance::count(plan),
             submitter: self.participant(p).await?,

@@ -32,6 +32,7 @@ mod secrecy;
 mod shared_targets;
 mod state;
 mod unread;
+mod whole_numbers;
 mod world;
 
 use formwork_control::{

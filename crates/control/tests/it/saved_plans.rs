@@ -106,6 +106,74 @@ async fn an_update_is_outdated_only_by_an_apply_that_declares_its_resource() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_apply_without_changes_outdates_the_plans_that_do_more_than_create() {
+    let world = World::with(Cloud::default(), forma("a", 2)).await;
+    let mut expiring = forma("a", 2);
+    expiring["Stacks"][0]["Policies"] = json!([{ "Type": "ttl", "TTLSeconds": 60, "OnDependents": "abort" }]);
+    let mut rotated = forma("a", 2);
+    rotated["Targets"][0]["Config"]["Token"] = "another".into();
+    let mut stale = Vec::new();
+    for edited in [forma("a", 1), valued(2, NEW), expiring, rotated] {
+        stale.push(save(&world, edited).await);
+    }
+    let what = DestroySelector::Stack("a".to_owned());
+    let destroy = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
+    stale.push(world.control.formae().seal_destroy(&world.admin, destroy).await.unwrap().1);
+    // The new resource comes first, which gives the others new positions.
+    let mut inserting = forma("a", 3);
+    inserting["Resources"].as_array_mut().unwrap().rotate_right(1);
+    let creation = save(&world, inserting).await;
+
+    world.control.formae().plan(&world.admin, &world.request(forma("a", 2))).await.unwrap();
+    for text in &stale {
+        apply_saved(&world, text, true).await.unwrap();
+    }
+    let applied = world.control.formae().apply(&world.admin, world.request(forma("a", 2))).await.unwrap();
+    assert_eq!(applied.operation, None);
+    for text in &stale {
+        assert_outdated(&world, text).await;
+    }
+    apply_saved(&world, &save(&world, forma("a", 1)).await, true).await.unwrap();
+    apply_saved(&world, &creation, false).await.unwrap();
+    assert_eq!(world.cloud().objects.len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_apply_without_changes_outdates_no_plan_for_resources_that_it_leaves_out() {
+    let world = World::with(Cloud::default(), forma("a", 2)).await;
+    let removal = save(&world, forma("a", 1)).await;
+    let selecting = |selection: Json| {
+        let mut declared = forma("a", 2);
+        declared["Selection"] = selection;
+        world.request(declared)
+    };
+    for request in [
+        ApplyForma { mode: Mode::Patch, ..world.request(forma("a", 1)) },
+        selecting(json!({ "Only": ["a0"] })),
+        selecting(json!({ "Exclude": ["a1"] })),
+    ] {
+        assert_eq!(world.control.formae().apply(&world.admin, request).await.unwrap().operation, None);
+        apply_saved(&world, &removal, true).await.unwrap();
+    }
+    world.control.formae().apply(&world.admin, selecting(json!({ "Only": ["a1"] }))).await.unwrap();
+    assert_outdated(&world, &removal).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_empty_plan_file_outdates_a_review_once_it_is_applied() {
+    let world = World::with(Cloud::default(), forma("a", 2)).await;
+    let reviews = world.control.reviews();
+    let proposal = Proposal::Apply(world.request(forma("a", 1)));
+    let submission = Submission { proposal, plan_hash: None, environment: None };
+    let id = reviews.submit(&world.admin, submission, |_| Json::Null).await.unwrap().id;
+    let empty = save(&world, forma("a", 2)).await;
+    for (simulate, status) in [(true, ReviewStatus::Pending), (false, ReviewStatus::Outdated)] {
+        apply_saved(&world, &empty, simulate).await.unwrap();
+        assert_eq!(reviews.get(&world.admin, &id).await.unwrap().status, status);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_saved_template_is_outdated_by_a_deploy_of_the_old_one() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
     let formations = world.control.formations();

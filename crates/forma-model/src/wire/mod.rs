@@ -76,6 +76,8 @@ struct Document {
     #[serde(default)]
     lookups: Vec<crate::Lookup>,
     #[serde(default)]
+    lookup_questions: Vec<Json>,
+    #[serde(default)]
     package_versions: BTreeMap<String, Vec<String>>,
 }
 
@@ -195,6 +197,11 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
         selection: document.selection,
         inputs: document.source_inputs,
         lookups: document.lookups,
+        lookup_questions: document
+            .lookup_questions
+            .into_iter()
+            .map(formwork_core_model::Secret::new)
+            .collect(),
         package_versions: document.package_versions,
         description: document.description.map(|said| Description { text: said.text, confirm: said.confirm }),
         properties: document.properties.unwrap_or_default(),

@@ -62,6 +62,10 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
         Secrets::Clear => json!(forma.properties),
         Secrets::Masked => json!(forma.shown_variables()),
     };
+    let questions = match secrets {
+        Secrets::Clear => listed(forma.lookup_questions.iter().map(|question| question.expose().clone())),
+        Secrets::Masked => Json::Null,
+    };
     let known = |list: &[crate::Named]| list.iter().map(|named| json!(named.label)).collect::<Vec<_>>();
     present([
         (
@@ -84,6 +88,7 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
             json!(Some(&forma.package_versions).filter(|all| secrets == Secrets::Clear && !all.is_empty())),
         ),
         ("Lookups", json!(Some(&forma.lookups).filter(|all| !all.is_empty()))),
+        ("LookupQuestions", questions),
         ("Selection", json!((forma.selection != crate::Selection::default()).then_some(&forma.selection))),
     ])
 }

@@ -12,6 +12,7 @@ pub(super) fn declared(forma: &Forma) -> Json {
     document["Schemas"].take();
     document["SourceInputs"].take();
     document["Lookups"].take();
+    document["LookupQuestions"].take();
     document
 }
 

@@ -83,7 +83,10 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
     life.write("names.txt", "b c");
     life.run(0, "plan --plan-out saved");
     life.write("names.txt", "d");
+    assert!(life.run(3, "apply --plan saved --yes").contains("has changed since"));
+    life.write("names.txt", "b c");
     assert!(life.run(0, "apply --plan saved --yes").contains(r#"content = "b c""#));
+    life.write("names.txt", "d");
     assert_eq!(["a.out", "c.out", "d.out"].map(|it| life.read(it).is_some()), [false, true, false]);
     assert!(life.run(0, "eval main.pkl").contains("d.out"));
 

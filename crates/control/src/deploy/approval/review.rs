@@ -1,8 +1,9 @@
 //! The stored record of a review. Its plan and its encrypted request are objects of their own, since they can be large.
 
 use super::Requirement;
+use crate::deploy::confirmations::{LatestConfirmations, PartsByStack, StackParts};
 use crate::{ClientReport, ControlError};
-use formwork_core_model::{ActorId, OperationId, PlanHash, ProjectId, StackId, Timestamp, WireCode};
+use formwork_core_model::{Action, ActorId, OperationId, PlanHash, ProjectId, StackId, Timestamp, WireCode};
 use formwork_store_core::{
     ListQuery, ObjectWrite, Original, Reader, Record, StoredObject, StoredRecord, UnreadableRecord,
 };
@@ -81,6 +82,11 @@ pub(crate) struct ReviewDoc {
     pub(crate) formation: Option<StackId>,
     /// The stacks that it changes, each with its last operation at the time of submission.
     pub(crate) after: BTreeMap<String, Option<OperationId>>,
+    /// The parts of stacks that it changes; `None` in a review of release 0.2.0.
+    pub(crate) parts: Option<PartsByStack>,
+    /// The latest confirmations of those stacks at the time of submission.
+    #[serde(default)]
+    pub(crate) confirmations: LatestConfirmations,
     /// The stacks on which an approver needs the permission.
     pub(crate) affected: BTreeSet<String>,
     /// The number of changes, by action.
@@ -98,6 +104,18 @@ impl Record for ReviewDoc {
 }
 
 impl ReviewDoc {
+    /// The parts of stacks that it changes. If they are not recorded, it may change any that it does not only create.
+    pub(crate) fn changed_parts(&self) -> PartsByStack {
+        if let Some(parts) = &self.parts {
+            return parts.clone();
+        }
+        if self.formation.is_some() || self.changes.keys().eq([Action::Create.name()]) {
+            return PartsByStack::new();
+        }
+        let whole = StackParts { settings: true, all_rows: true, ..StackParts::default() };
+        self.after.keys().map(|stack| (stack.clone(), whole.clone())).collect()
+    }
+
     /// Whether its decision meets a stack's requirement.
     pub(crate) fn satisfies(&self, stack: &str, requirement: Requirement) -> bool {
         let is_by_another = |it: &Decision| it.by.owner != self.submitter.owner;

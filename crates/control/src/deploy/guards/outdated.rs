@@ -1,4 +1,4 @@
-//! A saved plan does not run once a later operation has had the last word on what it changes.
+//! A saved plan does not run once a later operation, or an apply without changes, has had the last word on what it changes.
 //!
 //! The revisions of the rows do not show that. An apply that declares a resource again as it is leaves its row alone, and
 //! an older plan would still delete it.
@@ -15,7 +15,10 @@ const MAX_LATER: usize = 100;
 
 /// # Errors
 /// `PLAN_OUTDATED`.
-pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Result<(), ControlError> {
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
     let Some(saved_at) = context.options.saved_at else { return Ok(()) };
     let plan = context.plan;
     let steps = plan.steps.iter().filter(|step| changes_state(step) && !is_target_stack(&step.stack));
@@ -29,6 +32,11 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
             return Err(ControlError::new(WireCode::PlanOutdated, message));
         }
     }
+    let parts = context.assessor.changed_parts(plan, &assessment.changes);
+    let saved = &context.options.saved_confirmations;
+    if let Some(reason) = context.assessor.later_confirmation(&plan.project, &parts, saved).await? {
+        return Err(ControlError::new(WireCode::PlanOutdated, format!("{reason} Plan again.")));
+    }
     // A run learns this from the transaction that begins it.
     if context.options.dry_run && has_changed_record(context).await? {
         let message = "The settings of a stack or a policy changed since the plan was made. Plan again.";
@@ -38,7 +46,7 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
 }
 
 /// Whether a later operation on a stack outdates the plan. Any does if the plan removes something there, or changes the
-/// stack's settings. Otherwise only one that has planned a row which the plan changes, even as unchanged.
+/// stack's settings or a target. Otherwise only one that has planned a row which the plan changes, even as unchanged.
 async fn is_overtaken(
     context: &GuardContext<'_>,
     stack: &PlannedStack,
@@ -47,7 +55,11 @@ async fn is_overtaken(
 ) -> Result<bool, ControlError> {
     let GuardContext { plan, assessor, .. } = *context;
     let has_settings = stack.metadata.is_some() && assessor.conventions.shares_targets(&stack.id);
-    let yields_to_any = has_settings || plan.steps.iter().any(|step| step.stack == stack.id && removes(step));
+    let changes_target =
+        |step: &Step| is_target_stack(&step.stack) && matches!(step.action, Action::Update | Action::Replace);
+    let yields_to_any = has_settings
+        || plan.steps.iter().any(changes_target)
+        || plan.steps.iter().any(|step| step.stack == stack.id && removes(step));
     if !yields_to_any && changed.is_empty() {
         return Ok(false);
     }

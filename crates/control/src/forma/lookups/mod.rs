@@ -1,23 +1,27 @@
 //! Lookups: data sources and outputs that a forma reads while the client evaluates it.
 //!
 //! The client asks for each one, and sends the answers back with the forma. A plan is made from the evaluated forma
-//! alone and never repeats a lookup, so it cannot differ from the one that was shown.
+//! alone, so it cannot differ from the one that was shown. A saved plan repeats lookups only to find out that it is outdated.
 //!
 //! | file | job |
 //! |---|---|
 //! | `data.rs`, `outputs.rs` | answer a lookup |
 //! | `outdated.rs` | compare the outputs that a saved plan has looked up with the present ones |
+//! | `saved_reads.rs`, `answers.rs` | do the same for data sources |
 //! | `values.rs` | the form in which values leave the server |
 //! | `records.rs` | the lookups of a plan, and those that a stack keeps |
 
+mod answers;
 mod data;
 mod outdated;
 mod outputs;
 mod records;
+mod saved_reads;
 mod values;
 
 pub(crate) use outputs::WantedOutputs;
 pub(super) use records::{cover, demand_undisturbed, kept};
+pub(super) use saved_reads::SavedRead;
 
 use crate::ControlError;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Secret};

@@ -1,7 +1,4 @@
 //! Rejects a saved plan that would change an existing object on the strength of outputs which have changed since.
-//!
-//! Data sources are not asked again. Many answer differently each time or for each caller, and which of their attributes
-//! the forma has used is not known.
 
 use super::WantedOutputs;
 use crate::ControlError;

@@ -67,6 +67,34 @@ impl Scene {
         World::reconciling(wire::from_json(forma, &self.project).unwrap())
     }
 
+    /// A forma without the resource `b`, which has looked up `x`.
+    async fn removing_b(&self) -> ApplyForma {
+        let mut forma = forma(&json!({ "a": {} }));
+        forma["Lookups"] = json!([self.look_up(named("x".into())).await.unwrap()]);
+        forma["LookupQuestions"] = json!([{ "target": "here", "arguments": { "name": "x" } }]);
+        World::reconciling(wire::from_json(forma, &self.project).unwrap())
+    }
+
+    async fn apply_saved(&self, text: &str, simulate: bool) -> Result<(), ControlError> {
+        let options = RequestOptions::default();
+        let request = ApplyPlanFile { project_id: None, text: text.to_owned(), simulate, options };
+        match self.control.formae().apply_plan_file(&self.admin, request).await?.operation {
+            Some(operation) => self.control.operations().wait(&operation).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Asserts that a plan is outdated while the data source has another region, and only then.
+    async fn assert_follows_region(&self, text: &str) {
+        let region = std::mem::replace(&mut self.provider.cloud().region, "changed".to_owned());
+        for simulate in [true, false] {
+            assert_eq!(self.apply_saved(text, simulate).await.unwrap_err().code, WireCode::PlanOutdated);
+        }
+        assert_eq!(self.writes(), [""; 0]);
+        self.provider.cloud().region = region;
+        self.apply_saved(text, false).await.unwrap();
+    }
+
     async fn run(&self, request: ApplyForma) {
         let operation = self.control.formae().apply(&self.admin, request).await.unwrap().operation.unwrap();
         self.control.operations().wait(&operation).await.unwrap();
@@ -222,4 +250,40 @@ async fn a_forma_cannot_change_what_it_has_looked_up() {
     let warnings = formae.destroy(&scene.admin, &destroy).await.unwrap().planned.warnings;
     let messages: Vec<&str> = warnings.iter().map(|it| it.message.as_str()).collect();
     assert_eq!(messages, ["The outputs of the stack `s` were looked up by `reader`"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_saved_delete_is_outdated_by_another_answer_but_not_by_another_time() {
+    let scene = Scene::with(&json!({ "a": {}, "b": {} })).await;
+    scene.provider.cloud().clock = Some(tokio::time::Instant::now());
+    let (_, text) = scene.control.formae().seal_plan(&scene.admin, &scene.removing_b().await).await.unwrap();
+    tokio::time::sleep(std::time::Duration::from_secs(3600)).await;
+    scene.assert_follows_region(&text).await;
+    assert_eq!(scene.writes(), ["delete b"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_saved_replacement_is_outdated_only_by_an_attribute_that_it_refers_to() {
+    let declared = |attribute| json!({ "d": { "name": "x" }, "a": { "zone": to("d", attribute) } });
+    let scene = Scene::with(&declared("region")).await;
+    let formae = scene.control.formae();
+    "north".clone_into(&mut scene.provider.cloud().region);
+    let (_, text) = formae.seal_plan(&scene.admin, &scene.request(&declared("region"))).await.unwrap();
+    scene.assert_follows_region(&text).await;
+    assert_eq!(scene.writes(), ["delete a", "create a"]);
+
+    let (_, text) = formae.seal_plan(&scene.admin, &scene.request(&declared("name"))).await.unwrap();
+    "south".clone_into(&mut scene.provider.cloud().region);
+    scene.apply_saved(&text, false).await.unwrap();
+    assert_eq!(scene.writes(), ["delete a", "create a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_does_not_save_a_read_that_its_author_may_not_make() {
+    let scene = Scene::with(&json!({ "a": {}, "b": {} })).await;
+    let request = scene.removing_b().await;
+    let planner = scene.allowed("stacks:PlanStack", "*");
+    scene.control.formae().plan(&planner, &request).await.unwrap();
+    let refused = scene.control.formae().seal_plan(&planner, &request).await.unwrap_err();
+    assert_eq!(refused.code, WireCode::Forbidden);
 }

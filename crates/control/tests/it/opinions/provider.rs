@@ -31,6 +31,8 @@ pub(super) struct Cloud {
     /// Each call, as `verb label`.
     pub(super) calls: Vec<String>,
     pub(super) region: String,
+    /// If set, the data source also returns the seconds since then.
+    pub(super) clock: Option<tokio::time::Instant>,
     pub(super) scope: String,
     /// Whether its targets lead to another account than before.
     pub(super) is_elsewhere: bool,
@@ -280,7 +282,10 @@ impl ResourcePlugin for Provider {
         request: DataRequest,
     ) -> Result<DataResult, PluginError> {
         let cloud = self.called("data", context);
-        let values = json!({ "name": request.properties.expose()["name"], "region": cloud.region, "token": "secret-of-the-place" });
+        let mut values = json!({ "name": request.properties.expose()["name"], "region": cloud.region, "token": "secret-of-the-place" });
+        if let Some(start) = cloud.clock {
+            values["time"] = start.elapsed().as_secs().into();
+        }
         Ok(DataResult::new(Secret::new(values), vec![Path::of(["token"])]))
     }
 }
