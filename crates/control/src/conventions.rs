@@ -5,7 +5,7 @@ use crate::forma::policies::users_of;
 use crate::forma::stacks::{all_stacks, stack_ids};
 use crate::formation::{FormationStatus, live_formations};
 use crate::services::Services;
-use crate::{ControlError, Principal, SettingChange, access};
+use crate::{ControlError, EnvironmentName, Principal, SettingChange, access};
 use async_trait::async_trait;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
 use formwork_forma_model::{Annotations, is_forma_stack, stack_id};
@@ -33,6 +33,15 @@ impl StackConventions for FrontEndConventions {
         project: &ProjectId,
     ) -> Result<Vec<StackId>, ControlError> {
         stack_ids(reader, project).await
+    }
+
+    async fn stack_environments(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, EnvironmentName>, ControlError> {
+        let stacks = all_stacks(reader, project).await?.into_iter();
+        Ok(stacks.filter_map(|record| Some((record.id, record.doc.source_environment?))).collect())
     }
 
     async fn stack_names(

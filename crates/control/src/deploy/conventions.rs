@@ -1,6 +1,6 @@
 //! The rules about stacks that differ between front ends, as the deploy pipeline needs them.
 
-use crate::ControlError;
+use crate::{ControlError, EnvironmentName};
 use async_trait::async_trait;
 use formwork_core_model::{Json, Plan, PlannedStack, ProjectId, StackId};
 use formwork_store_core::Reader;
@@ -21,6 +21,13 @@ pub(crate) trait StackConventions: Sync {
         reader: &dyn Reader,
         project: &ProjectId,
     ) -> Result<Vec<StackId>, ControlError>;
+
+    /// The environments of those stacks, as far as they have one.
+    async fn stack_environments(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<BTreeMap<StackId, EnvironmentName>, ControlError>;
 
     /// The names of all stacks of a project, formations included.
     async fn stack_names(

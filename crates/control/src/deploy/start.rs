@@ -72,6 +72,7 @@ impl Starter {
         let facts = assessment.facts;
         if !prepared.needs_operation(self.conventions) {
             self.locator.record_places(&prepared, &facts.places).await?;
+            self.locator.store_displacements(&prepared.plan.project, facts.displacements).await?;
             return Ok(Started { operation: None, shown });
         }
         let audit = audit_records(request, &operation, &shown, &facts);
@@ -117,6 +118,9 @@ impl Starter {
             .owners_elsewhere(clearance, (&plan, &secrets), &minted, &facts.decided_steps)
             .await?;
         records.extend(self.locator.place_writes((&plan, &rows), &facts.places, &minted).await?);
+        for (target, record) in &facts.displacements {
+            records.extend(record.writes(&plan.project, target));
+        }
         Ok(BeginRequest {
             id: operation.id.clone(),
             kind: operation.kind,

@@ -324,6 +324,7 @@ impl Formae {
                 records,
                 notes: rest.notes,
                 known_places: rest.places.into(),
+                was_saved_with_takeover: rest.origin.as_ref().is_some_and(Origin::may_take_over),
                 ..PreparedPlan::new(public.plan.into(), public.plan_hash, rows)
             };
             let request = AssessRequest {

@@ -52,7 +52,7 @@ pub(crate) struct StackDoc {
     pub(super) source_project: Option<String>,
     /// The environment of that project which it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) source_environment: Option<EnvironmentName>,
+    pub(crate) source_environment: Option<EnvironmentName>,
     /// The forma of the last reconcile that changed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_file: Option<String>,

@@ -2,8 +2,11 @@
 
 use crate::effects::{allow, with};
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyForma, ApplyPlanFile, EnvironmentName, RequestOptions};
+use formwork_control::{
+    ApplyForma, ApplyPlanFile, ControlError, DestroyForma, DestroySelector, EnvironmentName, RequestOptions,
+};
 use formwork_core_model::{ErrorCode, Json};
+use formwork_plugin::Scope;
 use serde_json::json;
 
 /// The stack of an environment, at a target whose `User` changes in place.
@@ -24,6 +27,86 @@ impl World {
         let applied = self.control.formae().apply(&self.admin, request).await.unwrap();
         self.succeeds(&applied.operation.unwrap()).await;
     }
+
+    async fn take_over(&self, environment: &str, user: &str) {
+        let mut request = self.request_in(environment, user);
+        request.options.take_over = true;
+        if let Some(operation) = self.control.formae().apply(&self.admin, request).await.unwrap().operation {
+            self.succeeds(&operation).await;
+        }
+    }
+
+    async fn destroy_in(&self, environment: &str, take_over: bool) -> Result<(), ControlError> {
+        let what = DestroySelector::Stack(format!("a-{environment}"));
+        let environment = Some(EnvironmentName::new(environment).unwrap());
+        let options = RequestOptions { environment, take_over, ..RequestOptions::default() };
+        let request = DestroyForma { project_id: None, what, simulate: false, options };
+        self.succeeds(&self.control.formae().destroy(&self.admin, &request).await?.operation.unwrap()).await;
+        Ok(())
+    }
+}
+
+#[track_caller]
+fn assert_displaced<T: std::fmt::Debug>(outcome: Result<T, ControlError>, address: &str) {
+    let found = outcome.unwrap_err().diagnostics;
+    assert_eq!(found[0].precise_code, Some(ErrorCode::WrongCluster), "{found:?}");
+    assert!(format!("{found:?}").contains(&format!("formwork state rm {address}")), "{found:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_destroy_waits_until_a_target_that_was_taken_over_is_pointed_back() {
+    let world = World::with(Cloud::default(), json!({})).await;
+    world.run_request(world.request_in("prod", "prod")).await;
+    world.take_over("dev", "dev").await;
+    for take_over in [false, true] {
+        assert_displaced(world.destroy_in("prod", take_over).await, "a-prod/a-prod0");
+    }
+    world.take_over("prod", "prod").await;
+    assert_displaced(world.destroy_in("dev", false).await, "a-dev/a-dev0");
+    world.destroy_in("prod", false).await.unwrap();
+    assert_eq!(world.provider.names(), ["a-dev0"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_apply_with_the_same_settings_accepts_a_target_that_was_taken_over() {
+    let world = World::with(Cloud::default(), json!({})).await;
+    world.run_request(world.request_in("prod", "first")).await;
+    world.take_over("dev", "second").await;
+    world.control.formae().apply(&world.admin, world.request_in("prod", "second")).await.unwrap();
+    world.destroy_in("prod", false).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_scope_is_accepted_by_each_environment_and_a_new_user_needs_no_consent() {
+    let world = World::with(Cloud::default(), json!({})).await;
+    let switch_to =
+        |place: &'static str| world.cloud().on_scope = Some(Box::new(move |_| Ok(Scope::new(place))));
+    switch_to("one");
+    world.run_request(world.request_in("test", "first")).await;
+    world.run_request(world.request_in("prod", "first")).await;
+    world.take_over("dev", "second").await;
+    world.destroy_in("test", false).await.unwrap();
+
+    switch_to("two");
+    world.take_over("dev", "second").await;
+    assert_displaced(world.destroy_in("prod", false).await, "a-prod/a-prod0");
+    let applied = world.control.formae().apply(&world.admin, world.request_in("prod", "second")).await;
+    assert_displaced(applied, "a-prod/a-prod0");
+    world.take_over("prod", "second").await;
+    world.destroy_in("prod", false).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_stack_of_the_environment_is_refused_only_an_object_that_is_missing() {
+    let world = World::with(Cloud::default(), json!({})).await;
+    for (stack, user) in [("found", "first"), ("lost", "first"), ("other", "second")] {
+        world.apply(as_user(stack, user)).await.unwrap();
+    }
+    world.cloud().objects.retain(|name, _| name.as_str() != "a-lost0");
+    world.destroy(DestroySelector::Stack("a-found".to_owned())).await;
+    let what = DestroySelector::Stack("a-lost".to_owned());
+    let request = DestroyForma { project_id: None, what, simulate: true, options: RequestOptions::default() };
+    assert_displaced(world.control.formae().destroy(&world.admin, &request).await, "a-lost/a-lost0");
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,6 +3,7 @@
 use crate::ControlError;
 use crate::deploy::approval::AppliedReview;
 use crate::deploy::host::UncheckedTargets;
+use crate::deploy::locate::displacement::Displacements;
 use crate::deploy::{DeniedAction, Places, PlanChange, ResourceDrift};
 use formwork_core_model::group::Decided;
 use formwork_core_model::{Diagnostic, Failure, NativeId, RowId, StepId, WireCode};
@@ -105,6 +106,8 @@ pub(crate) struct Assessment {
 pub(crate) struct Facts {
     /// Where the plan's targets lead.
     pub(crate) places: Places,
+    /// The changed records of the resources that targets have left behind, by target.
+    pub(in crate::deploy) displacements: BTreeMap<RowId, Displacements>,
     /// Whether another operation holds a lock that the plan needs.
     pub(in crate::deploy) is_locked: bool,
     /// How often the plan requires each action, for the audit log.

@@ -41,6 +41,8 @@ pub(crate) struct PreparedPlan {
     pub(crate) is_unattended: bool,
     /// Whether the decisions about unknown outcomes are given only when it is applied, as for a plan file.
     pub(crate) takes_decisions_later: bool,
+    /// Whether it comes from a plan file that was made with `--take-over`.
+    pub(crate) was_saved_with_takeover: bool,
 }
 
 impl PreparedPlan {
@@ -61,6 +63,7 @@ impl PreparedPlan {
             state_edit: None,
             is_unattended: false,
             takes_decisions_later: false,
+            was_saved_with_takeover: false,
         }
     }
 

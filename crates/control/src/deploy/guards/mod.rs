@@ -37,6 +37,7 @@ guards! {
     effects,
     // At the wrong place, the facts of the other laws describe other objects.
     place,
+    displaced,
     unread,
     adoptions,
     modules,

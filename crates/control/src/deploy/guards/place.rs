@@ -94,7 +94,7 @@ fn taken_over(places: &Places) -> impl Iterator<Item = Diagnostic> {
         let now = Scope::new(arrival.to.clone().unwrap_or_default());
         let message = format!("The target `{name}` {}", Misplaced::words(&now));
         let warning = Diagnostic::warning(DiagnosticCode::AmbiguousName, Path::root(), message)
-            .hint("`--take-over` accepts this for every stack that uses the target");
+            .hint("`--take-over` accepts this for every stack of this environment");
         (arrival.reason == Reason::TakenOver).then(|| warning.refined(ErrorCode::WrongCluster))
     })
 }

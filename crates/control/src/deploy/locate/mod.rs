@@ -1,5 +1,6 @@
 //! Finds the rows of an object or a target, and the cluster, server or account that a target leads to.
 
+pub(super) mod displacement;
 pub(super) mod endpoints;
 pub(super) mod place_records;
 pub(super) mod places;

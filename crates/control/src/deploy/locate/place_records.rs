@@ -2,6 +2,7 @@
 //!
 //! Nothing else replaces the recorded scope of a target that has resources. The engine only fills in a missing one.
 
+use super::displacement::Displacements;
 use super::places::{Arrival, Finding, Places, Reason, known};
 use super::scopes::is_target_named;
 use crate::ControlError;
@@ -124,6 +125,9 @@ pub(crate) async fn scope_records(
         let Some(target) = (ending.rows)(&step.row).filter(|row| seen.insert(row.id.clone())) else {
             continue;
         };
+        if target.current.is_none() {
+            writes.push(Displacements::deletion(&target.id));
+        }
         let stored = match ScopeRecord::read(reader, &target.id).await {
             // A damaged record must not keep the operation from ending. It stays as long as its target does.
             Err(StoreError::Object(DomainError::Unreadable(error))) => {

@@ -1,0 +1,99 @@
+//! The record of the resources that a target has left behind: a request for other stacks has pointed it elsewhere.
+//!
+//! A target has one configuration and one scope for all its stacks, so nothing else shows that some of its resources were
+//! created in another place. `guards/displaced.rs` keeps and enforces the record.
+
+use crate::ControlError;
+use crate::deploy::Locator;
+use formwork_core_model::{Digest, Json, ProjectId, RowId};
+use formwork_store_core::{DomainTx, ObjectWrite, Reader, Record};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Resources that one change of a target has left behind.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::deploy) struct Displacement {
+    pub(in crate::deploy) rows: BTreeSet<RowId>,
+    pub(in crate::deploy) from: FormerPlace,
+    /// Whether even an object that is found may be another one. If not, only one that is missing is in doubt.
+    pub(in crate::deploy) is_strict: bool,
+}
+
+/// The place that a target led to before a change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(in crate::deploy) enum FormerPlace {
+    Scope(String),
+    /// For a target without a scope: the digests of the earlier values of the settings that changed.
+    Settings(BTreeMap<String, Digest>),
+}
+
+/// The displacements of one target.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::deploy) struct Displacements {
+    pub(in crate::deploy) entries: Vec<Displacement>,
+}
+
+impl Record for Displacements {
+    const TYPE: &'static str = "target_displacements";
+    const REMEDY: &'static str = "check where its target leads, and apply with `--take-over`";
+}
+
+impl Displacements {
+    /// A target's record; `None` if it is damaged and `may_replace`.
+    pub(in crate::deploy) async fn of(
+        reader: &dyn Reader,
+        target: &RowId,
+        may_replace: bool,
+    ) -> Result<Option<Self>, ControlError> {
+        match Self::decode_found(reader.object(&record_id(target)).await?) {
+            Ok(record) => Ok(Some(record.map(|record| record.doc).unwrap_or_default())),
+            Err(_) if may_replace => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// The write that deletes a target's record.
+    pub(in crate::deploy) fn deletion(target: &RowId) -> ObjectWrite {
+        ObjectWrite::Delete { id: record_id(target) }
+    }
+
+    /// The writes that store it in place of a target's record.
+    pub(in crate::deploy) fn writes(&self, project: &ProjectId, target: &RowId) -> Vec<ObjectWrite> {
+        let mut writes = vec![Self::deletion(target)];
+        if !self.entries.is_empty() {
+            writes.push(ObjectWrite::Insert(self.new_object(&record_id(target), Some(project))));
+        }
+        writes
+    }
+}
+
+impl Locator {
+    /// Stores the changed records of a plan that needs no operation, by their targets.
+    pub(in crate::deploy) async fn store_displacements(
+        &self,
+        project: &ProjectId,
+        records: BTreeMap<RowId, Displacements>,
+    ) -> Result<(), ControlError> {
+        if records.is_empty() {
+            return Ok(());
+        }
+        let project = project.clone();
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            for (target, record) in &records {
+                let id = record_id(target);
+                tx.delete(&id)?;
+                if !record.entries.is_empty() {
+                    record.insert(tx, &id, Some(&project))?;
+                }
+            }
+            Ok(Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        Ok(())
+    }
+}
+
+fn record_id(target: &RowId) -> String {
+    format!("dsp_{target}")
+}
