@@ -4,6 +4,7 @@ use crate::classify::is_without_effect;
 use crate::durable_state::{End, Key, Phase};
 use crate::live::State;
 use crate::operation::Operation;
+use crate::row_objects::is_same_object;
 use crate::{Act, Answer, CallId, Class, Timer, TimerKey, backoff, classify};
 use formwork_core_model::{
     Action, Attempt, Certainty, Condition, Entry, ErrorCode, Failure, IntentKind, Lookup, NativeId, Object,
@@ -310,6 +311,7 @@ impl Operation {
     }
 
     fn succeed(&mut self, now: Timestamp, key: Key, answer: Answer) {
+        let is_not_found = code_of(&answer) == Some(Code::NotFound);
         let (native_id, properties) = match answer {
             Answer::Success { native_id, properties } => (native_id, properties),
             _ => (None, None),
@@ -324,8 +326,14 @@ impl Operation {
             }
             (_, Some(_)) => {
                 let Some(native_id) = intent.native_id.clone() else { return };
+                // An earlier attempt, or the call that is being polled, may have deleted it.
+                let is_first_answer = intent.attempt == 1 && intent.request_id.is_none();
+                let is_at_target = !intent.target.name.as_str().is_empty();
                 match self.delete_may_land_until(now, key) {
                     Some(until) => self.delete_again(now, key, until),
+                    None if is_not_found && is_first_answer && is_at_target && !key.undo => {
+                        self.settle_not_found(now, key.step, native_id);
+                    }
                     None => self.settle(now, key, Outcome::Absent { native_id }),
                 }
             }
@@ -344,18 +352,18 @@ impl Operation {
         properties: Option<Stored>,
     ) {
         let Some(intent) = self.intent(key) else { return };
-        let deposes = self.replaces(key, &native_id);
         let object = object_of(intent, native_id, properties, Certainty::Certain);
+        let deposes = self.replaces(key, &object);
         self.settle(now, key, Outcome::Present { object: Box::new(object), deposes });
     }
 
     /// Whether a step's object replaces the row's current one. A create never does: it is planned, and
     /// guarded, only if the row's object is gone. Nor does an update that renames the object.
-    pub(crate) fn replaces(&self, key: Key, native_id: &NativeId) -> bool {
+    pub(crate) fn replaces(&self, key: Key, object: &Object) -> bool {
         let before = self.row_of(key.step).and_then(|row| row.current.as_ref());
         let replaces =
             self.step(key.step).is_some_and(|step| step.action != Action::Create && !self.may_rename(step));
-        replaces && before.is_some_and(|before| before.native_id != *native_id)
+        replaces && before.is_some_and(|before| !is_same_object(before, object))
     }
 
     /// Whether a step is an update that keeps its object even if it returns another native id.

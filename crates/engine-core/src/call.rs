@@ -4,7 +4,7 @@ use crate::durable_state::Key;
 use crate::live::{PendingCall, State};
 use crate::operation::Operation;
 use crate::step_properties::{Prepared, comparable_part, digest_part};
-use crate::{Act, Call, CallId, CallKind};
+use crate::{Act, Call, CallId, CallKind, object_for_step};
 use formwork_core_model::{
     Action, ClientToken, Entry, Failure, IntentKind, Lookup, LookupRule, NativeId, Object, OpenIntent,
     Outcome, Ownership, PinnedType, Replacement, Row, Schema, Segment, Step, Stored, Timestamp,
@@ -96,7 +96,7 @@ impl Operation {
             }
             other => other,
         };
-        let object = acted_on(row, kind, &pending_call);
+        let object = acted_on(row, step, kind, &pending_call);
         if object.is_none() && kind != IntentKind::Create {
             return Err(missing_object(step));
         }
@@ -203,11 +203,14 @@ impl Operation {
 }
 
 /// The object that a call acts on; none for a create.
-fn acted_on<'r>(row: &'r Row, kind: IntentKind, pending_call: &PendingCall) -> Option<&'r Object> {
+fn acted_on<'r>(
+    row: &'r Row,
+    step: &Step,
+    kind: IntentKind,
+    pending_call: &PendingCall,
+) -> Option<&'r Object> {
     match pending_call {
-        PendingCall::Delete(native_id) => {
-            row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id)
-        }
+        PendingCall::Delete(native_id) => object_for_step(row, step, native_id),
         PendingCall::Send(_) | PendingCall::Repeat(_) if kind == IntentKind::Update => row.current.as_ref(),
         PendingCall::Send(_) | PendingCall::Repeat(_) => None,
     }

@@ -1,6 +1,7 @@
 //! Applies journal entries to rows. Nothing else changes a row. It is used while running, on replay for rows
 //! that the operation does not store, and to test that a store's rows are the fold of its journal.
 
+use crate::row_objects::{deposed_position, is_same_object};
 use formwork_core_model::{
     Action, Certainty, Entry, Failure, IntentKind, JournalEntry, NativeId, Object, OperationErrorCode,
     Outcome, Plan, Row, RowId, RowStatus, Step, StepId,
@@ -68,8 +69,11 @@ impl Settled<'_> {
             Outcome::Present { object, deposes } => self.present(row, object, *deposes),
             Outcome::Absent { native_id } => self.absent(row, native_id),
             Outcome::Kept { native_id } => {
-                if matches!(self.step.action, Action::Cleanup { .. }) && !self.is_undo() {
-                    row.deposed.retain(|object| object.native_id != *native_id);
+                if matches!(self.step.action, Action::Cleanup { .. })
+                    && !self.is_undo()
+                    && let Some(position) = deposed_position(row, self.step, native_id)
+                {
+                    row.deposed.remove(position);
                 }
             }
             Outcome::NoOp => return self.no_op(row),
@@ -98,7 +102,7 @@ impl Settled<'_> {
             Outcome::Uncertain { failure } => {
                 // This is the second effect in a row that may have happened. Repeating the first with its old
                 // token would only return its old result, so start a new generation.
-                if mark_uncertain(row, acted_on.as_ref()) {
+                if acted_on.is_some_and(|native_id| mark_uncertain(row, self.step, &native_id)) {
                     row.generation = row.generation.next();
                 }
                 if self.was_waiting {
@@ -151,10 +155,10 @@ impl Settled<'_> {
     fn present(&self, row: &mut Row, object: &Object, deposes: bool) {
         let before = row.current.replace(object.clone());
         let fresh = before.is_none();
-        if let Some(before) = before.filter(|before| deposes && before.native_id != object.native_id) {
+        if let Some(before) = before.filter(|before| deposes && !is_same_object(before, object)) {
             depose(row, before);
         }
-        row.deposed.retain(|deposed| deposed.native_id != object.native_id);
+        row.deposed.retain(|deposed| !is_same_object(deposed, object));
         row.generation = row.generation.next();
         row.status = match self.step.action {
             Action::Update | Action::Replace => RowStatus::Updated,
@@ -171,13 +175,12 @@ impl Settled<'_> {
     ///
     /// A new object that may still become ready deposes the old one instead, which stays until it is ready.
     fn add_partial(&self, row: &mut Row, object: &Object) {
-        let works =
-            |current: &Object| self.step.action != Action::Create && current.native_id != object.native_id;
+        let works = |current: &Object| self.step.action != Action::Create && !is_same_object(current, object);
         let has_working = row.current.as_ref().is_some_and(works);
         if has_working && object.certainty != Certainty::Uncertain {
             return depose(row, object.clone());
         }
-        row.deposed.retain(|deposed| deposed.native_id != object.native_id);
+        row.deposed.retain(|deposed| !is_same_object(deposed, object));
         // The earlier failure was about another object.
         row.failure = None;
         if let Some(old) = row.current.replace(object.clone()).filter(|_| has_working) {
@@ -188,9 +191,8 @@ impl Settled<'_> {
 
     fn absent(&self, row: &mut Row, native_id: &NativeId) {
         row.generation = row.generation.next();
-        let deposed_before = row.deposed.len();
-        row.deposed.retain(|object| object.native_id != *native_id);
-        if row.deposed.len() < deposed_before {
+        if let Some(position) = deposed_position(row, self.step, native_id) {
+            row.deposed.remove(position);
             return;
         }
         if row.current.as_ref().is_none_or(|current| current.native_id != *native_id) {
@@ -306,21 +308,22 @@ fn clear_failure(row: &mut Row) -> bool {
 }
 
 /// Marks the object that a call acted on as uncertain. Returns whether it already was.
-fn mark_uncertain(row: &mut Row, acted_on: Option<&NativeId>) -> bool {
-    let mut before = false;
-    let objects = row.current.iter_mut().chain(&mut row.deposed);
-    for object in objects.filter(|object| Some(&object.native_id) == acted_on) {
-        before |= object.certainty == Certainty::Uncertain;
-        if object.certainty == Certainty::Certain {
-            object.certainty = Certainty::Uncertain;
-        }
+fn mark_uncertain(row: &mut Row, step: &Step, native_id: &NativeId) -> bool {
+    let object = match deposed_position(row, step, native_id) {
+        Some(position) => row.deposed.get_mut(position),
+        None => row.current.as_mut().filter(|object| object.native_id == *native_id),
+    };
+    let Some(object) = object else { return false };
+    let was_uncertain = object.certainty == Certainty::Uncertain;
+    if object.certainty == Certainty::Certain {
+        object.certainty = Certainty::Uncertain;
     }
-    before
+    was_uncertain
 }
 
 /// Deposes an object, once.
 fn depose(row: &mut Row, object: Object) {
-    row.deposed.retain(|other| other.native_id != object.native_id);
+    row.deposed.retain(|other| !is_same_object(other, &object));
     row.deposed.push(object);
 }
 

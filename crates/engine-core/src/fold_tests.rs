@@ -350,3 +350,19 @@ fn facts_about_others_change_nothing() {
         assert_eq!(row, before);
     }
 }
+
+#[test]
+fn an_object_with_the_id_of_its_replacement_is_deposed_and_cleaned_up_alone() {
+    let retyped = Object { type_name: "tool".into(), ..object("a") };
+    let moved = Object { target: TargetRev { name: "there".into(), revision: 0 }, ..object("a") };
+    for new in [retyped, moved] {
+        let outcome = Outcome::Present { object: Box::new(new.clone()), deposes: true };
+        let (replaced, _) = settled(row(Some("a")), Action::Replace, Some(IntentKind::Create), outcome);
+        assert_eq!(replaced.deposed, [object("a")]);
+        let cleanup = Action::Cleanup { native_id: Some("a".into()) };
+        let absent = Outcome::Absent { native_id: "a".into() };
+        let (cleaned, _) = settled(replaced, cleanup, Some(IntentKind::Cleanup), absent);
+        assert_eq!(cleaned.current, Some(new));
+        assert!(cleaned.deposed.is_empty());
+    }
+}

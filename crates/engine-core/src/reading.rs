@@ -7,8 +7,8 @@ use crate::step::{adopted, drifted};
 use crate::step_properties::Prepared;
 use crate::{Act, ReadAnswer, Timer, TimerKey};
 use formwork_core_model::{
-    Action, Attempt, Entry, Event, Failure, Guard, OperationErrorCode as Code, Outcome, Plan, RetryRule,
-    Step, StepId, Stored, Timestamp, WireCode,
+    Action, Attempt, Entry, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Plan,
+    RetryRule, Step, StepId, Stored, Timestamp, WireCode,
 };
 use std::sync::Arc;
 
@@ -118,7 +118,7 @@ impl Operation {
         }
         let outcome = match (&step.action, self.doomed(step)) {
             (Action::Delete { .. } | Action::Cleanup { .. }, Some(native_id)) => {
-                Outcome::Absent { native_id }
+                return self.settle_not_found(now, step.id, native_id);
             }
             (Action::Adopt { .. } | Action::Read, _) => Outcome::Failed {
                 failure: Failure::new(
@@ -128,9 +128,15 @@ impl Operation {
             },
             _ => Outcome::Failed { failure: drifted(step, "it was deleted outside Formwork") },
         };
-        let is_removed = step.action == (Action::Delete { replacing: false }) && outcome.is_success();
-        let reported = self.out.events.len();
         self.settle(now, Key::forward(step.id), outcome);
+    }
+
+    /// Ends a delete or a cleanup whose object was gone already.
+    pub(crate) fn settle_not_found(&mut self, now: Timestamp, step: StepId, native_id: NativeId) {
+        let is_removed =
+            self.step(step).is_some_and(|step| step.action == Action::Delete { replacing: false });
+        let reported = self.out.events.len();
+        self.settle(now, Key::forward(step), Outcome::Absent { native_id });
         // The object may only be out of sight, as on a volume that is not mounted, so this is not reported as a delete.
         if is_removed && let Some(event) = self.out.events.get_mut(reported) {
             event.note = Some(format!("{} the object was not found", Event::SHARED));

@@ -41,8 +41,7 @@ impl Operation {
         let intent = self.intent(key)?;
         let capabilities = self.called_capabilities(key).filter(|capabilities| capabilities.read)?;
         let row = self.row_of(key.step)?;
-        let mut objects = row.current.iter().chain(&row.deposed);
-        let object = objects.find(|object| Some(&object.native_id) == intent.native_id.as_ref())?;
+        let object = crate::object_for_step(row, self.step(key.step)?, intent.native_id.as_ref()?)?;
         Some(ReadCall {
             step: key.step,
             type_name: object.type_name.clone(),

@@ -5,7 +5,7 @@ use crate::ignoring::ignored_by;
 use crate::live::{PendingCall, State};
 use crate::operation::Operation;
 use crate::step_properties::{Prepared, Resolver, as_planned, references_changed};
-use crate::{Act, ReadCall};
+use crate::{Act, ReadCall, object_for_step};
 use formwork_core_model::{
     Action, Certainty, Condition, DeletionPolicy, Failure, Guard, NativeId, Object, OpenIntent,
     OperationKind, Outcome, Patch, Plan, Row, SecretKeeping, Step, StepId, Stored, Timestamp,
@@ -306,7 +306,7 @@ impl Operation {
                     (None, _) => row.deposed.last().map(|object| object.native_id.clone()),
                 };
                 let named = named.or_else(|| row.deposed.last().map(|object| object.native_id.clone()));
-                let found = row.deposed.iter().find(|object| Some(&object.native_id) == named.as_ref());
+                let found = named.and_then(|native_id| object_for_step(row, step, &native_id));
                 let Some(object) = found else { return Err(Outcome::NoOp) };
                 if step.deletion_policy != DeletionPolicy::Delete {
                     return Err(Outcome::Kept { native_id: object.native_id.clone() });

@@ -294,9 +294,9 @@ impl Operation {
         };
         let sent = as_seen(&pinned.schema, &intent.sent, &seen);
         let differs = !same(&sent.comparable(), &intent.sent.comparable());
-        let deposes = self.replaces(key, &native_id);
         let certainty = if differs { Certainty::Uncertain } else { Certainty::Certain };
         let object = Object { sent, ..object_of(intent, native_id, Some(seen), certainty) };
+        let deposes = self.replaces(key, &object);
         self.settle(now, key, Outcome::Present { object: Box::new(object), deposes });
     }
 

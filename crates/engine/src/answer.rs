@@ -6,7 +6,8 @@ use formwork_core_model::{Digest, Failure, INPUT_DEPTH, Json, Path, Stored, Wire
 use formwork_engine_core::{Answer, ReadAnswer};
 use formwork_planner::IgnoredChanges;
 use formwork_plugin::{
-    Imported, ListResult, OperationErrorCode, OperationStatus, PluginError, ProgressResult, ReadResult,
+    EXISTED, Imported, ListResult, Operation, OperationErrorCode, OperationStatus, PluginError,
+    ProgressResult, ReadResult,
 };
 use serde_json::json;
 
@@ -68,6 +69,10 @@ pub(crate) fn progress(raw: RawResponse<ProgressResult>, creates: bool, secrecy:
         OperationStatus::Success if creates && result.native_id.is_none() => {
             malformed("the provider reported that it created an object, but returned no native id")
         }
+        OperationStatus::Success if deleted_nothing(&result) => {
+            let code = OperationErrorCode::NotFound;
+            Answer::Failure { code, failure: code_failure(code, None, secrecy.redactor), native_id: None }
+        }
         OperationStatus::Success => Answer::Success {
             native_id: result.native_id,
             properties: result
@@ -82,6 +87,12 @@ pub(crate) fn progress(raw: RawResponse<ProgressResult>, creates: bool, secrecy:
         },
         OperationStatus::Failure => provider_failure(result, secrecy.redactor),
     }
+}
+
+/// Whether a successful delete says that its object was gone already.
+fn deleted_nothing(result: &ProgressResult) -> bool {
+    result.operation == Operation::Delete
+        && result.resource_properties.as_ref().is_some_and(|properties| properties[EXISTED] == false)
 }
 
 /// Interprets the response to a read during an operation.

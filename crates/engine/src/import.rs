@@ -76,6 +76,7 @@ impl Observer {
         import.wants_declaration = wants_declaration;
         let context = CallContext {
             trace: request.trace.clone(),
+            stack: Some(row.stack.clone()),
             label: Some(row.label.clone()),
             ..CallContext::observing(request.project.clone(), request.actor.clone(), self.clock.now())
         };

@@ -1,6 +1,7 @@
 //! The facts about a row that a read of its object needs.
 
 use formwork_core_model::{Label, NativeId, Row, RowId, Step, Stored};
+use formwork_engine_core::object_for_step;
 use formwork_planner::IgnoredChanges;
 
 /// The row that owns the object being read.
@@ -15,7 +16,10 @@ pub(crate) struct OwningRow {
 
 impl OwningRow {
     pub(crate) fn of(row: &Row, native_id: &NativeId, step: Option<&Step>) -> Self {
-        let object = row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id);
+        let object = match step {
+            Some(step) => object_for_step(row, step, native_id),
+            None => row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id),
+        };
         let (sent, ignored) =
             (object.map(|it| it.sent.clone()), step.and_then(|it| IgnoredChanges::of_guard(&it.guard)));
         Self { row: row.id.clone(), label: row.label.clone(), sent, ignored }

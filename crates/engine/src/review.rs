@@ -67,7 +67,7 @@ impl<'a> Subject<'a> {
             }
             (Action::Delete { replacing: false }, _) => (ChangeKind::Delete, row.current.as_ref()?),
             (Action::Cleanup { native_id: Some(id) }, Condition::Always) if deletes => {
-                (ChangeKind::Delete, row.deposed.iter().find(|object| object.native_id == *id)?)
+                (ChangeKind::Delete, formwork_engine_core::object_for_step(row, step, id)?)
             }
             _ => return None,
         };

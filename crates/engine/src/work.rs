@@ -237,7 +237,7 @@ impl Work {
         let OwnerQuery { step, kind, native_id, .. } = query;
         self.spawn(TaskKind::Owners(step, kind), async move {
             let found = match &row {
-                Some(row) => search.find(row, &native_id).await,
+                Some(row) => search.find(row, step, &native_id).await,
                 None => Ok(Vec::new()),
             };
             if let Some(reads) = reads {

@@ -78,8 +78,8 @@ pub(crate) trait LocalType: Send + Sync {
         self.update(site, id, desired)
     }
 
-    /// Deletes an object, if it is there.
-    fn delete(&self, site: &Site, id: &str) -> Result<(), Fault>;
+    /// Deletes an object, if it is there. Returns whether it was.
+    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault>;
 
     /// The ids of what there is.
     fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault>;

@@ -11,10 +11,10 @@ use crate::tls::{CertificateMaker, PrivateKeyMaker};
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, Secret, TypeAbilities, TypeName, WireCode};
 use formwork_plugin::{
-    CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, Fate, FilterCondition,
-    HostPaths, LabelConfig, ListRequest, ListResult, MatchFilter, Operation, PluginError, PluginType,
-    ProgressResult, PropertyProblem, ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest,
-    UpdateRequest, ValidateRequest,
+    CallContext, CallLimits, Contents, ContentsRequest, CreateRequest, DeleteRequest, EXISTED, Fate,
+    FilterCondition, HostPaths, LabelConfig, ListRequest, ListResult, MatchFilter, Operation, PluginError,
+    PluginType, ProgressResult, PropertyProblem, ReadRequest, ReadResult, ResourcePlugin, Scope,
+    ScopeRequest, UpdateRequest, ValidateRequest,
 };
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -256,7 +256,10 @@ impl ResourcePlugin for LocalPlugin {
             found.delete(site, id.as_str())
         };
         Ok(match self.at(&resource_type, target_config, act).await? {
-            Ok(()) => ProgressResult::deleted(native_id),
+            Ok(true) => ProgressResult::deleted(native_id),
+            Ok(false) => {
+                ProgressResult::success(Operation::Delete, native_id, serde_json::json!({ EXISTED: false }))
+            }
             Err(Fault { code, message }) => ProgressResult::failure(Operation::Delete, code, message),
         })
     }

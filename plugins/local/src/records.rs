@@ -97,11 +97,14 @@ impl<'a> Shelf<'a> {
         self.made()?.replace_file(&self.name_of(id)?, bytes.expose(), private(0o600))
     }
 
-    /// Forgets a record, if there is one.
-    pub(crate) fn remove(&self, id: &str) -> Result<(), Fault> {
+    /// Forgets a record, and returns whether there was one.
+    pub(crate) fn remove(&self, id: &str) -> Result<bool, Fault> {
         match (file_name(id), self.opened()?) {
-            (Some(name), Some(directory)) => directory.unlink(&name),
-            _ => Ok(()),
+            (Some(name), Some(directory)) if directory.status(&name)?.is_some() => {
+                directory.unlink(&name)?;
+                Ok(true)
+            }
+            _ => Ok(false),
         }
     }
 
@@ -217,8 +220,8 @@ mod tests {
         }
         assert_eq!(shelf.ids(None, 2).unwrap(), (vec!["a".into(), "b".into()], true));
         assert_eq!(shelf.ids(Some("b"), 2).unwrap(), (vec!["c".into()], false));
-        shelf.remove("a").unwrap();
-        shelf.remove("a").unwrap();
+        assert!(shelf.remove("a").unwrap());
+        assert!(!shelf.remove("a").unwrap());
         assert!(shelf.get("a").unwrap().is_none());
     }
 

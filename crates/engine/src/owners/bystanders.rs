@@ -101,7 +101,8 @@ impl Bystanders {
         query: &OwnerQuery,
     ) -> Option<BoxFuture<'static, ()>> {
         let row = operation.row(&query.row).filter(|_| query.kind != IntentKind::Undo)?;
-        let doomed = row.current.iter().chain(&row.deposed).find(|it| it.native_id == query.native_id)?;
+        let doomed =
+            formwork_engine_core::object_for_step(row, operation.plan().step(query.step)?, &query.native_id)?;
         self.search.plan.types.get(&doomed.type_name).filter(|it| may_overlap(it))?;
         let type_name = doomed.type_name.clone();
         let mut queue = self.queue();

@@ -21,10 +21,10 @@ use crate::targets::ConfigCache;
 pub(crate) use bystanders::Bystanders;
 use evidence::{Likeness, are_alike, compare_records, is_specific, mark, provider_id};
 use formwork_core_model::{
-    ActorId, Failure, Json, NativeId, Object, Observation, PinnedType, Plan, Row, RowId, TypeName, Undo,
-    WireCode, same,
+    ActorId, Failure, Json, NativeId, Object, Observation, PinnedType, Plan, Row, RowId, StepId, TypeName,
+    Undo, WireCode, same,
 };
-use formwork_engine_core::{OtherOwner, namespace_of};
+use formwork_engine_core::{OtherOwner, namespace_of, object_for_step};
 use formwork_plugin::CallContext;
 use formwork_rules::{Backoff, without_id_suffix};
 use formwork_store_core::{OwnedObject, StoreError, StoredObject};
@@ -75,6 +75,12 @@ pub struct OwnerSearch {
 struct Held<'a> {
     row: &'a Row,
     object: &'a Object,
+}
+
+impl Held<'_> {
+    fn is_deposed(self) -> bool {
+        self.row.current.as_ref().is_none_or(|current| !std::ptr::eq(current, self.object))
+    }
 }
 
 /// Why a search has no result.
@@ -147,18 +153,19 @@ impl OwnerSearch {
         }
     }
 
-    /// The other rows whose current objects are, or may be, this object of a row. A deposed object may also be the
-    /// current one of its own row.
+    /// The other rows whose current objects are, or may be, the object that a step deletes from a row. A deposed object
+    /// may also be the current one of its own row.
     ///
     /// # Errors
     /// The store fails, or an object that may be the same cannot be read.
     pub fn find<'a>(
         &'a self,
         row: &'a Row,
+        step: StepId,
         native_id: &'a NativeId,
     ) -> BoxFuture<'a, Result<Vec<OtherOwner>, Failure>> {
         Box::pin(async move {
-            let object = row.current.iter().chain(&row.deposed).find(|it| it.native_id == *native_id);
+            let object = self.plan.step(step).and_then(|step| object_for_step(row, step, native_id));
             let Some((object, pinned)) =
                 object.and_then(|it| Some((it, self.plan.types.get(&it.type_name)?)))
             else {
@@ -191,10 +198,15 @@ impl OwnerSearch {
             let owned =
                 OwnedObject { native_id: object.native_id.clone(), type_name: object.type_name.clone() };
             candidates.extend(reader.owners(&owned).await?);
-            candidates.remove(&own.id);
+            if !doomed.held.is_deposed() {
+                candidates.remove(&own.id);
+            }
         }
         if self.indexed.contains(&object.type_name) {
             candidates.extend(self.similar(doomed).await?);
+        }
+        if !candidates.is_empty() && self.is_unshared(doomed).await {
+            return Ok(Vec::new());
         }
         let mut owners = Vec::new();
         for id in candidates {
@@ -216,7 +228,7 @@ impl OwnerSearch {
         let echo = object.echo.comparable();
         let Some(stored) = mark(doomed.pinned, &echo) else { return Ok(Vec::new()) };
         self.loaded().await?;
-        let is_deposed = row.current.as_ref().is_none_or(|it| it.native_id != object.native_id);
+        let is_deposed = doomed.held.is_deposed();
         let others = |key: Key| -> Vec<RowId> {
             let index = self.index();
             let rows = index.rows(&object.type_name, key).filter(|id| is_deposed || **id != row.id);

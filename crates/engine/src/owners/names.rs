@@ -3,8 +3,8 @@
 //!
 //! A name comes from the plugin, or from the declared properties that an object's id consists of.
 
-use super::OwnerSearch;
 use super::places::config;
+use super::{Doomed, OwnerSearch};
 use formwork_core_model::{
     Json, Object, Path, PinnedType, Planned, PlannedLeaf, Row, RowId, Schema, StackId, Stored, StoredLeaf,
     TargetName, Tree, TypeAbilities, TypeCapabilities, TypeName, TypeRules, canonical, same,
@@ -160,6 +160,20 @@ impl OwnerSearch {
         let index = self.names();
         let all = given.into_iter().zip(subjects);
         all.map(|(names, subject)| names.unwrap_or_else(|| index.derived_names(subject))).collect()
+    }
+
+    /// Whether a plugin says that no other resource has an object, whatever its id is. Two timers that start in the same
+    /// second have one id, and are two objects.
+    pub(super) async fn is_unshared(&self, doomed: &Doomed<'_>) -> bool {
+        let object = doomed.held.object;
+        if !doomed.pinned.abilities.plans || self.plan.is_group(&object.type_name) {
+            return false;
+        }
+        let subject =
+            Subject { type_name: object.type_name.clone(), properties: described(object), target: None };
+        let identities = self.identities(&[&subject]).await;
+        !identities.is_empty()
+            && identities.iter().all(|identity| identity.has_generated_name && identity.attributes.is_empty())
     }
 
     async fn identities(&self, subjects: &[&Subject]) -> Vec<ObjectIdentity> {

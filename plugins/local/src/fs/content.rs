@@ -180,7 +180,7 @@ impl<'a> Spellings<'a> {
 
     /// Forgets a file.
     pub(super) fn forget(&self, path: &FilePath) -> Result<(), Fault> {
-        self.0.remove(&id_of(path))
+        self.0.remove(&id_of(path)).map(drop)
     }
 }
 

@@ -97,8 +97,8 @@ impl LocalType for DirectoryType {
         Self::object(&directory)
     }
 
-    fn delete(&self, site: &Site, id: &str) -> Result<(), Fault> {
-        let Some(directory) = Self::find(site, id)? else { return Ok(()) };
+    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault> {
+        let Some(directory) = Self::find(site, id)? else { return Ok(false) };
         let path = directory.path().clone();
         if path.is_root() {
             return Err(Fault::invalid("the target's root cannot be deleted"));
@@ -116,8 +116,8 @@ impl LocalType for DirectoryType {
         directory.sweep()?;
         let removed = site.root.parent_of(&path).and_then(|parent| parent.remove_directory(path.name()));
         match removed {
-            Err(fault) if fault.code == OperationErrorCode::NotFound => Ok(()),
-            removed => removed,
+            Err(fault) if fault.code == OperationErrorCode::NotFound => Ok(false),
+            removed => removed.map(|()| true),
         }
     }
 

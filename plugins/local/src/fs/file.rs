@@ -145,15 +145,18 @@ impl LocalType for FileType {
         Self::object(site, &path, properties)
     }
 
-    fn delete(&self, site: &Site, id: &str) -> Result<(), Fault> {
-        let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(()) };
+    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault> {
+        let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(false) };
+        let mut existed = false;
         // It need not be readable to be removed.
         if let Some(parent) = present(site.root.parent_of(&path).map(Some))?
             && parent.status(path.name())?.is_some_and(|status| status.kind == Kind::File)
         {
             parent.unlink(path.name())?;
+            existed = true;
         }
-        Spellings::new(&site.root).forget(&path)
+        Spellings::new(&site.root).forget(&path)?;
+        Ok(existed)
     }
 
     fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault> {

@@ -78,14 +78,15 @@ impl LocalType for SymlinkType {
         Ok(Object { native_id: id.to_owned(), properties: shown(&path, target) })
     }
 
-    fn delete(&self, site: &Site, id: &str) -> Result<(), Fault> {
+    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault> {
         match find(site, id)? {
             Some((path, _)) => {
                 let parent = site.root.parent_of(&path)?;
                 parent.check_link(path.name())?;
-                parent.unlink(path.name())
+                parent.unlink(path.name())?;
+                Ok(true)
             }
-            None => Ok(()),
+            None => Ok(false),
         }
     }
 

@@ -152,7 +152,7 @@ impl<M: Maker + 'static> LocalType for Kept<M> {
         Ok(self.object(site, id.to_owned(), &record))
     }
 
-    fn delete(&self, site: &Site, id: &str) -> Result<(), Fault> {
+    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault> {
         Self::shelf(site).remove(id)
     }
 

@@ -200,7 +200,9 @@ async fn what_took_the_place_of_an_object_is_left_alone() {
         [(FILE, "a"), (SYMLINK, "a"), (FILE, "l"), (DIRECTORY, "l"), (SYMLINK, "f"), (DIRECTORY, "f")]
     {
         assert_eq!(site.read(type_name, id).await.error_code, Some(Code::NotFound), "{type_name} {id}");
-        assert_eq!(site.delete(type_name, id).await.error_code, None, "{type_name} {id}");
+        let deleted = site.delete(type_name, id).await;
+        assert_eq!(deleted.error_code, None, "{type_name} {id}");
+        assert_eq!(deleted.resource_properties, Some(json!({ "$existed": false })), "{type_name} {id}");
     }
     assert!(site.path("a").is_dir() && site.path("f").is_file() && site.path("l").is_symlink());
 }

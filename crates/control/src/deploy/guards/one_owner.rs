@@ -9,7 +9,7 @@ use formwork_core_model::{
     Action, Catalog, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json,
     Object, Path, Plan, Row, RowId, Step, TargetName, TypeName,
 };
-use formwork_engine_core::{OtherOwner, may_be_shared};
+use formwork_engine_core::{OtherOwner, may_be_shared, object_for_step};
 use formwork_planner::ObjectName;
 use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +46,8 @@ pub(super) async fn check(
         assessor.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), clearance.reach().await?);
     let mut owners = Vec::with_capacity(deletions.len());
     for batch in deletions.chunks(PARALLEL) {
-        let searches: Vec<_> = batch.iter().map(|it| search.find(it.row, &it.object.native_id)).collect();
+        let searches: Vec<_> =
+            batch.iter().map(|it| search.find(it.row, it.step.id, &it.object.native_id)).collect();
         // A search that fails proves nothing, and the engine repeats it before the delete.
         owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
     }
@@ -74,9 +75,7 @@ fn deletions<'p>(plan: &'p Plan, rows: &'p [Row]) -> Vec<Deletion<'p>> {
     let deletion = |step: &'p Step| {
         let row = *rows.get(step.row.existing()?)?;
         let object = match &step.action {
-            Action::Cleanup { native_id } => {
-                row.deposed.iter().find(|it| Some(&it.native_id) == native_id.as_ref())
-            }
+            Action::Cleanup { native_id } => object_for_step(row, step, native_id.as_ref()?),
             _ => row.current.as_ref(),
         };
         Some(Deletion { step, row, object: object? })

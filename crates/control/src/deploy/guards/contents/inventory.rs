@@ -120,7 +120,7 @@ pub(super) fn deletions<'a>(plan: &'a Plan, rows: &'a [Row], catalog: &dyn Catal
         let current = row.current.as_ref();
         match (&step.action, &step.when) {
             (Action::Cleanup { native_id: Some(id) }, Condition::Always) => {
-                let object = row.deposed.iter().find(|object| object.native_id == *id)?;
+                let object = formwork_engine_core::object_for_step(row, step, id)?;
                 Some(Deletion { step, object, successor: current })
             }
             _ => Some(Deletion { step, object: current?, successor: None }),
