@@ -40,6 +40,7 @@ mod guards;
 pub(crate) mod rules;
 mod stages;
 mod start;
+pub(crate) mod takeover;
 pub(crate) mod target_replacement;
 
 pub use assess::assessment::{AffectedStacks, REFUSAL_DIAGNOSTICS};

@@ -11,6 +11,7 @@ mod graph;
 mod history;
 mod masked;
 pub(crate) mod notes;
+mod older_objects;
 mod plan;
 mod prepare;
 mod project_defaults;

@@ -395,6 +395,10 @@ impl Formations {
         };
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
         self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
+        if plan_input.template_source == TemplateSource::Revision {
+            super::older_objects::check_none_deleted(&*self.reader, &self.catalog, &output.plan, &rows)
+                .await?;
+        }
         let prepared = self.pipeline.assessor.prepare(output, rows).await?;
         let mut prepared = PreparedPlan { observed, known_places: relocations.places, ..prepared };
         self.pipeline.consultant.keep_reads(plan_input.principal, prepared.hash, consultation);

@@ -1,7 +1,7 @@
 //! Creates, updates and deletes: plan with final values, record the start, apply, and judge the answer.
 
 use super::Bridge;
-use super::existing::{is_found_by_name, with_takeover};
+use super::existing::{Probe, with_takeover};
 use super::jobs::Job;
 use super::opinion::plan;
 use crate::calls::{Applied, Planned, Session};
@@ -67,14 +67,22 @@ impl Bridge {
         let identity = declared_identity(&session, &declared.config);
         // Of two creates with one identity, the second must see the first's object, or it would claim it.
         let _turn = self.0.jobs.turn_for(&session.kind.name, identity.as_ref()).await;
-        let existed = is_found_by_name(&session, &planned).await
-            || self.is_found_by_data_source(&session.kind.name, &planned, &request.target_config).await;
+        let probe = Probe::of(&session.kind.name);
+        let relies_on_identity = identity.is_some() && probe.is_some_and(Probe::yields_to_identity);
+        let existed = match probe {
+            Some(probe) if !relies_on_identity => {
+                self.may_exist(probe, &session, &planned, &request.target_config).await
+            }
+            _ => false,
+        };
         let start = Start { absent: identity, existed, hidden: declared.notes(&planned.object.state).hidden };
         let (start, answer) = job.apply(&mut session, &nothing, &planned, start).await?;
         let unique = job.token.to_string();
         let (message, is_answered) = match answer {
             Ok(Applied { mut object, errors }) if !object.state.is_null() => {
-                let taken_over_in = job.step.clone().filter(|_| start.existed);
+                // A lookup that has failed does not show that there was no object.
+                let may_have_existed = start.existed || relies_on_identity && start.absent.is_none();
+                let taken_over_in = if may_have_existed { job.step.clone() } else { None };
                 let (token, sent) = (Some(job.token), object.notes.sent.clone());
                 object.notes = Notes { sent, token, taken_over_in, ..declared.notes(&object.state) };
                 let native_id = session.native_id(&object, &unique);

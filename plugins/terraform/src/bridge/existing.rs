@@ -1,38 +1,138 @@
 //! Creates that take over an object which exists. Rolling one back must not delete that object.
+//!
+//! The protocol does not say which creates do that. An identity that consists of declared properties is always looked up
+//! (`jobs.rs`). This file lists the other types that are known to, with the way to find their objects.
 
 use super::Bridge;
 use crate::calls::{Planned, Session};
 use crate::naming::TypeKind;
-use crate::object::Object;
+use crate::object::{ImportKey, Object};
+use crate::object_names::{FILENAME, usual_type};
 use crate::value::Value;
 use formwork_model::{Json, Secret};
 use formwork_plugin::{CallContext, DataRequest, EXISTED};
+use std::io::ErrorKind;
 
-/// The types without an identity whose create is known to take over an object, and whose read finds it by its `name`.
-const READ_BY_NAME: [&str; 2] = ["postgresql_schema", "postgresql_extension"];
+/// The way to find out whether the object of a create exists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Probe {
+    /// It is the file at its `filename`.
+    File,
+    /// A read finds it by its declared attributes. Its id is its `name`, if it has one.
+    Read,
+    /// A read returns the `privileges` that the grantee has.
+    Privileges,
+    /// The data source of the same type finds it, and takes its `name` in this argument.
+    DataSource(&'static str),
+    /// An import finds it by these attributes, joined by the separator.
+    Import(&'static [&'static str], &'static str),
+    /// There is none.
+    Impossible,
+}
 
-/// The types whose create takes over an object, and whose identity the provider derives from the `name`. The data source
-/// of the same type finds the object, and takes the name in this argument.
-const FOUND_BY_DATA_SOURCE: [(&str, &str); 3] =
-    [("aws_sns_topic", "name"), ("aws_sqs_queue", "name"), ("aws_ecs_cluster", "cluster_name")];
+/// The attribute in which a grant lists its privileges.
+const PRIVILEGES: &str = "privileges";
+
+/// The endings of the types, of any provider, that grant something or set a part of another object. Their creates succeed
+/// whether or not that is there already.
+const IDEMPOTENT_ENDINGS: [&str; 7] =
+    ["_grant", "_grants", "_iam_member", "_iam_binding", "_iam_policy", "_membership", "_policy_attachment"];
+
+impl Probe {
+    /// The probe for a type whose create is known to take over an object.
+    pub(super) fn of(provider_type: &str) -> Option<Self> {
+        Some(match &*usual_type(provider_type) {
+            "local_file" => Self::File,
+            "postgresql_schema" | "postgresql_extension" | "postgresql_grant_role" => Self::Read,
+            "postgresql_grant" | "postgresql_default_privileges" => Self::Privileges,
+            "aws_sns_topic" | "aws_sqs_queue" => Self::DataSource("name"),
+            "aws_ecs_cluster" => Self::DataSource("cluster_name"),
+            "aws_s3_object" if provider_type == "aws_s3_object_copy" => Self::Impossible,
+            "aws_s3_object" => Self::Import(&["bucket", "key"], "/"),
+            "aws_s3_bucket_policy"
+            | "aws_s3_bucket_cors_configuration"
+            | "aws_s3_bucket_lifecycle_configuration"
+            | "aws_s3_bucket_website_configuration" => Self::Import(&["bucket"], ""),
+            "aws_iam_role_policy" => Self::Import(&["role", "name"], ":"),
+            "aws_iam_user_policy" => Self::Import(&["user", "name"], ":"),
+            "aws_iam_group_policy" => Self::Import(&["group", "name"], ":"),
+            "aws_iam_role_policy_attachment" => Self::Import(&["role", "policy_arn"], "/"),
+            "aws_iam_user_policy_attachment" => Self::Import(&["user", "policy_arn"], "/"),
+            "aws_iam_group_policy_attachment" => Self::Import(&["group", "policy_arn"], "/"),
+            "aws_ecr_lifecycle_policy" | "aws_ecr_repository_policy" => Self::Import(&["repository"], ""),
+            "aws_cloudwatch_metric_alarm" => Self::Import(&["alarm_name"], ""),
+            "aws_cloudwatch_dashboard" => Self::Import(&["dashboard_name"], ""),
+            // These create an object of their own, or fail.
+            "aws_iam_policy" | "aws_kms_grant" => return None,
+            "google_storage_bucket_object"
+            | "vault_generic_secret"
+            | "vault_kv_secret"
+            | "vault_kv_secret_v2"
+            | "vault_policy"
+            | "consul_keys" => Self::Impossible,
+            other if IDEMPOTENT_ENDINGS.iter().any(|ending| other.ends_with(ending)) => Self::Impossible,
+            _ => return None,
+        })
+    }
+
+    /// Whether the lookup of a declared identity makes it needless.
+    pub(super) fn yields_to_identity(self) -> bool {
+        matches!(self, Self::Import(..) | Self::Impossible)
+    }
+}
 
 impl Bridge {
-    /// Whether a data source finds the object of a planned create. Its error for a missing object is like any other.
-    pub(super) async fn is_found_by_data_source(
+    /// Whether the object of a planned create exists, or may. A call that fails does not show that there is none.
+    pub(super) async fn may_exist(
         &self,
-        provider_type: &str,
+        probe: Probe,
+        session: &Session,
         planned: &Planned,
         target_config: &Secret<Json>,
     ) -> bool {
-        let Some((_, argument)) = FOUND_BY_DATA_SOURCE.iter().find(|(listed, _)| *listed == provider_type)
-        else {
-            return false;
-        };
+        // A session of its own, so that the probe's warnings are not shown.
+        let mut session = session.clone();
+        match probe {
+            Probe::File => self.may_be_file(planned, target_config),
+            Probe::Read => !matches!(session.read(&declared_object(planned, None)).await, Ok(None)),
+            Probe::Privileges => match session.read(&declared_object(planned, Some(PRIVILEGES))).await {
+                Ok(found) => found.is_some_and(|object| !object.state.get(PRIVILEGES).is_zero()),
+                Err(_) => true,
+            },
+            Probe::DataSource(argument) => {
+                self.is_found_by_data_source(&session.kind.name, argument, planned, target_config).await
+            }
+            Probe::Import(attributes, separator) => match import_id(planned, attributes, separator) {
+                Some(id) => !matches!(session.import(ImportKey::Id(id)).await, Ok(None)),
+                // The provider generates the name.
+                None => false,
+            },
+            Probe::Impossible => true,
+        }
+    }
+
+    fn may_be_file(&self, planned: &Planned, target_config: &Secret<Json>) -> bool {
+        let Some(filename) = planned.config.get(FILENAME).as_str() else { return true };
+        let Ok(target) = self.target(target_config) else { return true };
+        match self.directory(&target).join(filename).symlink_metadata() {
+            Ok(_) => true,
+            Err(error) => !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
+        }
+    }
+
+    /// Whether a data source finds the object of a planned create. Its error for a missing object is like any other.
+    async fn is_found_by_data_source(
+        &self,
+        provider_type: &str,
+        argument: &str,
+        planned: &Planned,
+        target_config: &Secret<Json>,
+    ) -> bool {
         let Some(entry) = self.0.installed.provider_entry(TypeKind::DataSource, provider_type) else {
             return false;
         };
         let Some(name) = planned.config.get("name").as_str() else { return false };
-        let mut arguments = serde_json::json!({ *argument: name });
+        let mut arguments = serde_json::json!({ argument: name });
         if let Some(region) = planned.config.get("region").as_str() {
             arguments["region"] = region.into();
         }
@@ -40,6 +140,30 @@ impl Bridge {
         let request = DataRequest::new(type_name, target_config.clone(), Secret::new(arguments));
         self.read_data_source(&request).await.is_ok()
     }
+}
+
+/// The object of a planned create, as a read takes it. A read repeats the attribute `without` unless it finds another value.
+fn declared_object(planned: &Planned, without: Option<&str>) -> Object {
+    let mut state = planned.object.state.clone().without_unknowns();
+    if let Value::Map(members) = &mut state {
+        // A provider does not read an object that has no id.
+        let id = planned.object.state.get("name").as_str().unwrap_or("unknown");
+        members.insert("id".to_owned(), Value::String(id.to_owned()));
+        if let Some(attribute) = without {
+            members.insert(attribute.to_owned(), Value::Null);
+        }
+    }
+    Object { state, ..Object::default() }
+}
+
+/// The id by which the object of a planned create is imported; `None` if a part of it is not declared.
+fn import_id(planned: &Planned, attributes: &[&str], separator: &str) -> Option<String> {
+    let parts: Option<Vec<&str>> = attributes.iter().map(|name| planned.config.get(name).as_str()).collect();
+    let id = parts?.join(separator);
+    Some(match planned.config.get("region").as_str() {
+        Some(region) => format!("{id}@{region}"),
+        None => id,
+    })
 }
 
 /// Adds the output that tells the host of a takeover to an object's properties.
@@ -50,21 +174,24 @@ pub(super) fn with_takeover(mut properties: Json, object: &Object) -> Json {
     properties
 }
 
-/// Whether the object of a planned create may exist, for a type that has no identity to tell. A read that fails does not
-/// show that there is none.
-pub(super) async fn is_found_by_name(session: &Session, planned: &Planned) -> bool {
-    if !READ_BY_NAME.iter().any(|name| *name == session.kind.name) {
-        return false;
-    }
-    let Value::Map(mut state) = planned.object.state.clone().without_unknowns() else { return false };
-    state.insert("id".to_owned(), planned.object.state.get("name").clone());
-    let object = Object { state: Value::Map(state), ..Object::default() };
-    // A session of its own, so that the read's warnings are not shown.
-    let mut probe = session.clone();
-    !matches!(probe.read(&object).await, Ok(None))
-}
-
 /// Names the step that a call belongs to. A delete in the step of a create is its rollback.
 pub(super) fn step_of(context: &CallContext) -> Option<String> {
     Some(format!("{}/{}", context.operation.as_ref()?, context.step?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_type_whose_create_may_take_over_an_object_is_probed() {
+        assert_eq!(Probe::of("local_sensitive_file"), Some(Probe::File));
+        assert_eq!(Probe::of("aws_s3_bucket_object"), Probe::of("aws_s3_object"));
+        for provider_type in ["mysql_grant", "google_project_iam_member", "aws_iam_policy_attachment"] {
+            assert_eq!(Probe::of(provider_type), Some(Probe::Impossible), "{provider_type}");
+        }
+        for provider_type in ["aws_iam_policy", "aws_instance", "random_id"] {
+            assert_eq!(Probe::of(provider_type), None, "{provider_type}");
+        }
+    }
 }

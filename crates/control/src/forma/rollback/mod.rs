@@ -99,7 +99,8 @@ impl Formae {
         let docs = NamedStack::docs(std::slice::from_ref(&stack));
         let mut warnings = origin.check(Mode::Reconcile, &docs, None)?;
         let now = self.reader.rows(&stack.id).await?;
-        let undone = past::undone(&*self.reader, project, &stack, (&now, &request.to), &self.key).await?;
+        let mut undone = past::undone(&*self.reader, project, &stack, (&now, &request.to), &self.key).await?;
+        past::keep_taken_over(&mut undone, &self.catalog);
         let secrets = secrets::PresentSecrets::of(&undone, &now);
         let Selected { undone, excluded } = without_excluded(undone, &now, request)?;
         let stack_policy = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();

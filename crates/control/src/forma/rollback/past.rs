@@ -2,12 +2,11 @@
 
 use super::secrets::lost_secret;
 use crate::ControlError;
+use crate::catalog::TypeCatalog;
 use crate::deploy::history::{EarlierRows, Subject, read_entry};
+use crate::deploy::takeover::{TAKEN_OVER, Takeover};
 use crate::forma::stacks::NamedStack;
-use formwork_core_model::{
-    InstanceKey, NativeId, Object, OperationId, Path, ProjectId, Row, RowId, Stored, WireCode,
-};
-use formwork_plugin::EXISTED;
+use formwork_core_model::{InstanceKey, Object, OperationId, ProjectId, Row, RowId, Stored, WireCode};
 use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -99,19 +98,20 @@ pub(super) async fn undone(
         let obstacle = adopted.contains(&row.id).then(|| obstacle.to_owned());
         all.push(Undone { then: None, now: Some(row.clone()), last_sent: None, obstacle });
     }
-    let earlier: BTreeSet<&NativeId> =
-        rows.values().flatten().filter_map(|row| Some(&row.current.as_ref()?.native_id)).collect();
-    for undone in &mut all {
+    Ok(all)
+}
+
+/// Gives an obstacle to each resource whose create has taken over an object that no resource had then.
+pub(super) fn keep_taken_over(all: &mut [Undone], catalog: &TypeCatalog) {
+    let earlier: Vec<Object> =
+        all.iter().filter_map(|undone| undone.then.as_ref()?.current.clone()).collect();
+    for undone in all.iter_mut().filter(|undone| undone.obstacle.is_none()) {
         let object = undone.now.as_ref().and_then(|row| row.current.as_ref());
-        let is_older = |object: &Object| {
-            object.echo.at(&Path::of([EXISTED])).is_some() && !earlier.contains(&object.native_id)
-        };
-        if undone.obstacle.is_none() && object.is_some_and(is_older) {
-            undone.obstacle =
-                Some("its create took over an object that existed, which a rollback would delete".to_owned());
+        let Some(takeover) = object.and_then(|object| Takeover::of(object, catalog)) else { continue };
+        if !earlier.iter().any(|object| takeover.is_recorded_as(object)) {
+            undone.obstacle = Some(TAKEN_OVER.to_owned());
         }
     }
-    Ok(all)
 }
 
 async fn since(

@@ -9,10 +9,10 @@ use formwork_control::{
     ApplyPlanFile, ControlError, CreateFormation, DestroySelector, PluginTypes, RequestOptions, RollBack,
     TemplateInput, UpdateFormation,
 };
-use formwork_core_model::{Catalog as _, ErrorCode, Json, OnFailure, OperationId};
+use formwork_core_model::{Catalog as _, ErrorCode, Json, OnFailure, OperationId, StackId};
 use formwork_scripted_plugin::ScriptedPlugin;
 use formwork_store::{MemOptions, MemStore};
-use provider::{Disk, PLAIN, PRIVATE, Types, UNLISTED};
+use provider::{Disk, NAMED, PLAIN, PRIVATE, TIMER, Types, UNLISTED};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ fn site(stack: &str, account: &str, files: &[File<'_>]) -> Json {
     json!({
         "Stacks": [{ "Label": stack }],
         "Targets": [{ "Label": stack, "Namespace": "DISK", "Config": { "Account": account } }],
-        "Schemas": { PLAIN: schema, PRIVATE: schema, UNLISTED: schema },
+        "Schemas": Types.names().iter().map(|name| (name.to_string(), schema.clone())).collect::<Json>(),
         "Resources": files.iter().map(resource).collect::<Json>(),
     })
 }
@@ -73,6 +73,29 @@ impl Scene {
     async fn start(&self, forma: Json) -> OperationId {
         let World { control, admin, .. } = &self.world;
         control.formae().apply(admin, self.world.request(forma)).await.unwrap().operation.unwrap()
+    }
+
+    async fn create_formation(&self, template: TemplateInput) -> StackId {
+        let request = CreateFormation {
+            project_id: None,
+            name: "keys".to_owned(),
+            template,
+            metadata: None,
+            parameters: None,
+            on_failure: OnFailure::Continue,
+            options: RequestOptions::default(),
+        };
+        let created = self.world.control.formations().create(&self.world.admin, request).await.unwrap();
+        self.world.succeeds(&created.operation).await;
+        created.formation
+    }
+
+    async fn deploy(&self, formation: &StackId, template: TemplateInput) {
+        let World { control, admin, .. } = &self.world;
+        let request = UpdateFormation { template: Some(template), ..UpdateFormation::default() };
+        self.world
+            .succeeds(&control.formations().update(admin, formation, request).await.unwrap().operation)
+            .await;
     }
 
     /// The message of the failure that an operation ends with.
@@ -273,6 +296,9 @@ async fn a_plan_warns_of_a_retained_object_that_may_be_inside_a_deleted_one() {
 async fn a_destroy_reports_no_delete_of_an_object_that_it_does_not_find() {
     let scene = Scene::new().await;
     let World { control, admin, .. } = &scene.world;
+    // Only the first is read before its delete.
+    let files = [(PLAIN, "ledger", "x", "live"), (NAMED[0], "queue", "q", "1")];
+    scene.world.apply(site("prod", "one", &files)).await.unwrap();
     scene.disk.files().values.clear();
     let what = DestroySelector::Stack("prod".to_owned());
     let request = formwork_control::DestroyForma {
@@ -285,5 +311,66 @@ async fn a_destroy_reports_no_delete_of_an_object_that_it_does_not_find() {
     scene.world.succeeds(&operation).await;
     let events = control.operations().events(admin, &operation, 0, 100).await.unwrap();
     let notes: Vec<String> = events.into_iter().filter_map(|event| event.subject.and(event.note)).collect();
-    assert_eq!(notes, ["forgotten, because the object was not found"]);
+    assert_eq!(notes, ["forgotten, because the object was not found"; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_type_with_the_same_native_id_leaves_no_object_behind() {
+    let scene = Scene::new().await;
+    let formation = scene.create_formation(template(NAMED[0], "y")).await;
+    for type_name in [NAMED[1], NAMED[0]] {
+        scene.deploy(&formation, template(type_name, "y")).await;
+        assert_eq!(scene.values(), json!({ "one/x": "live", format!("one/y:{type_name}"): "templated" }));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn objects_whose_id_is_no_identity_are_each_deleted() {
+    let scene = Scene::new().await;
+    let timers = [(TIMER, "a", "wait", "1"), (TIMER, "b", "wait", "1")];
+    for count in [2, 1] {
+        scene.world.apply(site("dev", "two", &timers[..count])).await.unwrap();
+        assert_eq!(scene.disk.files().values.keys().filter(|path| path.starts_with("two/")).count(), count);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_revision_deletes_no_object_that_a_create_took_over() {
+    let scene = Scene::new().await;
+    let World { control, admin, .. } = &scene.world;
+    let formation = scene.create_formation(template(PLAIN, "y")).await;
+    let revert = async || {
+        let request = UpdateFormation { revision: Some(1), ..UpdateFormation::default() };
+        control.formations().update(admin, &formation, request).await.map(|deploy| deploy.operation)
+    };
+    // The create of the new type takes over only the formation's own file.
+    scene.deploy(&formation, template(PRIVATE, "y")).await;
+    scene.world.succeeds(&revert().await.unwrap()).await;
+
+    scene.disk.files().values.insert("one/old".to_owned(), json!("by hand"));
+    scene.deploy(&formation, template(PLAIN, "old")).await;
+    let refused = revert().await.unwrap_err();
+    assert!(refused.diagnostics[0].message.contains("`Key`: its create took over"), "{refused:?}");
+    assert_eq!(scene.values(), json!({ "one/x": "live", "one/old": "templated" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_returns_to_the_type_whose_object_a_create_took_over() {
+    let scene = Scene::new().await;
+    let world = &scene.world;
+    let first = scene.start(site("dev", "two", &[(PLAIN, "a", "a", "1")])).await;
+    world.succeeds(&first).await;
+    world.apply(site("dev", "two", &[(PRIVATE, "a", "a", "2")])).await.unwrap();
+    let request = RollBack {
+        project_id: None,
+        stack: "dev".to_owned(),
+        to: first,
+        exclude: Vec::new(),
+        force: Vec::new(),
+        simulate: false,
+        options: RequestOptions::default(),
+    };
+    let applied = world.control.formae().roll_back(&world.admin, &request).await.unwrap();
+    world.succeeds(&applied.operation.unwrap()).await;
+    assert_eq!(scene.values(), json!({ "one/x": "live", "two/a": "1" }));
 }

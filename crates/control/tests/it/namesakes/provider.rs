@@ -1,5 +1,5 @@
-//! A provider in memory that plans, and keeps files by account and name. Its create overwrites a file, and all of its types
-//! manage the same files.
+//! A provider in memory that plans, and keeps files by account and name. Its create overwrites a file, and all of its file
+//! types manage the same files.
 
 use async_trait::async_trait;
 use formwork_core_model::{
@@ -20,12 +20,17 @@ pub(super) const PRIVATE: &str = "DISK::Private::File";
 /// A type whose objects the plugin does not identify.
 pub(super) const UNLISTED: &str = "DISK::Unlisted::File";
 
+/// Two types of different objects, whose native ids are their names.
+pub(super) const NAMED: [&str; 2] = ["DISK::Named::Queue", "DISK::Named::Topic"];
+/// A type whose objects all have one `id`.
+pub(super) const TIMER: &str = "DISK::Clock::Timer";
+
 #[derive(Default)]
 pub(super) struct Files {
     /// The values, by `ACCOUNT/NAME`.
     pub(super) values: BTreeMap<String, Json>,
-    /// The path and the properties of each create, by the id that it returned.
-    made: BTreeMap<NativeId, (String, Json)>,
+    /// The path and the properties of each create, by its type and the id that it returned.
+    made: BTreeMap<(TypeName, NativeId), (String, Json)>,
 }
 
 #[derive(Default)]
@@ -64,7 +69,11 @@ impl ResourcePlugin for Disk {
         let mut identities = Vec::new();
         for (index, resource) in request.resources.iter().enumerate() {
             let name = &resource.properties["name"];
-            if resource.resource_type.as_str() != UNLISTED && name.is_string() {
+            if resource.resource_type.as_str() == TIMER {
+                let mut identity = ObjectIdentity::new(index, "disk".to_owned(), "timer".to_owned());
+                identity.has_generated_name = true;
+                identities.push(identity);
+            } else if [PLAIN, PRIVATE].contains(&resource.resource_type.as_str()) && name.is_string() {
                 let mut identity = ObjectIdentity::new(index, "disk".to_owned(), "file".to_owned());
                 identity.attributes.push(IdentifyingAttribute::new(
                     "name".to_owned(),
@@ -93,20 +102,29 @@ impl ResourcePlugin for Disk {
     async fn create(&self, _: &CallContext, request: CreateRequest) -> Result<ProgressResult, PluginError> {
         let mut files = self.files();
         let mut properties = request.properties.into_exposed();
-        let path = format!("{}/{}", account(&request.target_config), properties["name"].as_str().unwrap());
-        let id = NativeId::from(format!("~{:08x}", files.made.len()));
+        let name = properties["name"].as_str().unwrap().to_owned();
+        let type_name = request.resource_type;
+        let mut path = format!("{}/{name}", account(&request.target_config));
+        let mut id = NativeId::from(format!("~{:08x}", files.made.len()));
+        if NAMED.contains(&type_name.as_str()) {
+            path = format!("{path}:{type_name}");
+            id = name.into();
+        } else if type_name.as_str() == TIMER {
+            path = format!("{path}{id}");
+            properties["id"] = json!("2026-01-01T12:00:00Z");
+        }
         properties["copy"] = properties["value"].clone();
         if files.values.insert(path.clone(), properties["value"].clone()).is_some() {
             properties[EXISTED] = json!(true);
         }
-        files.made.insert(id.clone(), (path, properties.clone()));
+        files.made.insert((type_name, id.clone()), (path, properties.clone()));
         Ok(ProgressResult::success(Operation::Create, id, properties))
     }
 
     async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let ReadRequest { resource_type, native_id, .. } = request;
         let files = self.files();
-        let (path, mut properties) = files.made[&native_id].clone();
+        let (path, mut properties) = files.made[&(resource_type.clone(), native_id.clone())].clone();
         let Some(value) = files.values.get(&path) else {
             return Ok(ReadResult::absent(resource_type, native_id));
         };
@@ -120,9 +138,9 @@ impl ResourcePlugin for Disk {
 
     async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
         let mut files = self.files();
-        let (path, _) = files.made[&request.native_id].clone();
-        files.values.remove(&path);
-        Ok(ProgressResult::deleted(request.native_id))
+        let (path, _) = files.made[&(request.resource_type, request.native_id.clone())].clone();
+        let existed = files.values.remove(&path).is_some();
+        Ok(ProgressResult::success(Operation::Delete, request.native_id, json!({ EXISTED: existed })))
     }
 }
 
@@ -169,6 +187,6 @@ impl Catalog for Types {
     }
 
     fn names(&self) -> Vec<TypeName> {
-        [PLAIN, PRIVATE, UNLISTED].map(TypeName::from).into()
+        [PLAIN, PRIVATE, UNLISTED, NAMED[0], NAMED[1], TIMER].map(TypeName::from).into()
     }
 }

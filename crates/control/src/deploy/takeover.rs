@@ -1,0 +1,64 @@
+//! Objects that existed before a create took them over. Going back to an earlier state must not delete them.
+
+use crate::catalog::TypeCatalog;
+use formwork_core_model::{Catalog as _, Json, Object, Path, Planned, TypeName};
+use formwork_engine_core::namespace_of;
+use formwork_planner::{ObjectName, with_plain_path};
+use formwork_plugin::EXISTED;
+
+/// The reason not to roll back such an object, as the end of a sentence.
+pub(crate) const TAKEN_OVER: &str =
+    "its create took over an existing object, or may have, and a rollback would delete that";
+
+/// An object that a create has taken over. A create also takes over the object of an earlier resource, as after a change
+/// of its type. That one is recognised by its name, and going back to it loses nothing.
+pub(crate) struct Takeover<'a> {
+    object: &'a Object,
+    /// The properties that name it: those in its id, or else the required ones.
+    paths: Vec<Path>,
+}
+
+impl<'a> Takeover<'a> {
+    /// `None` if the object's create has made it.
+    pub(crate) fn of(object: &'a Object, catalog: &TypeCatalog) -> Option<Self> {
+        if object.echo.at(&Path::of([EXISTED]))?.comparable() != true {
+            return None;
+        }
+        let Some(rules) = catalog.get(&object.type_name) else {
+            return Some(Self { object, paths: Vec::new() });
+        };
+        let paths = if let Some(name) = ObjectName::of(&*rules, object) {
+            name.paths
+        } else {
+            let required = rules.schema().properties.iter().filter(|(_, property)| property.hint.required);
+            required.map(|(name, _)| Path::of([name])).collect()
+        };
+        Some(Self { object, paths })
+    }
+
+    /// Whether an earlier record is of this object.
+    pub(crate) fn is_recorded_as(&self, earlier: &Object) -> bool {
+        earlier.native_id == self.object.native_id
+            || earlier.target.name == self.object.target.name
+                && self.has_name(&earlier.type_name, |path| Some(sent_at(earlier, path)))
+    }
+
+    /// Whether a create with these properties writes this object again.
+    pub(crate) fn is_declared_as(&self, type_name: &TypeName, properties: &Planned) -> bool {
+        self.has_name(type_name, |path| {
+            properties.at(path).map_or(Some(Json::Null), |value| value.comparable())
+        })
+    }
+
+    fn has_name(&self, type_name: &TypeName, value: impl Fn(&Path) -> Option<Json>) -> bool {
+        let own =
+            ObjectName::values_at(&self.paths, |path| Some(with_plain_path(sent_at(self.object, path))));
+        own.is_some()
+            && namespace_of(type_name) == namespace_of(&self.object.type_name)
+            && own == ObjectName::values_at(&self.paths, |path| value(path).map(with_plain_path))
+    }
+}
+
+fn sent_at(object: &Object, path: &Path) -> Json {
+    object.sent.at(path).map_or(Json::Null, |value| value.comparable())
+}
