@@ -36,7 +36,7 @@ impl Hooks for Finisher {
                     writes.push(KnownDrift::deletion(&stack.id));
                     writes.push(crate::deploy::confirmations::deletion(&stack.id));
                 } else {
-                    writes.extend(forma::unconfirmed_outputs::confirm(&*self.reader, object, ending).await?);
+                    writes.extend(forma::confirmed(&*self.reader, object, ending).await?);
                 }
                 continue;
             }

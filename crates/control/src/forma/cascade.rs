@@ -12,7 +12,7 @@ use crate::deploy::{Clearance, HIDDEN_RESOURCE};
 use formwork_core_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, GainedSafeguard, Json, Matching, Mode,
     OnFailure, Ownership, Path, Plan, ProjectId, Row, RowId, RowRef, StackDesired, StackId, StackKey, Step,
-    TARGET_STACK, WireCode, is_target_stack, target_stack,
+    TARGET_STACK, WireCode, is_target_stack, stricter, target_stack,
 };
 use formwork_forma_model::{Forma, stack_id};
 use formwork_planner::KnownStacks;
@@ -102,15 +102,20 @@ impl FormaPlanner {
                 continue;
             };
             let resource = self.stacks.following(&desired.project, row, &mut known).await?;
+            let is_new = desired.stacks.iter().all(|stack| stack.id != row.stack);
             let stack = find_or_add_stack(desired, &row.stack, key, on_failure);
+            if is_new && let Some(record) = StackDoc::load(&*self.reader, row.stack.as_str()).await? {
+                stack.gained.policy = record.doc.unconfirmed_flags().policy();
+            }
             if *goes {
                 cascade.going.insert(row.id.clone());
                 continue;
             }
-            let Some(resource) = resource else {
+            let Some(mut resource) = resource else {
                 found.push(if p.sees_row(row).await? { unknown_outcome_error(row) } else { hidden_error() });
                 continue;
             };
+            resource.deletion_policy = stricter(resource.deletion_policy, stack.gained.policy);
             stack.resources.push(resource);
             cascade.following.insert(row.id.clone());
             for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {

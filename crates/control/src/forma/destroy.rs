@@ -4,7 +4,7 @@ use super::effects::PolicyEdits;
 use super::left_behind::FormaRun;
 use super::origin::Origin;
 use super::plan::stack_labels;
-use super::stacks::{NamedStack, RecordChanges};
+use super::stacks::{NamedStack, RecordChanges, all_stacks};
 use super::start::show_or_start;
 use super::{FormaPlanner, FormaStacks, Formae};
 use crate::access::actors::EXPIRER;
@@ -99,6 +99,10 @@ impl DestroySelector {
             }
             Self::Stack(label) => Ok(RowFilter::Stack(label)),
         }
+    }
+
+    fn forma(&self) -> Option<&Forma> {
+        if let Self::Declared(forma) = self { Some(&**forma) } else { None }
     }
 
     /// The stacks that the selector names, whether or not any of their resources is destroyed.
@@ -240,9 +244,8 @@ impl Formae {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
             let origin = &Origin::of(&request.options);
             let mut all = self.stacks.stack_rows(&project).await?;
-            if let DestroySelector::Declared(forma) = &request.what {
-                super::safeguards::add_declared(forma, &mut all);
-            }
+            let stacks = all_stacks(&*self.reader, &project).await?;
+            super::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
             let DestroySet { doomed, asked, along } = DestroySet::of(request, &all)?;
             // A preview shows the dependents instead of failing on them.
             let may_go_along = request.options.cascade || intent == Intent::Preview;
@@ -376,7 +379,7 @@ impl Formae {
                 reached.push(self.stacks.known_stack(project, label).await?);
             }
         }
-        let forma = if let DestroySelector::Declared(forma) = &request.what { Some(&**forma) } else { None };
+        let forma = request.what.forma();
         let origin = Origin::of(&request.options);
         let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&stacks), forma)?;
         warnings.extend(origin.check_reached(&NamedStack::docs(&reached))?);

@@ -50,7 +50,8 @@ pub(crate) mod start;
 pub(crate) mod state;
 pub(crate) mod state_move;
 mod targets;
-pub(crate) mod unconfirmed_outputs;
+mod unconfirmed_outputs;
+mod unconfirmed_safeguards;
 pub(crate) mod unmanaged;
 mod validate;
 mod whole_numbers;
@@ -61,7 +62,7 @@ pub(crate) use origin::Origin;
 pub use plan::PlannedForma;
 pub use plan_file::ApplyPlanFile;
 pub use rollback::RollBack;
-pub(crate) use stacks::{STACK, emptied};
+pub(crate) use stacks::{STACK, confirmed, emptied};
 
 use crate::TypeCatalog;
 use crate::access::{Authoriser, ProjectRecords};

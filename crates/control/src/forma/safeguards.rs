@@ -2,7 +2,7 @@
 
 use super::FormaPlanner;
 use super::plan::FormaPlanInput;
-use super::stacks::NamedStack;
+use super::stacks::{NamedStack, StackDoc, StackRecord};
 use crate::deploy::Clearance;
 use crate::deploy::import::import_calls::Instances;
 use crate::deploy::import::target_stand_in;
@@ -36,6 +36,7 @@ pub(super) fn inherit(
             continue;
         }
         let stored = known.doc().map(|doc| doc.safeguards).unwrap_or_default();
+        let unconfirmed = known.doc().map(StackDoc::unconfirmed_flags).unwrap_or_default();
         let rows = input.rows.iter().filter(|row| is_patch && row.stack == stack.id && row.current.is_some());
         let mut rows: HashMap<_, &Row> = rows.map(|row| ((&row.type_name, row.label.clone()), row)).collect();
         for resource in &mut stack.resources {
@@ -48,8 +49,8 @@ pub(super) fn inherit(
                 here.filter_map(|it| input.rows.iter().find(|row| row.id == it.row))
                     .find(|row| row.type_name == declaration.type_name)
             });
-            let before =
-                row.and_then(|row| row.current.as_ref()).map(|it| Safeguards::from(it.deletion_policy));
+            let object = row.and_then(|row| row.current.as_ref());
+            let before = object.map(|object| Safeguards::from(object.deletion_policy).or(unconfirmed));
             resource.deletion_policy = forma.safeguards_of(declaration).or(before.unwrap_or(stored)).policy();
         }
         if let Some(own) = own.filter(|it| it.safeguards.or(stored) != stored && !rows.is_empty()) {
@@ -68,8 +69,7 @@ pub(super) fn inherit(
     warnings
 }
 
-/// Extends the flags that a reconcile gives a stack to the resources that it removes or excludes. Flags that the stack
-/// had already do not count, since a resource may have been applied without them on purpose.
+/// Extends the flags that a stack [gains](StackDoc::gained_flags) to the resources that a reconcile removes or excludes.
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for an excluded resource that cannot get them.
@@ -86,16 +86,19 @@ pub(super) fn extend_gained(
         // A renamed stack removes resources under its old label.
         let name = &stack.key.name;
         let own = forma.stacks.iter().find(|own| own.label == *name || own.alias.as_ref() == Some(name));
-        let Some(own) = own else { continue };
-        let known = stacks.iter().find(|known| *known.label == *own.label);
-        let doc = known.and_then(|known| known.doc().or(known.inherited.as_ref()));
-        let gained = own.safeguards.added_to(doc.map(|doc| doc.safeguards).unwrap_or_default());
+        let label = own.map_or(name, |own| &own.label);
+        let flags = own.map(|own| own.safeguards).unwrap_or_default();
+        let known = stacks.iter().find(|known| *known.label == **label);
+        let gained = match known.and_then(|known| known.doc().or(known.inherited.as_ref())) {
+            Some(doc) => doc.gained_flags(flags),
+            None => flags.added_to(Safeguards::default()),
+        };
         if gained.is_unset() {
             continue;
         }
         stack.gained.policy = gained.policy();
         let declared: HashMap<_, Safeguards> = (forma.resources.iter())
-            .filter(|resource| resource.stack == own.label)
+            .filter(|resource| resource.stack == *label)
             .map(|resource| ((&resource.type_name, &resource.label), resource.safeguards))
             .collect();
         for row in input.exclusion.rows().filter(|row| row.stack == stack.id && row.is_live()) {
@@ -118,17 +121,26 @@ pub(super) fn extend_gained(
     Ok(())
 }
 
-/// Gives the rows of a destroy the safeguards that its forma declares, even if they were never applied.
-pub(super) fn add_declared(forma: &Forma, all: &mut [(String, Vec<Row>)]) {
-    let declared: HashMap<_, _> = (forma.resources.iter())
-        .map(|resource| {
-            ((&*resource.stack, &resource.type_name, &resource.label), forma.safeguards_of(resource).policy())
-        })
-        .collect();
+/// Gives the rows of a destroy the safeguards that they have yet to get: those that its forma declares, even if they were
+/// never applied, and the unconfirmed ones of their stacks.
+pub(super) fn add_pending(forma: Option<&Forma>, records: &[StackRecord], all: &mut [(String, Vec<Row>)]) {
+    let mut declared = HashMap::new();
+    let mut stack_flags = HashMap::new();
+    if let Some(forma) = forma {
+        for resource in &forma.resources {
+            let key = (&*resource.stack, &resource.type_name, &resource.label);
+            declared.insert(key, forma.safeguards_of(resource));
+        }
+        stack_flags.extend(forma.stacks.iter().map(|stack| (&*stack.label, stack.safeguards)));
+    }
+    let docs: HashMap<&str, &StackDoc> =
+        records.iter().map(|record| (record.doc.label.as_str(), &record.doc)).collect();
     for (stack, rows) in all {
+        let flags = stack_flags.get(stack.as_str()).copied().unwrap_or_default();
+        let gained = docs.get(stack.as_str()).map(|doc| doc.gained_flags(flags)).unwrap_or_default();
         for row in rows {
             let key = (stack.as_str(), &row.type_name, &row.label);
-            let Some(policy) = declared.get(&key).copied() else { continue };
+            let policy = declared.get(&key).copied().unwrap_or_default().or(gained).policy();
             for object in row.current.iter_mut().chain(&mut row.deposed) {
                 object.deletion_policy = stricter(object.deletion_policy, policy);
             }

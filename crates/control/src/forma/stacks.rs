@@ -15,8 +15,8 @@ use formwork_core_model::{
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_store_core::{
-    Link, ListQuery, ObjectWrite, Original, Reader, Record, StoreError, StoredObject, StoredRecord,
-    UniqueKey, UnreadableRecord,
+    Link, ListQuery, ObjectChange, ObjectWrite, Original, Reader, Record, StoreError, StoredObject,
+    StoredRecord, UniqueKey, UnreadableRecord,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,6 +68,9 @@ pub(crate) struct StackDoc {
     /// The safeguards inherited by resources that other formae add to the stack.
     #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
     pub(crate) safeguards: Safeguards,
+    /// Those of them that some of its resources may still lack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) unconfirmed_safeguards: Option<super::unconfirmed_safeguards::UnconfirmedSafeguards>,
     #[serde(default, skip_serializing_if = "super::outputs::OutputDeclarations::is_empty")]
     pub(crate) outputs: super::outputs::OutputDeclarations,
     /// The names of the outputs that were added or changed by an apply which has not succeeded.
@@ -111,6 +114,7 @@ impl StackDoc {
             source_inputs: before.source_inputs,
             resources_file: before.resources_file,
             unconfirmed_outputs: before.unconfirmed_outputs,
+            unconfirmed_safeguards: before.unconfirmed_safeguards,
             renamed_from: before.renamed_from,
             lookups: before.lookups,
             safeguards: match mode {
@@ -329,6 +333,7 @@ impl FormaStacks {
             let mut before = before.unwrap_or_default();
             super::outputs::demand_none_lost(forma, label, [&before.outputs, &after.outputs])?;
             super::unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);
+            super::unconfirmed_safeguards::mark(request, plan, id, &mut before, &mut after);
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
             // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
             let records_origin = mode == Mode::Reconcile
@@ -355,7 +360,9 @@ impl FormaStacks {
             let is_same_origin = before.source_file == after.source_file
                 && before.source_inputs == after.source_inputs
                 && before.resources_file == after.resources_file;
-            if record.is_some() && changes.is_empty() && is_same_origin && before.lookups == after.lookups {
+            let is_same_otherwise = before.lookups == after.lookups
+                && before.unconfirmed_safeguards == after.unconfirmed_safeguards;
+            if record.is_some() && changes.is_empty() && is_same_origin && is_same_otherwise {
                 continue;
             }
             settings.extend(changes);
@@ -402,6 +409,24 @@ pub(crate) async fn emptied(
         }
     }
     Ok(Some(ObjectWrite::Delete { id: stack.to_string() }))
+}
+
+/// The write that confirms the outputs and flags of a stack, given as its record, as far as the ending operation does.
+pub(crate) async fn confirmed(
+    reader: &dyn Reader,
+    stack: StoredObject,
+    ending: &Ending<'_>,
+) -> Result<Option<ObjectWrite>, StoreError> {
+    // A damaged record must not keep an operation from ending.
+    let Some(mut record) = reported(StackRecord::decode(stack)) else { return Ok(None) };
+    let has_outputs = super::unconfirmed_outputs::confirm(&mut record.doc, ending);
+    let has_flags =
+        super::unconfirmed_safeguards::confirm(reader, &record.id, &mut record.doc, ending).await?;
+    if !has_outputs && !has_flags {
+        return Ok(None);
+    }
+    let change = super::policies::rewrite(reader, &ending.plan.project, &record).await?;
+    Ok(Some(ObjectWrite::Update(ObjectChange { expected_version: None, ..change })))
 }
 
 /// The records of all stacks, in one query. With pages, a stack deleted in between would cause another to be

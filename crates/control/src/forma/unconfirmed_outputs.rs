@@ -4,12 +4,10 @@
 //! fails to create, so no lookup gets it until an apply that declares it has succeeded.
 
 use super::outputs::OutputDeclarations;
-use super::policies::rewrite;
 use super::settings::SettingChange;
-use super::stacks::{StackDoc, StackRecord};
+use super::stacks::StackDoc;
 use formwork_core_model::{OperationStatus, same};
 use formwork_engine::Ending;
-use formwork_store_core::{ObjectChange, ObjectWrite, Reader, StoreError, StoredObject};
 
 /// Marks the outputs that an apply adds or changes. Those that it declares again while they are unconfirmed are taken out
 /// of `before`, so that its plan lists them and runs even if nothing else is left to do.
@@ -25,25 +23,16 @@ pub(super) fn mark(declared: &OutputDeclarations, before: &mut StackDoc, after: 
     after.unconfirmed_outputs.retain(|name| after.outputs.contains_key(name));
 }
 
-/// The write that confirms the outputs which a successful operation has listed for a stack, given as its record.
-pub(crate) async fn confirm(
-    reader: &dyn Reader,
-    stack: StoredObject,
-    ending: &Ending<'_>,
-) -> Result<Option<ObjectWrite>, StoreError> {
-    let mut listed = SettingChange::of_plan(ending.plan);
-    listed.retain(|change| change.kind == "output");
-    if ending.status != OperationStatus::Succeeded || listed.is_empty() {
-        return Ok(None);
+/// Confirms the outputs that a successful operation has listed for a stack. Returns whether there were any.
+pub(super) fn confirm(doc: &mut StackDoc, ending: &Ending<'_>) -> bool {
+    if ending.status != OperationStatus::Succeeded || doc.unconfirmed_outputs.is_empty() {
+        return false;
     }
-    let mut record = StackRecord::decode(stack)?;
     let mut is_changed = false;
-    for change in listed.iter().filter(|change| change.stack.as_ref() == Some(&record.doc.label)) {
-        is_changed |= record.doc.unconfirmed_outputs.remove(&change.name);
+    for change in SettingChange::of_plan(ending.plan) {
+        if change.kind == "output" && change.stack.as_ref() == Some(&doc.label) {
+            is_changed |= doc.unconfirmed_outputs.remove(&change.name);
+        }
     }
-    if !is_changed {
-        return Ok(None);
-    }
-    let change = rewrite(reader, &ending.plan.project, &record).await?;
-    Ok(Some(ObjectWrite::Update(ObjectChange { expected_version: None, ..change })))
+    is_changed
 }

@@ -116,7 +116,12 @@ impl Formae {
             records.push(stack.write(project, &doc));
         }
         let key = StackKey::new(project.clone(), stack.label.as_str());
-        let empty = StackDesired::nothing(stack.id.clone(), key, Ownership::Full, Matching::TypeLabelTarget);
+        let mut empty =
+            StackDesired::nothing(stack.id.clone(), key, Ownership::Full, Matching::TypeLabelTarget);
+        empty.gained.policy = stack.doc().map(|doc| doc.unconfirmed_flags().policy()).unwrap_or_default();
+        for resource in resources.iter_mut().filter(|resource| resource.handling.follows.is_none()) {
+            resource.deletion_policy = stricter(resource.deletion_policy, empty.gained.policy);
+        }
         let stacks = vec![StackDesired { resources, ..empty }];
         let mut input =
             FormaPlanInput::new(Desired { project: project.clone(), stacks, source_map: Arc::default() });
