@@ -5,8 +5,8 @@ use crate::deploy::describe::known_drift::KnownDrift;
 use crate::forma;
 use crate::forma::unmanaged::found_id;
 use crate::formation::{
-    FORMATION, FormationDoc, FormationStatus, PendingDeploy, RevisionSource, forget_revisions, keep_revision,
-    live_link,
+    DeclaredProperties, FORMATION, FormationDoc, FormationStatus, PendingDeploy, RevisionSource,
+    forget_revisions, keep_revision, live_link,
 };
 use async_trait::async_trait;
 use formwork_core_model::{Action, Json, OperationId, OperationKind, OperationStatus, ProjectId, StackId};
@@ -124,9 +124,13 @@ fn close(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &
             doc.status = FormationStatus::Active;
             doc.resolved_parameters = pending.resolved_parameters;
             doc.template = pending.template.or_else(|| doc.template.take());
+            doc.declared_properties = DeclaredProperties::of_kept(pending.kept_secrets);
             resolve(doc, id, ending);
         }
-        _ => doc.status = FormationStatus::Failed,
+        _ => {
+            doc.status = FormationStatus::Failed;
+            doc.declared_properties.add_failed(ending);
+        }
     }
 }
 

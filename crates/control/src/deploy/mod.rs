@@ -31,6 +31,7 @@ pub(crate) mod import;
 pub(crate) mod interrupted;
 pub(crate) mod kept_safeguards;
 pub(crate) mod kept_secrecy;
+pub(crate) mod kept_write_only;
 pub(crate) mod locate;
 mod locks;
 pub(crate) mod observe;

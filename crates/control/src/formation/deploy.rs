@@ -123,6 +123,7 @@ impl Formations {
                 kind: OperationKind::Create,
                 template: Some(sealed),
                 resolved_parameters: prepared.notes.resolved_parameters.clone(),
+                kept_secrets: prepared.notes.kept_secrets.clone(),
             };
             let doc = FormationDoc::creating(&request.name, request.metadata, pending);
             let doc = FormationDoc { environment: request.options.environment.clone(), ..doc };
@@ -193,6 +194,7 @@ impl Formations {
                 kind: OperationKind::Update,
                 template: Some(seal_template(&self.key, id, checked.template.raw())),
                 resolved_parameters: prepared.notes.resolved_parameters.clone(),
+                kept_secrets: prepared.notes.kept_secrets.clone(),
             }),
             ..existing.doc.clone()
         };

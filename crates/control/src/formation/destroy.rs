@@ -51,6 +51,7 @@ impl Formations {
                     kind: OperationKind::Delete,
                     template: None,
                     resolved_parameters: None,
+                    kept_secrets: BTreeMap::new(),
                 }),
                 ..existing.doc.clone()
             };

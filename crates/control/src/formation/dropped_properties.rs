@@ -3,15 +3,39 @@
 //! A plugin's resource loses them, as in a forma: a role that is not declared a superuser must not stay one. The platform's
 //! types and custom types keep them, as their API specifies.
 //!
-//! Only what the last deployed template declared is removed. An object may have been sent more: earlier releases kept
-//! every omitted property, and an import counts all live ones as sent.
+//! Only what the last successful deploy or a later one declared is removed. An object may have been sent more: earlier
+//! releases kept every omitted property, and an import counts all live ones as sent.
 
+use super::declared_properties::DeclaredProperties;
+use crate::deploy::kept_write_only::{keep_present, undeclared_write_only};
 use crate::{ControlError, TypeCatalog};
 use formwork_core_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Ownership, Path, ResourceDesired,
-    Row,
+    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, Ownership, Path,
+    ResourceDesired, Row, RowId,
 };
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The earlier declarations of a template's resources.
+pub(super) struct Earlier<'a> {
+    /// The stored template.
+    pub(super) template: &'a Json,
+    pub(super) declared: &'a DeclaredProperties,
+    /// The row of each resource of the new template, in their order.
+    pub(super) rows: Vec<Option<&'a Row>>,
+}
+
+impl Earlier<'_> {
+    fn declares(&self, row: &Row, name: &str) -> bool {
+        self.declared.has(self.template, row, name)
+    }
+}
+
+/// The write-only secrets that a deploy keeps, although its template lacks them.
+#[derive(Default)]
+pub(super) struct KeptSecrets {
+    pub(super) names: BTreeMap<RowId, BTreeSet<String>>,
+    pub(super) warnings: Vec<Diagnostic>,
+}
 
 /// The properties that were sent to an object and are not declared.
 #[derive(Default)]
@@ -22,23 +46,52 @@ struct Omitted {
     staying: Vec<String>,
 }
 
-/// Makes the plan remove the properties of plugins' resources that the `previous` template declared and this one omits.
+/// Keeps a revision or the stored template from removing the write-only secrets of plugins' resources.
+pub(super) fn keep_write_only(
+    desired: &mut Desired,
+    earlier: &Earlier<'_>,
+    observed: &BTreeMap<RowId, Observation>,
+    catalog: &TypeCatalog,
+) -> KeptSecrets {
+    let mut kept = KeptSecrets::default();
+    let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
+    for (resource, row) in resources.zip(&earlier.rows) {
+        let Some(row) = row else { continue };
+        let (Some(rules), Some(object)) = (catalog.get(&resource.type_name), &row.current) else { continue };
+        let is_gone = matches!(observed.get(&row.id), Some(Observation::Gone { .. }));
+        if is_gone || rules.target_namespace().is_none() || object.type_name != resource.type_name {
+            continue;
+        }
+        let contents = catalog.hints().contents(&resource.type_name);
+        let mut names = undeclared_write_only(&resource.properties, &object.sent, &*rules, contents);
+        names.retain(|name| earlier.declares(row, name));
+        keep_present(&mut resource.properties, &names);
+        for name in names {
+            let message =
+                format!("The secret `{}.{name}` is not removed: it keeps its present value", resource.label);
+            let warning =
+                Diagnostic::warning(DiagnosticCode::SecretUnavailable, resource.path.clone(), message);
+            kept.warnings.push(warning.hint("to remove it, deploy a template without it"));
+            kept.names.entry(row.id.clone()).or_default().insert(name.to_string());
+        }
+    }
+    kept
+}
+
+/// Makes the plan remove the properties of plugins' resources that were declared earlier, and that this template omits.
 ///
 /// # Errors
 /// `VALIDATION_FAILED` if an update would then remove another property too.
 pub(super) fn mark_for_removal(
     desired: &mut Desired,
-    previous: &Json,
-    rows: &[Row],
+    earlier: &Earlier<'_>,
     catalog: &TypeCatalog,
 ) -> Result<(), ControlError> {
-    let rows: HashMap<_, _> =
-        rows.iter().filter(|row| row.current.is_some()).map(|row| (&row.label, row)).collect();
     let mut found = Diagnostics::default();
-    for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
-        let mut labels = std::iter::once(&resource.label).chain(&resource.alias);
-        let Some(row) = labels.find_map(|label| rows.get(label).copied()) else { continue };
-        let Omitted { dropped, staying } = omitted(resource, previous, row, catalog);
+    let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
+    for (resource, row) in resources.zip(&earlier.rows) {
+        let Some(row) = row else { continue };
+        let Omitted { dropped, staying } = omitted(resource, earlier, row, catalog);
         match (dropped.first(), staying.first()) {
             (None, _) => {}
             (Some(_), None) => resource.handling.ownership = Some(Ownership::Full),
@@ -63,7 +116,7 @@ pub(super) fn mark_for_removal(
     if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
-fn omitted(resource: &ResourceDesired, previous: &Json, row: &Row, catalog: &TypeCatalog) -> Omitted {
+fn omitted(resource: &ResourceDesired, earlier: &Earlier<'_>, row: &Row, catalog: &TypeCatalog) -> Omitted {
     let mut omitted = Omitted::default();
     let (Some(rules), Some(object)) = (catalog.get(&resource.type_name), &row.current) else {
         return omitted;
@@ -73,7 +126,6 @@ fn omitted(resource: &ResourceDesired, previous: &Json, row: &Row, catalog: &Typ
     {
         return omitted;
     }
-    let declared_before = &previous["resources"][row.label.as_str()]["properties"];
     for (name, property) in &rules.schema().properties {
         let path = Path::of([name]);
         if property.hint.has_provider_default
@@ -83,7 +135,7 @@ fn omitted(resource: &ResourceDesired, previous: &Json, row: &Row, catalog: &Typ
             continue;
         }
         // An omission must never replace an object.
-        if declared_before.get(&**name).is_some() && !property.hint.create_only {
+        if earlier.declares(row, name) && !property.hint.create_only {
             omitted.dropped.push(name.to_string());
         } else {
             omitted.staying.push(name.to_string());

@@ -1,6 +1,7 @@
 //! Formations: a stack whose desired state came from a template.
 
 mod checks;
+mod declared_properties;
 mod deploy;
 mod destroy;
 mod discover;
@@ -23,6 +24,7 @@ mod targets;
 mod validate;
 mod view;
 
+pub(crate) use declared_properties::DeclaredProperties;
 pub use deploy::{CreateFormation, Deploy, UpdateFormation};
 pub use discover::DiscoveryScope;
 pub use graph::{GraphEdgeView, GraphNodeView, GraphView};

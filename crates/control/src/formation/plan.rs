@@ -1,6 +1,7 @@
 //! Plans a deploy without changing anything.
 
 use super::checks::DeployChecks;
+use super::dropped_properties::{Earlier, KeptSecrets, keep_write_only, mark_for_removal};
 use super::environment::claim;
 use super::prepare::CheckedTemplate;
 use super::record::FormationRecord;
@@ -17,8 +18,8 @@ use crate::deploy::{
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, RequestOptions, TemplateInput, access};
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, Failure, Json, OnFailure, OperationKind, Plan, PlanHash, ProjectId,
-    ResourceDesired, Row, Severity, StackId, StackKey,
+    Desired, Diagnostic, DiagnosticCode, Failure, Json, Observation, OnFailure, OperationKind, Plan,
+    PlanHash, ProjectId, ResourceDesired, Row, RowId, Severity, StackId, StackKey,
 };
 use formwork_formation::{Supplied, missing_parameters};
 use formwork_iam::Srn;
@@ -292,32 +293,73 @@ impl Formations {
         AccessRequest::new("formations:PlanFormation", project, Srn::new(project, FORMATION_SRN_TYPE, id))
     }
 
-    /// Keeps an earlier template from lifting a safeguard.
-    fn keep_safeguards(&self, source: TemplateSource, template: &Json, desired: &mut Desired, rows: &[Row]) {
-        if source == TemplateSource::Request {
-            return;
-        }
-        let matched = matched_rows(&PlanRequest {
+    /// The index of each declared resource's row.
+    fn matched(&self, desired: &Desired, rows: &[Row], moves: &MoveFacts) -> Vec<Option<usize>> {
+        matched_rows(&PlanRequest {
             kind: OperationKind::Update,
             desired,
             rows,
             known: &BTreeMap::new(),
             going: &BTreeSet::new(),
-            moves: &MoveFacts::default(),
+            moves,
             observations: &BTreeMap::new(),
             imports: &BTreeMap::new(),
             catalog: &*self.catalog,
             hints: self.catalog.hints(),
             key: &self.key,
             incomplete: true,
-        });
-        // An update of the parameters is an edit too.
-        let is_parameter = |resource: &ResourceDesired, name: &str| {
-            source == TemplateSource::Stored
-                && template["resources"][resource.label.as_str()]["properties"][name].is_object()
+        })
+    }
+
+    /// Keeps an earlier template from lifting a safeguard.
+    fn keep_safeguards(
+        &self,
+        input: &FormationPlanInput<'_>,
+        template: &Json,
+        desired: &mut Desired,
+        rows: &[Row],
+    ) {
+        if input.template_source == TemplateSource::Request {
+            return;
+        }
+        let matched = self.matched(desired, rows, &MoveFacts::default());
+        // Passing a parameter is an edit too. Its default is not, since the stored template may be that of a revision.
+        let is_passed = |resource: &ResourceDesired, name: &str| {
+            let value = &template["resources"][resource.label.as_str()]["properties"][name];
+            let is_used = |parameter: &String| {
+                value["param"] == *parameter
+                    || value["sub"].as_str().is_some_and(|text| text.contains(&format!("${{{parameter}}}")))
+            };
+            input.template_source == TemplateSource::Stored && input.supplied.values.keys().any(is_used)
         };
         keep_secrecy(desired, rows, &matched, &*self.catalog, &self.key);
-        keep_safeguards(desired, rows, matched, &self.catalog, is_parameter);
+        keep_safeguards(desired, rows, matched, &self.catalog, is_passed);
+    }
+
+    /// Decides about the properties that were declared earlier, and that a template omits.
+    fn drop_omitted(
+        &self,
+        input: &FormationPlanInput<'_>,
+        desired: &mut Desired,
+        rows: &[Row],
+        moves: &MoveFacts,
+        observed: &BTreeMap<RowId, Observation>,
+    ) -> Result<KeptSecrets, ControlError> {
+        let mut kept = KeptSecrets::default();
+        let Some(record) = input.existing else { return Ok(kept) };
+        // A template that cannot be decrypted must not keep another from replacing it.
+        let template = record.template(&self.key).unwrap_or_default();
+        let matched = self.matched(desired, rows, moves);
+        let earlier = Earlier {
+            template: &template,
+            declared: &record.doc.declared_properties,
+            rows: matched.into_iter().map(|row| row.map(|row| &rows[row])).collect(),
+        };
+        if input.template_source != TemplateSource::Request {
+            kept = keep_write_only(desired, &earlier, observed, &self.catalog);
+        }
+        mark_for_removal(desired, &earlier, &self.catalog)?;
+        Ok(kept)
     }
 
     /// Lowers, asks handlers, observes and plans.
@@ -345,7 +387,7 @@ impl Formations {
         if let Some(record) = plan_input.existing {
             record.doc.former_ids.add_aliases(&mut desired, &rows);
         }
-        self.keep_safeguards(plan_input.template_source, checked.template.raw(), &mut desired, &rows);
+        self.keep_safeguards(plan_input, checked.template.raw(), &mut desired, &rows);
         self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let mut consultation =
@@ -368,11 +410,11 @@ impl Formations {
         let missing = missing_parameters(&checked.template, plan_input.supplied);
         let incomplete = !plan_input.strict && !missing.is_empty();
         // A property whose parameter has no value yet is left out, but still declared.
-        if !incomplete
-            && let Some(Ok(previous)) = plan_input.existing.map(|record| record.template(&self.key))
-        {
-            super::dropped_properties::mark_for_removal(&mut desired, &previous, &rows, &self.catalog)?;
-        }
+        let kept = if incomplete {
+            KeptSecrets::default()
+        } else {
+            self.drop_omitted(plan_input, &mut desired, &rows, &relocations.facts, &observed)?
+        };
         let request = PlanRequest {
             kind,
             desired: &desired,
@@ -411,7 +453,8 @@ impl Formations {
             (&desired, &*self.catalog),
             &prepared.plan,
         );
-        prepared.warnings.splice(..0, checked.warnings.drain(..));
+        prepared.notes.kept_secrets = kept.names;
+        prepared.warnings.splice(..0, checked.warnings.drain(..).chain(kept.warnings));
         Ok(prepared)
     }
 }

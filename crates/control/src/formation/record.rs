@@ -1,12 +1,13 @@
 //! The stored record of a formation. Its whole template is encrypted, since literal credentials may
 //! appear anywhere in it.
 
+use super::declared_properties::DeclaredProperties;
 use super::former_ids::FormerIds;
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::{ControlError, EnvironmentName};
 use formwork_core_model::{
-    Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, Sealed, StackId, WireCode,
+    Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, RowId, Sealed, StackId, WireCode,
 };
 use formwork_iam::Srn;
 use formwork_store_core::{
@@ -14,6 +15,7 @@ use formwork_store_core::{
     UnreadableRecord,
 };
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The object type of formation records.
 pub(crate) const TYPE: &str = "formation";
@@ -76,6 +78,8 @@ pub(crate) struct FormationDoc {
     pub(crate) revision: u64,
     #[serde(default, skip_serializing_if = "FormerIds::is_empty")]
     pub(crate) former_ids: FormerIds,
+    #[serde(default, skip_serializing_if = "DeclaredProperties::is_empty")]
+    pub(crate) declared_properties: DeclaredProperties,
     /// The environment that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) environment: Option<EnvironmentName>,
@@ -93,6 +97,9 @@ pub(crate) struct PendingDeploy {
     pub(crate) template: Option<Sealed>,
     #[serde(default)]
     pub(crate) resolved_parameters: Option<Json>,
+    /// The write-only secrets of each row that the deploy keeps, although its template lacks them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) kept_secrets: BTreeMap<RowId, BTreeSet<String>>,
 }
 
 /// A record with its identity.
@@ -152,6 +159,7 @@ impl FormationDoc {
             error: None,
             revision: 0,
             former_ids: FormerIds::default(),
+            declared_properties: DeclaredProperties::default(),
             environment: None,
             pending: Some(pending),
         }

@@ -21,6 +21,7 @@ use formwork_store_core::{ObjectWrite, SavedPlan};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A saved plan, without its secrets.
@@ -320,8 +321,10 @@ impl Formations {
         operation: &OperationId,
     ) -> Result<Destination, ControlError> {
         let existing = self.unchanged_formation(p, &stack, &request).await?;
-        let kind = OperationKind::Update;
-        let pending = pending(operation, kind, request.template, request.resolved_parameters);
+        let pending = PendingDeploy {
+            kept_secrets: request.notes.kept_secrets,
+            ..pending(operation, OperationKind::Update, request.template, request.resolved_parameters)
+        };
         let doc = FormationDoc {
             status: FormationStatus::Updating,
             pending: Some(pending),
@@ -403,5 +406,11 @@ fn pending(
     template: Sealed,
     resolved_parameters: Option<Json>,
 ) -> PendingDeploy {
-    PendingDeploy { operation: operation.clone(), kind, template: Some(template), resolved_parameters }
+    PendingDeploy {
+        operation: operation.clone(),
+        kind,
+        template: Some(template),
+        resolved_parameters,
+        kept_secrets: BTreeMap::new(),
+    }
 }

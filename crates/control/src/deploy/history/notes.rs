@@ -2,9 +2,9 @@
 
 use super::leaves;
 use crate::{ClientReport, Principal};
-use formwork_core_model::{Json, OperationId, Path, Place, Plan, SourceMap, Step, StepId};
+use formwork_core_model::{Json, OperationId, Path, Place, Plan, RowId, SourceMap, Step, StepId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A file and a line.
@@ -28,6 +28,9 @@ pub(crate) struct Notes {
     /// The report of the client that made a saved plan.
     pub(crate) planned_from: Option<ClientReport>,
     pub(crate) rollback_to: Option<OperationId>,
+    /// The write-only secrets of each row that an earlier template lacks, and that its deploy keeps.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) kept_secrets: BTreeMap<RowId, BTreeSet<String>>,
     /// A template's parameters as its formation records them, with secrets masked.
     #[serde(skip)]
     pub(crate) resolved_parameters: Option<Json>,

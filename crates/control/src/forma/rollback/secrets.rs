@@ -6,9 +6,10 @@ use crate::TypeCatalog;
 use crate::deploy::kept_secrecy::{
     StatedSecrets, is_secret_at, own_digest, rewritten, sent, with_secret_literals, with_secret_text,
 };
+use crate::deploy::kept_write_only::{keep_present, undeclared_write_only};
 use formwork_core_model::{
-    Catalog as _, ContentHint, Diagnostic, DiagnosticCode, Digest, Expr, ExprLeaf, InstanceKey, Json, Path,
-    ResourceDesired, Row, RowId, Segment, Stored, TypeRules, digest_of,
+    Catalog as _, Diagnostic, DiagnosticCode, Digest, Expr, ExprLeaf, InstanceKey, Json, Path,
+    ResourceDesired, Row, RowId, Segment, Stored, digest_of,
 };
 use formwork_forma_model::{Annotations, secret};
 use std::collections::BTreeMap;
@@ -95,47 +96,15 @@ impl PresentSecrets {
                 Annotations::drop_secret_texts(resource);
             }
             if let (Some(present), Some(rules)) = (present, &rules) {
-                not_undone.extend(keep_write_only(
-                    &mut resource.properties,
-                    present,
-                    &**rules,
-                    catalog.hints().contents(&resource.type_name),
-                ));
+                let contents = catalog.hints().contents(&resource.type_name);
+                let later = undeclared_write_only(&resource.properties, present, &**rules, contents);
+                keep_present(&mut resource.properties, &later);
+                not_undone.extend(later.iter().map(|name| Path::of([name])));
             }
             warnings.extend(not_undone.iter().map(|path| not_rolled_back(resource, path)));
         }
         warnings
     }
-}
-
-/// Adds the write-only secrets that were first declared later, and returns their paths. Taking a password away would lock its
-/// users out, and nothing could bring it back.
-fn keep_write_only(
-    properties: &mut Expr,
-    present: &Stored,
-    rules: &dyn TypeRules,
-    contents: &[ContentHint],
-) -> Vec<Path> {
-    let mut members = properties.members().unwrap_or_default();
-    let mut kept = Vec::new();
-    for (name, value) in present.members().unwrap_or_default() {
-        let is_write_only = rules.schema().property(&name).is_some_and(|property| property.hint.write_only);
-        let is_own_secret = matches!(&value, Stored::Leaf(leaf) if own_digest(leaf).is_some());
-        // A content has several spellings, of which the earlier declaration has another.
-        let is_content = contents.iter().any(|content| content.secret_property.as_deref() == Some(&*name));
-        if is_write_only
-            && is_own_secret
-            && !is_content
-            && members.iter().all(|(declared, _)| *declared != name)
-        {
-            kept.push(Path::of([&name]));
-            members.push((name, present_value()));
-        }
-    }
-    if !kept.is_empty() {
-        *properties = Expr::object(members.into_iter().collect());
-    }
-    kept
 }
 
 impl Versions {
@@ -177,10 +146,6 @@ fn digest_at(sent: &Stored, path: &Path, key: &InstanceKey) -> Option<Digest> {
         Stored::Leaf(leaf) => leaf.digest(),
         value => Some(digest_of(key, value.as_plain()?)),
     }
-}
-
-fn present_value() -> Expr {
-    Expr::Leaf(ExprLeaf::Once(Box::new(Expr::Leaf(ExprLeaf::KeepPrevious))))
 }
 
 fn not_rolled_back(resource: &ResourceDesired, path: &Path) -> Diagnostic {
