@@ -16,6 +16,7 @@ mod state;
 mod supervised;
 mod template;
 mod template_plan;
+mod template_safeguards;
 #[cfg(feature = "terraform")]
 mod terraform;
 mod unfinished_import;

@@ -3,6 +3,7 @@
 
 use super::options::RequestOptions;
 use super::template_plan::{self, SavedPlan};
+use super::template_safeguards::DeclaredResources;
 use super::work::{Route, Work};
 use super::{in_project, selection};
 use crate::args::{self, FormaApply, FormaDestroy, TemplateArgs, TemplateFlags};
@@ -50,8 +51,8 @@ pub(super) struct FormationChange {
 enum Action {
     Deploy(Box<Deploy>),
     ApplySaved(SavedPlan),
-    /// Delete the formation with this id.
-    Delete(String),
+    /// Delete the formation with this id, unless that deletes an object which its template file is to keep.
+    Delete(String, DeclaredResources),
 }
 
 /// A template with the inputs for deploying it.
@@ -171,13 +172,14 @@ async fn run_apply(
     work.run(session, request, drawn).await
 }
 
-/// Deletes a formation. Its template is not needed.
+/// Deletes a formation. Its template is not needed, but the safeguards in one that is named count.
 pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Result<Exit, CommandError> {
     reject_forma_flags(&[
         ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
         ("--plan-out", arguments.plan_out.is_some()),
     ])?;
     let name = required_name(&arguments.template)?;
+    let declared = arguments.forma.file.as_deref().map(DeclaredResources::read).transpose()?;
     let found = formation_name::require(session, name, arguments.project_id.as_deref()).await?;
     let work = Work {
         verb: "destroy",
@@ -186,7 +188,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             name: found.name,
             force: true,
             forced: Vec::new(),
-            action: Action::Delete(found.id),
+            action: Action::Delete(found.id, declared.unwrap_or_default()),
         }),
         shown: plan::Options::default(),
         simulate: arguments.simulate || arguments.submit,
@@ -262,8 +264,9 @@ impl FormationChange {
             }
         };
         match &self.action {
-            Action::Delete(id) => {
+            Action::Delete(id, declared) => {
                 let plan = post("destroy", json!({ "formation_id": id })).await?;
+                declared.check_deletion(&plan)?;
                 Ok(template_plan::of_deletion(plan, &self.name))
             }
             Action::ApplySaved(saved) => {
@@ -339,14 +342,14 @@ impl FormationChange {
         // A new formation has nothing to take over, and a saved plan has its own consent.
         let takes_options = match &self.action {
             Action::Deploy(deploy) => deploy.existing.is_some(),
-            Action::Delete(_) => true,
+            Action::Delete(..) => true,
             Action::ApplySaved(_) => false,
         };
         if takes_options {
             query.extend(options.query());
         }
         let (method, path, body) = match &self.action {
-            Action::Delete(id) => {
+            Action::Delete(id, _) => {
                 let more = [
                     ("adopt", adopt.as_str()),
                     ("discard", &discard),
@@ -383,7 +386,7 @@ impl FormationChange {
     /// The change as the body of a review.
     pub(super) fn proposal(&self) -> Value {
         match &self.action {
-            Action::Delete(id) => json!({ "delete_formation": id }),
+            Action::Delete(id, _) => json!({ "delete_formation": id }),
             Action::Deploy(deploy) => {
                 let template = (deploy.body())
                     .with("project_id", deploy.project_id.as_deref())
@@ -405,7 +408,7 @@ impl FormationChange {
         let flags = match &self.action {
             Action::Deploy(it) => it.variables.clone() + &in_project(it.project_id.as_ref()),
             Action::ApplySaved(it) => it.variables.clone() + &in_project(it.project_id.as_ref()),
-            Action::Delete(_) => String::new(),
+            Action::Delete(..) => String::new(),
         };
         let message = format!(
             "Changed outside Formwork since the last apply: `{}`. Copy the changes into the template with `{} drift \

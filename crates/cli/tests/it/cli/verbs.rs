@@ -90,6 +90,11 @@ fn a_template_is_planned_created_updated_and_destroyed_by_name() {
 
     golden!("plan of destroying a formation", run(&home, "destroy --name site --simulate").shown());
     run(&home, "destroy site.yaml --name site").exits(2);
+    home.write("kept.yaml", SITE.replace("type: memory", "type: memory\n    deletion_policy: protect"));
+    for flag in ["--simulate", "--yes"] {
+        let refused = run(&home, &format!("destroy kept.yaml --name site {flag}")).exits(1);
+        assert!(refused.stderr.contains("would delete `Notes`"), "{}", refused.stderr);
+    }
     run(&home, "destroy --name site --yes").ok();
     assert!(memories(&home).is_empty());
     run(&home, "destroy --name site --yes").exits(1);
