@@ -4,10 +4,10 @@
 //! nothing else pairs the two, and the next apply would delete the object.
 
 use crate::ControlError;
-use crate::deploy::history::{EarlierRows, Provenance, Subject, read_entry};
+use crate::deploy::history::{Provenance, Subject, read_entry};
 use crate::forma::FormaPlanner;
 use crate::forma::plan::FormaPlanInput;
-use formwork_core_model::{Label, ProjectId, Row, RowId, StackDesired, TypeName, is_target_stack};
+use formwork_core_model::{Action, Label, ProjectId, Row, RowId, StackDesired, TypeName, is_target_stack};
 use formwork_forma_model::Forma;
 use formwork_planner::matched_rows;
 use formwork_store_core::HistoryKey;
@@ -27,8 +27,8 @@ impl FormaPlanner {
         let mut former = HashMap::new();
         for stack in input.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             if may_be_relabelled(stack, &input.rows) {
-                former
-                    .insert(stack.id.clone(), self.rolled_back_labels(&input.desired.project, stack).await?);
+                let labels = self.rolled_back_labels(&input.desired.project, stack, &input.rows).await?;
+                former.insert(stack.id.clone(), labels);
             }
         }
         if former.values().all(HashMap::is_empty) {
@@ -65,13 +65,17 @@ impl FormaPlanner {
         Ok(has_added)
     }
 
-    /// The row that had each label before the latest rollback that changed it.
+    /// The row that had each label before a rollback changed it, unless an apply has relabelled that row since.
     async fn rolled_back_labels(
         &self,
         project: &ProjectId,
         stack: &StackDesired,
+        rows: &[Row],
     ) -> Result<HashMap<(TypeName, Label), RowId>, ControlError> {
         let mut labels = HashMap::new();
+        // The label of each row, followed back through consecutive rollbacks.
+        let mut traced: HashMap<&RowId, Label> =
+            rows.iter().map(|row| (&row.id, row.label.clone())).collect();
         let key = HistoryKey::of_stack(project, &stack.key.name);
         for entry in self.reader.history(&key, None, MAX_OPERATIONS).await? {
             // A damaged record of the history must not stop an apply.
@@ -81,12 +85,18 @@ impl FormaPlanner {
             if about.is_none_or(|about| about.rollback_to.is_none()) {
                 continue;
             }
-            let Some(body) = self.reader.history_of(&record.id, &Subject::Earlier(&stack.id).key()).await?
-            else {
-                continue;
-            };
-            for row in read_entry::<EarlierRows>(body)?.rows {
-                labels.entry((row.type_name, row.label)).or_insert(row.id);
+            let Some(plan) = self.reader.plan_outline(&record.id).await? else { continue };
+            for step in plan.steps.iter().filter(|step| step.stack == stack.id) {
+                let (Action::Rename { from }, Some(id)) = (&step.action, step.row.existing()) else {
+                    continue;
+                };
+                if let Some(label) = traced.get_mut(id)
+                    && *label == step.label
+                    && *from != step.label
+                {
+                    label.clone_from(from);
+                    labels.entry((step.type_name.clone(), from.clone())).or_insert_with(|| id.clone());
+                }
             }
         }
         Ok(labels)
