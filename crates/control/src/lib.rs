@@ -83,7 +83,7 @@ pub use background::{
 };
 pub use control::{Control, ControlOptions};
 pub use deploy::approval::{Decision, Participant, Requirement, ReviewStatus};
-pub use deploy::history::Provenance;
+pub use deploy::history::{Provenance, StartedIn};
 pub use deploy::interrupted::{InterruptedOperation, PendingRollback, RollbackDelete};
 pub use deploy::rules::StoredRule;
 pub use deploy::{

@@ -94,7 +94,8 @@ impl SessionError {
                     .to_owned(),
             ),
             Self::ForeignOperation { operation, environment, .. } => Some(format!(
-                "in that project and with its credentials, repeat the command or run `cancel {operation}{}`",
+                "in that project and with its credentials, repeat the command or run `formwork cancel {operation}{}`; to end \
+                 it from here and leave its objects as they are, run `formwork cancel {operation} --force --yes`",
                 environment.as_ref().map(|name| format!(" --environment {name}")).unwrap_or_default()
             )),
             Self::UnconfirmedRollback { operation } => Some(format!(

@@ -1,7 +1,7 @@
 //! The facts by which a command decides whether, and how far, it resumes an operation whose process is gone.
 
 use crate::deploy::history::{Subject, read_entry};
-use crate::{ControlError, Provenance};
+use crate::{ControlError, Provenance, StartedIn};
 use formwork_core_model::{Label, NativeId, OperationRecord, Plan, StepId, TARGET_TYPE, TypeName};
 use formwork_engine::PendingUndo;
 use formwork_store_core::{Reader, is_restored};
@@ -17,6 +17,8 @@ pub struct InterruptedOperation {
     pub project: Option<String>,
     /// The environment of that command, if it had one.
     pub environment: Option<String>,
+    /// Those that the command has selected itself, if the two above come from the saved plan that it applied.
+    started_in: Option<StartedIn>,
     /// Whether ending it changes no object, because it comes from a backup or is canceled by force.
     pub is_inert: bool,
     /// Whether a cancel of it is requested.
@@ -35,6 +37,7 @@ impl InterruptedOperation {
             record,
             project: about.report.project,
             environment: about.report.environment,
+            started_in: about.started_in,
             is_inert,
             is_canceled,
         })
@@ -44,7 +47,11 @@ impl InterruptedOperation {
     /// for another account if either differs from the recorded one.
     pub fn may_be_resumed_in(&self, project: Option<&str>, environment: Option<&str>) -> bool {
         let fits = |recorded: Option<&str>, own: Option<&str>| recorded.is_none() || recorded == own;
+        let is_repeated = (self.started_in.as_ref()).is_some_and(|own| {
+            own.project.as_deref() == project && own.environment.as_deref() == environment
+        });
         self.is_inert
+            || is_repeated
             || fits(self.project.as_deref(), project) && fits(self.environment.as_deref(), environment)
     }
 }

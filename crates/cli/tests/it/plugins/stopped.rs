@@ -102,6 +102,19 @@ fn a_killed_destroy_goes_on_only_in_a_confirmed_destroy() {
 }
 
 #[test]
+fn a_killed_saved_plan_is_resumed_where_it_ran_but_not_in_another_environment() {
+    let world = with_project(World::with_short_deadlines());
+    run(&world, "apply net.pkl --environment prod --plan-out net.plan").ok();
+    kill_during(&world, never_arrives(Operation::Create), "apply --plan net.plan --yes");
+
+    let other = run(&world, "create-memory --name m --environment dev").ok();
+    assert!(other.stderr.contains("is not resumed here"), "{}", other.stderr);
+    assert_eq!(world.names("a"), ["one"]);
+    run(&world, "create-memory --name n").ok();
+    assert_eq!(world.names("a"), ["one", "two"]);
+}
+
+#[test]
 fn repeating_a_destroy_that_was_killed_in_its_last_delete_succeeds() {
     let world = with_project(World::with_short_deadlines());
     world.write("net.pkl", "net", &world.target("a", "token-1"), &resource("two", ""));

@@ -16,6 +16,9 @@ pub struct Provenance {
     pub person: Option<String>,
     /// The client's report. For a plan that was saved, the source is that of the client which planned it.
     pub report: ClientReport,
+    /// The client's own project and environment, if the report has those of a saved plan in their place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started_in: Option<StartedIn>,
     /// The variables of the forma or the template, with secrets masked.
     pub variables: BTreeMap<String, Json>,
     /// The review that it applies.
@@ -28,6 +31,16 @@ pub struct Provenance {
     pub changes: BTreeMap<String, usize>,
 }
 
+/// The project and the environment that a command has selected.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StartedIn {
+    /// The project's id.
+    pub project: Option<String>,
+    /// The environment's name.
+    pub environment: Option<String>,
+}
+
 impl Provenance {
     pub(super) fn of(
         person: Option<String>,
@@ -37,6 +50,7 @@ impl Provenance {
     ) -> Self {
         let notes = &prepared.notes;
         let mut report = p.via.report.as_deref().cloned().unwrap_or_default();
+        let own = StartedIn { project: report.project.clone(), environment: report.environment.clone() };
         if let Some(source) = review.map(|review| &review.doc.report).or(notes.planned_from.as_ref()) {
             let (host, account, mcp_client) = (report.host, report.account, report.mcp_client);
             let message = report.message.or_else(|| source.message.clone());
@@ -46,9 +60,11 @@ impl Provenance {
             report =
                 ClientReport { host, account, message, mcp_client, project, environment, ..source.clone() };
         }
+        let is_own = own.project == report.project && own.environment == report.environment;
         Self {
             person,
             report,
+            started_in: (!is_own).then_some(own),
             variables: notes.variables.clone(),
             review_id: review.map(|review| review.id.clone()),
             approved_by: review.and_then(|review| Some(review.doc.decision.as_ref()?.by.name.clone())),

@@ -9,8 +9,8 @@ mod notes;
 mod properties;
 mod variables;
 
-pub use about::Provenance;
 pub(crate) use about::person_of;
+pub use about::{Provenance, StartedIn};
 pub(crate) use earlier::EarlierRows;
 pub(crate) use notes::{Line, Notes};
 pub(crate) use properties::{Creation, PropertyEntry, leaves, member};
