@@ -41,6 +41,7 @@ guards! {
     unread,
     adoptions,
     modules,
+    ignored_values,
     one_owner,
     namesakes,
     contents,
