@@ -4,13 +4,13 @@ use crate::Paused;
 use crate::effects::with;
 use crate::world::{Cloud, World, open};
 use formwork_control::{
-    ControlError, CreateFormation, DestroyForma, DestroySelector, PluginTypes, RequestOptions, RollBack,
-    TemplateInput, UpdateFormation,
+    ApplyForma, ControlError, CreateFormation, DestroyForma, DestroySelector, ObservePolicy, PlanFormation,
+    PluginTypes, RequestOptions, RollBack, TemplateInput, UpdateFormation,
 };
 use formwork_core_model::{
-    Catalog, DiagnosticCode, ErrorCode, ImmutableRule, Json, Kind, LookupRule, OnFailure, OperationErrorCode,
-    OperationId, Path, PluginHints, PropertySchema, Replacement, Schema, TypeCapabilities, TypeName,
-    TypeRules, WireCode,
+    Catalog, DiagnosticCode, ErrorCode, ImmutableRule, Json, Kind, LookupRule, Mode, OnFailure,
+    OperationErrorCode, OperationId, OperationStatus, Path, PluginHints, PropertySchema, Replacement, Schema,
+    StackId, TypeCapabilities, TypeName, TypeRules, WireCode,
 };
 use formwork_plugin::{Operation, Review, ReviewRequest};
 use formwork_scripted_plugin::{How, ScriptedPlugin};
@@ -19,7 +19,7 @@ use serde_json::json;
 use std::sync::Arc;
 
 const TABLE: &str = "SQL::Test::Table";
-const KEYS: [&str; 4] = ["name", "columns", "comment", "mayLose"];
+const KEYS: [&str; 5] = ["name", "columns", "comment", "mayLose", "password"];
 
 /// A type that is renamed in place, and drops columns only with `mayLose`.
 #[derive(Clone)]
@@ -64,7 +64,11 @@ async fn world() -> World {
     let clock = Arc::new(Paused(tokio::time::Instant::now()));
     let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
     let provider = ScriptedPlugin::new("SQL", Cloud { review: Some(review), ..Cloud::default() });
-    let properties = KEYS.map(|name| (name.into(), PropertySchema::new(Kind::Any, "")));
+    let properties = KEYS.map(|name| {
+        let mut property = PropertySchema::new(Kind::Any, "");
+        property.hint.write_only = name == "password";
+        (name.into(), property)
+    });
     let schema = Schema { type_name: TABLE.into(), doc: "".into(), properties: properties.into() };
     let capabilities = TypeCapabilities {
         lookup: LookupRule::ByUnique(vec![Path::of(["name"])]),
@@ -111,6 +115,19 @@ fn setting(forma: Json, property: &str, value: Json) -> Json {
     with(forma, &format!("/Resources/0/Properties/{property}"), value)
 }
 
+/// A template with the target `here` and these resources.
+fn template(mut resources: Json) -> TemplateInput {
+    resources["here"] = json!({ "type": "target", "properties": { "namespace": "SQL", "config": {} } });
+    TemplateInput::Json(json!({ "resources": resources }))
+}
+
+/// A table of a template.
+fn table(properties: Json) -> Json {
+    let mut table = json!({ "type": TABLE, "target": "here" });
+    table["properties"] = properties;
+    table
+}
+
 fn assert_protected(error: &ControlError) {
     assert_eq!(error.diagnostics[0].code, DiagnosticCode::ProtectedResource, "{error:?}");
 }
@@ -135,6 +152,56 @@ impl World {
             DestroyForma { project_id: None, what, simulate: false, options: RequestOptions::default() };
         self.succeeds(&self.control.formae().destroy(&self.admin, &request).await?.operation.unwrap()).await;
         Ok(())
+    }
+
+    async fn patched(&self, forma: Json) {
+        let request = ApplyForma { mode: Mode::Patch, ..self.request(forma) };
+        self.succeeds(&self.control.formae().apply(&self.admin, request).await.unwrap().operation.unwrap())
+            .await;
+    }
+
+    /// Makes the next call of this kind for a resource fail.
+    fn refuse_next(&self, call: Operation, label: &str) {
+        self.provider.next(call, label, How::Refuse(OperationErrorCode::InvalidRequest, "no".into()));
+    }
+
+    async fn ended(&self, operation: &OperationId) -> OperationStatus {
+        self.control.operations().wait(operation).await.unwrap();
+        self.control.operations().record(&self.admin, operation).await.unwrap().status
+    }
+
+    async fn formation(&self, resources: Json) -> StackId {
+        let request = CreateFormation {
+            project_id: None,
+            name: "shop".to_owned(),
+            template: template(resources),
+            metadata: None,
+            parameters: None,
+            on_failure: OnFailure::Continue,
+            options: RequestOptions::default(),
+        };
+        let created = self.control.formations().create(&self.admin, request).await.unwrap();
+        self.succeeds(&created.operation).await;
+        created.formation
+    }
+
+    async fn updated(&self, formation: &StackId, request: UpdateFormation) -> OperationStatus {
+        let request = UpdateFormation { on_failure: OnFailure::Continue, ..request };
+        self.ended(
+            &self.control.formations().update(&self.admin, formation, request).await.unwrap().operation,
+        )
+        .await
+    }
+
+    async fn deployed(&self, formation: &StackId, resources: Json) -> OperationStatus {
+        let request = UpdateFormation { template: Some(template(resources)), ..UpdateFormation::default() };
+        self.updated(formation, request).await
+    }
+
+    /// The patch of the last update, as text.
+    fn last_patch(&self) -> String {
+        let mut calls = self.provider.received().into_iter();
+        calls.rfind(|call| call.operation == Operation::Update).unwrap().patch.to_string()
     }
 
     /// A property of each table, in the order of their creation.
@@ -171,7 +238,7 @@ async fn a_stack_that_gains_a_safeguard_gives_it_to_the_resources_that_the_edit_
 
     // The failed create keeps the operation from forgetting `b`, and its stack gains nothing in the next.
     let retaining = flagged(shop("a=a c=c"), "Retain");
-    world.provider.next(Operation::Create, "c", How::Refuse(OperationErrorCode::InvalidRequest, "no".into()));
+    world.refuse_next(Operation::Create, "c");
     let failed = world.control.formae().apply(&world.admin, world.request(retaining.clone())).await.unwrap();
     world.control.operations().wait(&failed.operation.unwrap()).await.unwrap();
     world.applied(retaining).await;
@@ -321,47 +388,188 @@ async fn the_ttl_of_a_protected_stack_says_why_it_fails() {
 #[tokio::test(start_paused = true)]
 async fn neither_a_revision_nor_the_template_that_it_leaves_lifts_a_safeguard() {
     let world = world().await;
-    let template = |table: Json| {
-        let target = json!({ "type": "target", "properties": { "namespace": "SQL", "config": {} } });
-        TemplateInput::Json(json!({ "resources": { "here": target, "Orders": table } }))
-    };
-    let table = |properties: Json| json!({ "type": TABLE, "target": "here", "properties": properties });
-    let formations = world.control.formations();
-    let create = CreateFormation {
-        project_id: None,
-        name: "shop".to_owned(),
-        template: template(table(json!({ "name": "a", "comment": "first", "mayLose": true }))),
-        metadata: None,
-        parameters: None,
-        on_failure: OnFailure::Continue,
-        options: RequestOptions::default(),
-    };
-    let created = formations.create(&world.admin, create).await.unwrap();
-    world.succeeds(&created.operation).await;
-    let update = async |template, revision| {
-        let request = UpdateFormation {
-            template,
-            revision,
-            metadata: None,
-            parameters: None,
-            on_failure: OnFailure::Continue,
-            options: RequestOptions::default(),
-        };
-        world
-            .succeeds(&formations.update(&world.admin, &created.formation, request).await.unwrap().operation)
-            .await;
-    };
+    let first = table(json!({ "name": "a", "comment": "first", "mayLose": true }));
+    let formation = world.formation(json!({ "Orders": first })).await;
     let mut guarded = table(json!({ "name": "b", "comment": "first" }));
     guarded["deletion_policy"] = "protect".into();
     guarded["ignore_changes"] = json!(["comment"]);
-    update(Some(template(guarded)), None).await;
+    assert_eq!(world.deployed(&formation, json!({ "Orders": guarded })).await, OperationStatus::Succeeded);
     world.alter("b", "comment", "by hand".into());
 
     for revision in [Some(1), None] {
-        update(None, revision).await;
+        let request = UpdateFormation { revision, ..UpdateFormation::default() };
+        assert_eq!(world.updated(&formation, request).await, OperationStatus::Succeeded);
         let table = world.cloud().objects.values().next().unwrap().clone();
         assert_eq!(table, json!({ "name": "a", "comment": "by hand" }));
     }
-    let refused = formations.delete(&world.admin, &created.formation, &RequestOptions::default()).await;
+    let refused =
+        world.control.formations().delete(&world.admin, &formation, &RequestOptions::default()).await;
     assert!(refused.is_err_and(|error| format!("{error:?}").contains("protected")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flag_that_a_patch_gives_a_stack_covers_the_resources_that_it_leaves_out() {
+    let world = world().await;
+    world.applied(shop("a=a b=b")).await;
+    let protected = flagged(shop("a=a"), "Protect");
+    world.patched(protected.clone()).await;
+    assert_protected(&world.apply(protected.clone()).await.unwrap_err());
+    assert_protected(&world.destroyed(DestroySelector::Found("label:b".to_owned())).await.unwrap_err());
+
+    // The reconcile that exempts `b` changes no row, and counts all the same.
+    world.applied(with(flagged(shop("a=a b=b"), "Protect"), "/Resources/1/Protect", false.into())).await;
+    world.applied(protected).await;
+    assert_eq!(world.tables("name"), json!(["a"]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flag_that_a_failed_apply_gives_a_stack_covers_the_resources_that_it_did_not_reach() {
+    for flag in ["Protect", "Retain"] {
+        let world = world().await;
+        let first = world.applied(shop("a=a")).await;
+        let reference =
+            json!({ "$res": true, "$label": "a", "$type": TABLE, "$stack": "shop", "$property": "name" });
+        let both = with(shop("a=a b=b"), "/Resources/1/Properties/comment", reference);
+        world.applied(both.clone()).await;
+        world.refuse_next(Operation::Update, "a");
+        let failing = world.request(flagged(setting(both, "columns", 2.into()), flag));
+        let failed = world.control.formae().apply(&world.admin, failing).await.unwrap();
+        assert_eq!(world.ended(&failed.operation.unwrap()).await, OperationStatus::Failed);
+
+        let removal = flagged(shop("a=a"), flag);
+        if flag == "Protect" {
+            assert_protected(&world.rolled_back(back_to(&first)).await.unwrap_err());
+            assert_protected(&world.apply(removal).await.unwrap_err());
+        } else {
+            world.applied(removal).await;
+        }
+        assert_eq!(world.tables("name"), json!(["a", "b"]));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resource_that_moves_keeps_its_ignored_values() {
+    let ignoring = |forma| with(forma, "/Resources/0/IgnoreChanges", json!(["comment"]));
+    let aliased = |forma, alias: &str| with(forma, "/Resources/0/Alias", alias.into());
+    let in_store = serde_json::from_str(&shop("a=a").to_string().replace("shop", "store")).unwrap();
+    for moved in [shop("b=a"), aliased(shop("b=b"), "a"), aliased(in_store, "shop/a")] {
+        let world = world().await;
+        world.applied(ignoring(shop("a=a"))).await;
+        world.alter("a", "comment", "by hand".into());
+        assert_protected(&world.apply(moved.clone()).await.unwrap_err());
+        world.applied(ignoring(moved.clone())).await;
+        assert_eq!(world.tables("comment"), json!(["by hand"]));
+        world.applied(moved).await;
+        assert_eq!(world.tables("comment"), json!(["declared"]));
+    }
+
+    // Nothing is at stake if the value is as declared.
+    let world = world().await;
+    world.applied(ignoring(shop("a=a"))).await;
+    world.applied(setting(shop("b=a"), "columns", 2.into())).await;
+    assert_eq!(world.tables("columns"), json!([2]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_label_that_a_rollback_did_not_change_leads_to_no_row() {
+    let world = world().await;
+    let first = world.applied(shop("a=x")).await;
+    world.applied(setting(shop("a=x"), "comment", "edited".into())).await;
+    world.rolled_back(back_to(&first)).await.unwrap();
+    world.applied(shop("b=x")).await;
+    world.applied(shop("a=unrelated")).await;
+    assert_eq!(world.listed("stack:shop").await, ["a=object-2"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_label_is_followed_through_several_rollbacks() {
+    let world = world().await;
+    let first = world.applied(shop("a=x")).await;
+    let second = world.applied(shop("b=x")).await;
+    world.applied(shop("c=x")).await;
+    world.applied(shop("c=y")).await;
+    world.rolled_back(back_to(&second)).await.unwrap();
+    world.rolled_back(back_to(&first)).await.unwrap();
+    world.applied(shop("c=y")).await;
+    assert_eq!(world.listed("stack:shop").await, ["c=object-1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_template_removes_a_property_after_a_failed_deploy_or_under_another_id() {
+    let world = world().await;
+    let plain = table(json!({ "name": "a" }));
+    let commented = table(json!({ "name": "a", "comment": "extra" }));
+    let formation = world.formation(json!({ "One": plain })).await;
+    let fail_with = async |id: &str| {
+        let mut failing = table(json!({ "name": "failing" }));
+        failing["depends_on"] = json!([id]);
+        world.refuse_next(Operation::Create, "Failing");
+        let status = world.deployed(&formation, json!({ id: commented, "Failing": failing })).await;
+        assert_eq!(status, OperationStatus::Failed);
+    };
+    let assert_removed_by = async |id: &str| {
+        assert_eq!(world.tables("comment"), json!(["extra"]));
+        assert_eq!(world.deployed(&formation, json!({ id: plain })).await, OperationStatus::Succeeded);
+        assert_eq!(world.tables("comment"), json!([null]));
+    };
+    fail_with("One").await;
+    assert_removed_by("One").await;
+
+    world.deployed(&formation, json!({ "One": commented })).await;
+    assert_removed_by("Two").await;
+
+    // The stored template has the property under an id that a failed deploy has changed.
+    world.deployed(&formation, json!({ "Two": commented })).await;
+    fail_with("Three").await;
+    assert_removed_by("Three").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_revision_keeps_a_later_password_until_a_template_removes_it() {
+    let world = world().await;
+    let first = json!({ "Role": table(json!({ "name": "a" })) });
+    let formation = world.formation(first.clone()).await;
+    let second = table(json!({ "name": "a", "comment": "extra", "password": "canary-password" }));
+    world.deployed(&formation, json!({ "Role": second })).await;
+
+    for revision in [Some(1), None] {
+        let preview = PlanFormation {
+            project_id: None,
+            formation_id: Some(formation.clone()),
+            template: None,
+            revision,
+            parameters: None,
+            observe: ObservePolicy::Live,
+            on_failure: OnFailure::Continue,
+            options: RequestOptions::default(),
+        };
+        let warnings = world.control.formations().plan(&world.admin, preview).await.unwrap().warnings;
+        assert!(warnings.iter().any(|warning| warning.message.contains("`Role.password` is not removed")));
+        let request = UpdateFormation { revision, ..UpdateFormation::default() };
+        assert_eq!(world.updated(&formation, request).await, OperationStatus::Succeeded);
+        let patch = world.last_patch();
+        assert!(patch.contains("comment") && !patch.contains("password"), "{patch}");
+    }
+    assert_eq!(world.deployed(&formation, first).await, OperationStatus::Succeeded);
+    assert!(world.last_patch().contains("password"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_default_of_a_revisions_parameter_is_no_consent_to_a_loss() {
+    let world = world().await;
+    let plain = json!({ "Orders": table(json!({ "name": "a" })) });
+    let formation = world.formation(plain.clone()).await;
+    let consenting = json!({ "Orders": table(json!({ "name": "a", "mayLose": { "param": "Lose" } })) });
+    let TemplateInput::Json(mut second) = template(consenting) else { unreachable!() };
+    second["parameters"] = json!({ "Lose": { "type": "string", "default": "yes" } });
+    let request =
+        UpdateFormation { template: Some(TemplateInput::Json(second)), ..UpdateFormation::default() };
+    world.updated(&formation, request).await;
+    assert_eq!(world.tables("mayLose"), json!(["yes"]));
+    world.deployed(&formation, plain).await;
+    for revision in [Some(2), None] {
+        let request = UpdateFormation { revision, ..UpdateFormation::default() };
+        assert_eq!(world.updated(&formation, request).await, OperationStatus::Succeeded);
+        assert_eq!(world.tables("mayLose"), json!([null]));
+    }
 }
