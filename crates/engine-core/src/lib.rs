@@ -12,6 +12,7 @@ mod batch;
 mod bystanders;
 mod call;
 mod classify;
+mod conditional_delete;
 mod decision;
 mod delete_guard;
 mod draft;

@@ -163,7 +163,8 @@ impl Operation {
         let holds = match step.when {
             Condition::Replaced(on) => self.was_replaced(on),
             Condition::Collided(on) => self.has_collided(on),
-            Condition::Always | Condition::RefChanged(_) => true,
+            Condition::RefChanged(_) => !self.precedes_idle_replacement(step),
+            Condition::Always => true,
         };
         if !holds {
             return Err(Outcome::NoOp);
@@ -251,7 +252,7 @@ impl Operation {
         track.and_then(|track| track.ending()).is_some_and(|ending| ending.how == End::Collided)
     }
 
-    fn was_replaced(&self, on: StepId) -> bool {
+    pub(crate) fn was_replaced(&self, on: StepId) -> bool {
         let track = self.facts.steps.get(on.index()).map(|facts| &facts.forward);
         track.and_then(|track| track.ending()).is_some_and(|ending| ending.replaced)
     }

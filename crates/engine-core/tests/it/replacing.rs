@@ -52,6 +52,28 @@ fn an_update_in_place_makes_its_conditions_no_ops() {
 }
 
 #[test]
+fn a_conditional_delete_first_replacement_deletes_only_if_a_reference_has_changed() {
+    let changes = ["update a-new", "delete b-0", "create b-1"];
+    for (replies, log) in [(&[][..], &["update a-0"][..]), (&[Reply::Another("a-new")], &changes)] {
+        let mut world = World::new().with(|found| found.replacement = Replacement::Discovered);
+        let row = world.existing("a", json!({"size": 1}));
+        let on = world.update("a", &row, json!({"size": 2}), &[]).clone();
+        let dependent = world.existing("b", json!({"ref0": "a-0"}));
+        let when = Condition::RefChanged(vec![(StepId(0), formwork_core_model::RefPath::NativeId)]);
+        let delete = world.delete("b", &dependent, &[0]);
+        delete.action = Action::Delete { replacing: true };
+        delete.when = when.clone();
+        let create = world.add("b", dependent, Action::Replace, &[0, 1]);
+        create.when = when;
+        create.inputs = Some(Inputs::object([("ref0".into(), reference(&on))].into_iter().collect()));
+
+        let run = world.run(Provider::of(&world).on("a", "update", replies));
+        assert_eq!(run.status(), (OperationStatus::Succeeded, None));
+        assert_eq!(run.provider.log, log);
+    }
+}
+
+#[test]
 fn a_failed_cleanup_leaves_the_deploy_succeeded_with_a_bag() {
     let mut world = World::new().with(|found| found.replacement = Replacement::Discovered);
     replacement(&mut world);

@@ -1,0 +1,29 @@
+//! Decides whether the delete of a conditional delete-first replacement is needed.
+//!
+//! The delete sends nothing, so its condition is that of the create which follows it.
+
+use crate::operation::Operation;
+use formwork_core_model::{Action, Condition, Step, StepId};
+
+impl Operation {
+    /// Whether a step is such a delete, and the references that it waited for have kept their values.
+    pub(crate) fn precedes_idle_replacement(&self, step: &Step) -> bool {
+        let (Action::Delete { replacing: true }, Condition::RefChanged(listed)) = (&step.action, &step.when)
+        else {
+            return false;
+        };
+        // An object may lie inside one that it refers to, and so go with it although the name stays.
+        if listed.iter().any(|(on, _)| self.has_run_replacement(*on)) {
+            return false;
+        }
+        let mut later = self.plan.steps.iter().skip(step.id.index());
+        let replacement = later.find(|other| other.row == step.row && other.action == Action::Replace);
+        replacement.is_some_and(|replacement| {
+            self.prepare(replacement).is_ok_and(|prepared| self.is_idle(replacement, &prepared))
+        })
+    }
+
+    fn has_run_replacement(&self, id: StepId) -> bool {
+        self.plan.step(id).is_some_and(|step| step.action == Action::Replace) && self.was_replaced(id)
+    }
+}
