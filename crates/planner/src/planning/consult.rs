@@ -359,6 +359,7 @@ impl<'w, 'a> Draft<'w, 'a> {
         let mut resolver = Resolver {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,
+            steps: &self.steps,
             foreseen: &self.consultation.foreseen,
             marked: &self.consultation.marked,
             values,

@@ -426,6 +426,7 @@ impl<'a> Draft<'_, 'a> {
         let mut resolver = Resolver {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,
+            steps: &self.steps,
             foreseen: &self.consultation.foreseen,
             marked: &self.consultation.marked,
             values: Values::Planned,

@@ -4,6 +4,7 @@ mod computed;
 mod dangling;
 mod foreseen;
 mod partial_texts;
+mod repeated;
 
 pub(crate) use foreseen::Sources;
 
@@ -16,8 +17,9 @@ use crate::opinion::{Opinion, Piece, overlap};
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Digest, Expr, ExprLeaf, INPUT_DEPTH, Json, Object, Part, Path,
-    Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Secret, Segment, Stored, StoredLeaf, TargetRev,
-    TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text, secret_digest_at,
+    Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Secret, Segment, Step, Stored, StoredLeaf,
+    TargetRev, TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
+    secret_digest_at,
 };
 use indexmap::IndexMap;
 use rustc_hash::FxHashMap;
@@ -64,6 +66,8 @@ pub(crate) enum RefValue {
 pub(crate) struct Resolver<'r, 'a> {
     pub(crate) world: &'r RequestIndex<'a>,
     pub(crate) planned_outcomes: &'r [Option<PlannedOutcome>],
+    /// The steps that those outcomes name.
+    pub(crate) steps: &'r [Step],
     /// Providers' opinions on the resources that were planned before this one.
     pub(crate) foreseen: &'r FxHashMap<u32, &'r Opinion>,
     /// The paths that become secret in those resources.
@@ -198,6 +202,7 @@ impl<'a> Resolver<'_, 'a> {
             .required(reference, path)
             .or_else(|| self.null_output(reference))
             .or_else(|| self.as_sent(reference, path))
+            .or_else(|| self.as_repeated(reference, path))
         {
             RefValue::Value(value) if path.segments().len() + depth(&value) > INPUT_DEPTH => {
                 self.found.push(self.too_deep(reference, path));
@@ -300,7 +305,7 @@ impl<'a> Resolver<'_, 'a> {
                             Some(name) => return select(name, reference.json.as_ref()),
                             None => self.is_declared_fixed(node, &reference.path),
                         },
-                        Identity::MayChange | Identity::Changes => false,
+                        Identity::MayChange | Identity::Changes => self.is_repeated(node, reference),
                     };
                     (self.world.object_of(node), planned_outcome.identity, planned_outcome.settled || fixed)
                 }

@@ -195,6 +195,23 @@ async fn an_update_reaches_only_those_that_refer_to_what_it_changes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_copy_of_an_unchanged_argument_outlives_its_source() {
+    let declared = |zone| {
+        json!({
+            "a": { "name": "parent", "value": "named", "zone": zone },
+            "by-name": { "zone": to("a", "name") },
+            "by-value": { "zone": to("a", "value") },
+        })
+    };
+    let scene = Scene::with(&declared("north")).await;
+    assert_eq!(scene.apply(&declared("south")).await, None);
+    assert_eq!(scene.writes(), ["delete by-name", "delete a", "create a", "create by-name"]);
+
+    scene.provider.cloud().objects.retain(|_, object| object["name"] != "parent");
+    assert_eq!(scene.changes(&declared("south")).await, ["create a"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_approved_update_never_becomes_a_replacement() {
     let scene = Scene::with(&json!({ "a": { "value": "1" } })).await;
     scene.provider.cloud().changes_its_mind = true;

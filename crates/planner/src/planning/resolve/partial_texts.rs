@@ -41,6 +41,7 @@ impl Draft<'_, '_> {
         let resolver = Resolver {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,
+            steps: &self.steps,
             foreseen: &self.consultation.foreseen,
             marked: &self.consultation.marked,
             values: Values::Planned,
