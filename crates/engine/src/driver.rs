@@ -373,7 +373,7 @@ impl Driver {
                     let fence = self.lease.guard().fence(&call.stack);
                     let row = self.operation.row(&call.row);
                     tracing::debug!(step = %call.id.step, label = %call.label, attempt = call.id.attempt, "calling");
-                    let check = self.owners.before_create(&call);
+                    let check = self.owners.before_create(&call, self.start_mode);
                     self.work.call(*call, fence, row, location, sources, check);
                 }
                 Act::Poll { call, type_name, target, request_id, native_id, deadline } => {

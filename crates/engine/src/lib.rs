@@ -68,7 +68,9 @@ pub use monitor::Monitor;
 pub use opinions::AskRequest;
 pub use options::EngineOptions;
 pub use owner_name::{owner_id, server_of};
-pub use owners::{DeclaredTargets, Namesake, OwnerSearch, Reach, addresses_differ, may_take_over};
+pub use owners::{
+    DeclaredTargets, Namesake, NamesakeKind, OwnerSearch, Reach, addresses_differ, may_take_over,
+};
 pub use place::Misplaced;
 pub use private::{FreshPrivate, hand_over_decisions};
 pub use rate::Share;

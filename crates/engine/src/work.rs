@@ -161,7 +161,7 @@ impl Work {
         self.calling() > 0
     }
 
-    /// Starts a call, once its `check` has passed. Its intent must already be durable.
+    /// Starts a call, unless its `check` answers in its place. Its intent must already be durable.
     pub(crate) fn call(
         &mut self,
         call: Call,
@@ -169,7 +169,7 @@ impl Work {
         row: Option<&Row>,
         location: TargetLocation,
         sources: SecretSources,
-        check: Option<BoxFuture<'static, Result<(), CallNotMade>>>,
+        check: Option<BoxFuture<'static, Option<Answer>>>,
     ) {
         let calls = Arc::clone(&self.calls);
         let places = row.map(|row| places_after_write(row, calls.registry.hints())).unwrap_or_default();
@@ -180,9 +180,9 @@ impl Work {
         let approved = group.as_ref().map(GroupChanges::approved);
         self.spawn(TaskKind::Call(id), async move {
             if let Some(check) = check
-                && let Err(not_made) = check.await
+                && let Some(answer) = check.await
             {
-                return TaskOutput::Answered(id, (not_made.into(), None));
+                return TaskOutput::Answered(id, (answer, None));
             }
             let answer = match calls.prepare(call, &location, sources, fence, places).await {
                 Ok(mut prepared) => {

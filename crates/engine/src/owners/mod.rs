@@ -32,7 +32,7 @@ use futures_util::future::BoxFuture;
 use index::{Index, Key};
 use names::NameIndex;
 use namesakes::Changes;
-pub use namesakes::{DeclaredTargets, Namesake, may_take_over};
+pub use namesakes::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
 pub use places::addresses_differ;
 use places::{KnownTargets, Relation};
 pub use reach::Reach;

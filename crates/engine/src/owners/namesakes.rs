@@ -1,7 +1,8 @@
 //! Finds the rows whose objects have the name of one that a plan creates, or of one of another type that it deletes.
 //!
 //! A provider's create may overwrite an object of the same name. The safety check looks for its owner where the name and
-//! the place are known, and the operation does just before the call where they are not.
+//! the place are known, and the operation does just before the call where they are not. So does a resumed operation,
+//! since another stack may have created the object in the meantime.
 
 use super::evidence::Likeness;
 use super::names::{
@@ -11,11 +12,12 @@ use super::places::Side;
 use super::{Doomed, Held, OUTSIDER, OwnerSearch};
 use crate::Endpoint;
 use crate::answer::CallNotMade;
+use crate::driver::StartMode;
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, ErrorCode, Failure, Json, Label, Object, Plan, Planned, Row, RowId,
-    StackId, Step, StepId, TARGET_TYPE, TargetName, WireCode, same,
+    Action, Condition, DeletionPolicy, ErrorCode, Failure, Json, Label, Object, Observation, Plan, Planned,
+    Row, RowId, StackId, Step, StepId, TARGET_TYPE, TargetName, WireCode, same,
 };
-use formwork_engine_core::{Call, CallKind, OtherOwner, may_be_shared, namespace_of};
+use formwork_engine_core::{Answer, Call, CallKind, OtherOwner, may_be_shared, namespace_of};
 use formwork_rules::is_place_key;
 use formwork_store_core::StoreError;
 use futures_util::future::BoxFuture;
@@ -31,12 +33,25 @@ pub struct Namesake {
     pub stack: StackId,
     /// Its label.
     pub label: Label,
-    /// Whether the plan creates it too.
-    pub is_new: bool,
+    /// Its part in the plan.
+    pub kind: NamesakeKind,
     /// Whether it has the type of the create.
     pub has_same_type: bool,
     /// Whether its target is known to lead to the same place.
     pub is_certain: bool,
+}
+
+/// The part of a namesake in the plan of the create.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NamesakeKind {
+    /// It keeps its object.
+    Remaining,
+    /// The plan creates it too.
+    New,
+    /// The plan removes or replaces it, but retains its object. The create has no safeguard.
+    Retained,
+    /// The same, but the create has a safeguard too. It only changes the object, as an update would.
+    Inherited,
 }
 
 /// The targets that a plan creates or changes, as it declares them.
@@ -53,6 +68,13 @@ pub struct DeclaredTargets {
 pub(super) struct Changes {
     /// The rows that give up their objects.
     leaving: BTreeSet<RowId>,
+    /// The rows whose objects exist, and are deleted or replaced.
+    outgoing: BTreeSet<RowId>,
+    /// The rows whose objects stay in place if they are given up.
+    left_in_place: BTreeSet<RowId>,
+    /// The rows for which the source declares a safeguard, which they may not have stored yet.
+    safeguarded: BTreeSet<RowId>,
+    /// The updates, and the replacements that the run may find unnecessary.
     updates: BTreeMap<RowId, StepId>,
     new_targets: BTreeSet<TargetName>,
 }
@@ -66,13 +88,49 @@ impl Changes {
                 changes.new_targets.insert(step.label.as_str().into());
             }
             let Some(row) = step.row.existing() else { continue };
-            if creates || matches!(step.action, Action::Delete { .. } | Action::Forget) {
+            let gives_up = creates || matches!(step.action, Action::Delete { .. } | Action::Forget);
+            if gives_up && step.when == Condition::Always {
                 changes.leaving.insert(row.clone());
-            } else if step.action == Action::Update {
+            } else if matches!(step.action, Action::Update | Action::Replace) {
                 changes.updates.insert(row.clone(), step.id);
+            }
+            if matches!(step.action, Action::Delete { .. } | Action::Replace) {
+                changes.outgoing.insert(row.clone());
+            }
+            if step.deletion_policy == DeletionPolicy::Delete {
+                continue;
+            }
+            match (&step.action, &step.when) {
+                (Action::Forget, _) | (Action::Cleanup { .. }, Condition::Replaced(_)) => {
+                    changes.left_in_place.insert(row.clone());
+                }
+                (Action::Record | Action::Replace, _) => _ = changes.safeguarded.insert(row.clone()),
+                _ => {}
             }
         }
         changes
+    }
+
+    /// Whether the object of a row is free for a create, unless it is retained.
+    fn gives_up(&self, row: &RowId, create: &Step) -> bool {
+        self.leaving.contains(row) || create.row.existing() == Some(row)
+    }
+
+    /// The part that a row has as a namesake of a create; `None` if its object is free.
+    fn kind_of(&self, Held { row, object }: Held<'_>, create: &Step) -> Option<NamesakeKind> {
+        if !self.gives_up(&row.id, create) {
+            return Some(NamesakeKind::Remaining);
+        }
+        // The objects at a reaped target are left in place too, without a safeguard.
+        let has_safeguard =
+            object.deletion_policy != DeletionPolicy::Delete || self.safeguarded.contains(&row.id);
+        if !has_safeguard || !self.left_in_place.contains(&row.id) {
+            None
+        } else if create.deletion_policy == DeletionPolicy::Delete {
+            Some(NamesakeKind::Retained)
+        } else {
+            Some(NamesakeKind::Inherited)
+        }
     }
 }
 
@@ -82,9 +140,10 @@ struct Claim<'a> {
     side: Side<'a>,
 }
 
-/// Whether a step creates an object, and may take over an existing one without saying so.
+/// Whether a step may create an object, and take over an existing one without saying so. One that resolves an earlier
+/// create may repeat it.
 pub fn may_take_over(plan: &Plan, step: &Step) -> bool {
-    matches!(step.action, Action::Create | Action::Replace)
+    matches!(step.action, Action::Create | Action::Replace | Action::Resolve)
         && plan
             .types
             .get(&step.type_name)
@@ -93,7 +152,7 @@ pub fn may_take_over(plan: &Plan, step: &Step) -> bool {
 }
 
 impl OwnerSearch {
-    /// For each of the plan's creates, a resource that stays and has its object, if there is one.
+    /// For each of the plan's creates, a resource that has its object and keeps or retains it, if there is one.
     ///
     /// # Errors
     /// The store fails.
@@ -141,34 +200,49 @@ impl OwnerSearch {
             .any(|type_name| self.observer.registry.is_group(type_name))
     }
 
-    /// The check that must pass before a call, if that is a create whose name or place the plan did not know.
+    /// The check before a call, if that is a create whose name or place the plan did not know, or which was planned before
+    /// an interruption. If the call must not be made, the check gives the answer that takes its place.
     pub(crate) fn before_create(
         self: &Arc<Self>,
         call: &Call,
-    ) -> Option<BoxFuture<'static, Result<(), CallNotMade>>> {
+        start_mode: StartMode,
+    ) -> Option<BoxFuture<'static, Option<Answer>>> {
         let CallKind::Create { properties, .. } = &call.kind else { return None };
-        // A refusal would also settle the earlier attempts, whose outcome may be unknown.
-        let step = self
-            .plan
-            .step(call.id.step)
-            .filter(|step| call.id.attempt <= 1 && may_take_over(&self.plan, step))?;
+        let step = self.plan.step(call.id.step).filter(|step| may_take_over(&self.plan, step))?;
+        let attempt = call.id.attempt;
         let was_named = step.when == Condition::Always && step.after.as_ref().is_some_and(Planned::is_known);
-        if was_named && !self.changes().new_targets.contains(&step.target.name) {
+        let was_checked = attempt > 1 || was_named && !self.changes().new_targets.contains(&step.target.name);
+        if was_checked && start_mode == StartMode::Start && step.action != Action::Resolve {
             return None;
         }
+        let has_receipts =
+            self.plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.receipts);
+        let token = call.token;
         let this = Arc::clone(self);
         let step = step.id;
         let properties = stored_outline(properties);
         Some(Box::pin(async move {
             let step = &this.plan.steps[step.index()];
-            match this.namesake_now(step, properties, was_named).await {
-                Ok(None) => Ok(()),
-                Ok(Some(namesake)) => Err(CallNotMade::Refused(this.refusal(step, &namesake))),
+            let not_made = match this.namesake_now(step, properties, was_named).await {
+                Ok(None) => return None,
+                Ok(Some(namesake)) if attempt <= 1 => {
+                    CallNotMade::Refused(this.refusal(step, &namesake, "was not created"))
+                }
+                // The first attempt may have been sent, and a read may have found its object. A poll by its token gets
+                // its outcome and sends nothing.
+                Ok(Some(_)) if attempt == 2 && has_receipts => {
+                    return Some(Answer::InProgress { request_id: token.to_string(), native_id: None });
+                }
+                // A refusal would also settle the earlier attempts, whose outcome is unknown.
+                Ok(Some(namesake)) => {
+                    CallNotMade::Unasked(this.refusal(step, &namesake, "was not sent again"))
+                }
                 Err(error) => {
                     let message = format!("cannot find out whether another resource has the object: {error}");
-                    Err(CallNotMade::Unsent(Failure::new(WireCode::InternalError, message)))
+                    CallNotMade::Unsent(Failure::new(WireCode::InternalError, message))
                 }
-            }
+            };
+            Some(not_made.into())
         }))
     }
 
@@ -189,15 +263,19 @@ impl OwnerSearch {
         let claim =
             Claim { step, side: Side { stack: &step.stack, subject, endpoint: None, may_connect: true } };
         let found = self.namesakes(namespace_of(&step.type_name), &[claim]).await?;
-        Ok(found.into_iter().find(|namesake| namesake.is_certain))
+        Ok(found.into_iter().find(|namesake| namesake.is_certain && namesake.kind != NamesakeKind::Inherited))
     }
 
-    fn refusal(&self, step: &Step, namesake: &Namesake) -> Failure {
-        let is_planned = self.plan.stacks.iter().any(|stack| stack.id == namesake.stack);
-        let owner = if is_planned { format!("`{}`", namesake.label) } else { OUTSIDER.to_owned() };
+    fn refusal(&self, step: &Step, namesake: &Namesake, consequence: &str) -> Failure {
+        let owner = if self.has_stack(&namesake.stack) {
+            format!("`{}`", namesake.label)
+        } else {
+            OUTSIDER.to_owned()
+        };
+        let object = if namesake.kind == NamesakeKind::Retained { "retained object" } else { "object" };
         let code = ErrorCode::SharedObject.as_str().to_owned();
         let message = format!(
-            "`{}` was not created, because it would overwrite the object of {owner}. Give it another name, or see \
+            "`{}` {consequence}, because it would overwrite the {object} of {owner}. Give it another name, or see \
              `formwork explain {code}`.",
             step.label
         );
@@ -210,13 +288,17 @@ impl OwnerSearch {
         self.complete_names(namespace).await?;
         let subjects: Vec<&Subject> = claims.iter().map(|claim| &claim.side.subject).collect();
         let all_names = self.names_of(&subjects).await;
+        let changes = self.changes();
         let mut claimed: HashMap<&str, Vec<&Claim<'_>>> = HashMap::new();
         let mut found = Vec::new();
         for (claim, names) in claims.iter().zip(&all_names) {
             let mut namesakes = Vec::new();
             for name in names {
                 let rows = self.names().rows(name);
-                for row in rows.iter().filter(|row| !self.changes().leaving.contains(*row)) {
+                for row in &rows {
+                    if changes.gives_up(row, claim.step) && !changes.left_in_place.contains(row) {
+                        continue;
+                    }
                     namesakes.extend(self.existing_namesake(claim, name, row).await?);
                 }
                 // Only an object's id shows which of its properties make up a derived name.
@@ -228,7 +310,9 @@ impl OwnerSearch {
                     earlier.push(claim);
                 }
             }
-            found.extend(namesakes.into_iter().min_by_key(|namesake| !namesake.is_certain));
+            let mildness =
+                |namesake: &Namesake| (namesake.kind == NamesakeKind::Inherited, !namesake.is_certain);
+            found.extend(namesakes.into_iter().min_by_key(mildness));
         }
         Ok(found)
     }
@@ -245,23 +329,49 @@ impl OwnerSearch {
         let Some(object) = &row.current else { return Ok(None) };
         let Some(pinned) = self.plan.types.get(&step.type_name) else { return Ok(None) };
         let other = Held { row: &row, object };
+        let changes = self.changes();
+        let Some(kind) = changes.kind_of(other, step) else { return Ok(None) };
         let mut properties = described(object);
-        let update = self.changes().updates.get(id).and_then(|update| self.plan.step(*update));
-        if let Some(after) = update.and_then(|update| update.after.as_ref()) {
+        // A repetition has the same content, but could later delete a retained object.
+        let mut repeats = kind != NamesakeKind::Retained && is_repetition(claim, &row, object);
+        if kind == NamesakeKind::Remaining
+            && let Some(update) = changes.updates.get(id).and_then(|update| self.plan.step(*update))
+            && let Some(after) = &update.after
+        {
             properties = overlaid(properties, planned_outline(after));
+            repeats |= update.action == Action::Replace && declare_the_same(step, update);
         }
-        if is_repetition(claim, &row, object)
+        if repeats
             || name.extent == Extent::Derived && !is_named_alike(pinned, &side.subject.properties, object)
-            || !self.has_name(other, properties, name).await?
         {
             return Ok(None);
         }
-        let likeness = self.compare_places(pinned, side, other, name.extent).await?;
-        Ok((likeness != Likeness::Different).then(|| Namesake {
+        let Some(extent) = self.extent_of_name(other, properties, name).await? else { return Ok(None) };
+        let mut likeness = self.compare_places(pinned, side, other, name.extent).await?;
+        // Another stack's relative path was read in this command's directory. If the plan replaces or deletes a file
+        // there, the read has found that one.
+        if likeness == Likeness::Alike
+            && extent == Extent::Directory
+            && !self.has_stack(&row.stack)
+            && self.names().rows(name).iter().any(|holder| changes.outgoing.contains(holder))
+        {
+            likeness = Likeness::Unknown;
+        }
+        if likeness == Likeness::Different || kind == NamesakeKind::Inherited && likeness == Likeness::Unknown
+        {
+            return Ok(None);
+        }
+        // A plan also forgets a retained object that is gone already.
+        if kind != NamesakeKind::Remaining
+            && matches!(self.observe(pinned, other, other).await?, Observation::Gone { .. })
+        {
+            return Ok(None);
+        }
+        Ok(Some(Namesake {
             step: step.id,
             stack: row.stack.clone(),
             label: row.label.clone(),
-            is_new: false,
+            kind,
             has_same_type: object.type_name == step.type_name,
             is_certain: likeness == Likeness::Alike,
         }))
@@ -276,12 +386,10 @@ impl OwnerSearch {
     ) -> Result<Option<Namesake>, StoreError> {
         let [own, theirs] = [claim, other].map(|claim| &claim.side.subject.properties);
         let has_same_type = claim.step.type_name == other.step.type_name;
-        let is_repetition =
-            has_same_type && claim.step.stack == other.step.stack && claim.step.after == other.step.after;
         let keys = [own, theirs].into_iter().filter_map(Json::as_object).flat_map(serde_json::Map::keys);
         let is_elsewhere =
             keys.filter(|key| is_place_key(key)).any(|key| own[key].is_null() || own[key] != theirs[key]);
-        if claim.step.row == other.step.row || is_repetition || is_elsewhere {
+        if claim.step.row == other.step.row || declare_the_same(claim.step, other.step) || is_elsewhere {
             return Ok(None);
         }
         let mut is_certain = true;
@@ -297,7 +405,7 @@ impl OwnerSearch {
             step: claim.step.id,
             stack: other.step.stack.clone(),
             label: other.step.label.clone(),
-            is_new: true,
+            kind: NamesakeKind::New,
             has_same_type,
             is_certain,
         }))
@@ -334,7 +442,7 @@ impl OwnerSearch {
                     continue;
                 };
                 let other = Held { row: &row, object };
-                if !self.has_name(other, described(object), name).await? {
+                if self.extent_of_name(other, described(object), name).await?.is_none() {
                     continue;
                 }
                 let likeness = self.compare_places(doomed.pinned, &side, other, name.extent).await?;
@@ -350,10 +458,17 @@ impl OwnerSearch {
         Ok(owners)
     }
 
-    /// Whether an object with these properties has a name. The index also has the names that it had earlier.
-    async fn has_name(&self, held: Held<'_>, properties: Json, name: &Name) -> Result<bool, StoreError> {
+    /// The extent of a name for an object with these properties; `None` if it has other names. The index also has the
+    /// names that it had earlier.
+    async fn extent_of_name(
+        &self,
+        held: Held<'_>,
+        properties: Json,
+        name: &Name,
+    ) -> Result<Option<Extent>, StoreError> {
         let subject = self.subject(held, properties).await?;
-        Ok(self.names_of(&[&subject]).await.iter().flatten().any(|own| own.key == name.key))
+        let names = self.names_of(&[&subject]).await;
+        Ok(names.iter().flatten().find(|own| own.key == name.key).map(|own| own.extent))
     }
 
     async fn subject(&self, held: Held<'_>, properties: Json) -> Result<Subject, StoreError> {
@@ -361,9 +476,18 @@ impl OwnerSearch {
         Ok(Subject { type_name: held.object.type_name.clone(), properties, target })
     }
 
+    fn has_stack(&self, id: &StackId) -> bool {
+        self.plan.stacks.iter().any(|stack| stack.id == *id)
+    }
+
     fn changes(&self) -> &Changes {
         self.changes.get_or_init(|| Changes::of(&self.plan))
     }
+}
+
+/// Whether two steps repeat one declaration within a stack.
+fn declare_the_same(one: &Step, other: &Step) -> bool {
+    one.type_name == other.type_name && one.stack == other.stack && one.after == other.after
 }
 
 /// Whether a create only repeats a resource of its own stack, as two records that validate one certificate do. It then

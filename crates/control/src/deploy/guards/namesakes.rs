@@ -1,4 +1,5 @@
-//! One object, one owner, for creates: no create is sent for an object that a remaining resource has.
+//! One object, one owner, for creates: no create is sent for an object that a remaining resource has, and none
+//! without a safeguard for an object that the plan retains.
 //!
 //! A provider's create may overwrite an object of the same name. Where the name or the place is known only during the run,
 //! the engine makes this check before the call.
@@ -9,7 +10,7 @@ use crate::deploy::{Assessment, GuardContext, HIDDEN_RESOURCE, PreparedPlan};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TARGET_TYPE, TargetName,
 };
-use formwork_engine::{DeclaredTargets, Namesake, may_take_over};
+use formwork_engine::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
 use formwork_rules::shell_word;
 use std::sync::Arc;
 
@@ -51,7 +52,7 @@ pub(super) async fn check(
     };
     namesakes.retain(|namesake| {
         namesake.is_certain
-            || !namesake.is_new
+            || namesake.kind != NamesakeKind::New
                 && plan.step(namesake.step).is_some_and(|step| !is_unknown_target(&step.target.name))
     });
     if namesakes.is_empty() && !found.has_errors() {
@@ -64,7 +65,7 @@ pub(super) async fn check(
         if hidden.contains(&namesake.stack) {
             let hint = "give the object another name, or ask an admin to plan this change";
             if namesake.is_certain {
-                found.push(overwrites(step, HIDDEN_RESOURCE).hint(hint));
+                found.push(overwrites(step, namesake, HIDDEN_RESOURCE).hint(hint));
             } else {
                 assessment.warn([may_overwrite(step, HIDDEN_RESOURCE)]);
             }
@@ -79,8 +80,10 @@ pub(super) async fn check(
         } else {
             format!("`{}` in stack `{stack}`", namesake.label)
         };
-        if namesake.is_certain {
-            found.push(overwrites(step, &owner).hint(remedy(namesake, stack, are_formae)));
+        if namesake.kind == NamesakeKind::Inherited {
+            assessment.warn([inherits(step, &owner)]);
+        } else if namesake.is_certain {
+            found.push(overwrites(step, namesake, &owner).hint(remedy(namesake, stack, are_formae)));
         } else {
             assessment.warn([may_overwrite(step, &owner)]);
         }
@@ -105,9 +108,10 @@ fn declared_targets(prepared: &PreparedPlan) -> DeclaredTargets {
     declared
 }
 
-fn overwrites(step: &Step, owner: &str) -> Diagnostic {
+fn overwrites(step: &Step, namesake: &Namesake, owner: &str) -> Diagnostic {
     let label = step.label.as_str();
-    let message = format!("Cannot create `{label}`: it would overwrite the object of {owner}");
+    let object = if namesake.kind == NamesakeKind::Retained { "retained object" } else { "object" };
+    let message = format!("Cannot create `{label}`: it would overwrite the {object} of {owner}");
     Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
         .refined(ErrorCode::SharedObject)
         .at(step.place.clone())
@@ -124,11 +128,27 @@ fn may_overwrite(step: &Step, owner: &str) -> Diagnostic {
         .hint("the targets do not show whether they are; if in doubt, give the object another name")
 }
 
+fn inherits(step: &Step, owner: &str) -> Diagnostic {
+    let label = step.label.as_str();
+    let message =
+        format!("The new `{label}` has the name of the retained object of {owner}, and may overwrite it");
+    Diagnostic::warning(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message)
+        .refined(ErrorCode::SharedObject)
+        .at(step.place.clone())
+        .hint("to keep the old object as it is, give the new one another name")
+}
+
 /// The ways out. `are_formae` says whether the create's stack, and that of its namesake, come from formae.
 fn remedy(namesake: &Namesake, stack: &str, are_formae: [bool; 2]) -> String {
     let address = format!("{stack}/{}", namesake.label);
     let handover = match are_formae {
-        _ if namesake.is_new => {
+        _ if namesake.kind == NamesakeKind::Retained => {
+            return format!(
+                "give the object another name. To overwrite it, first lift `retain` from `{}` in an apply of its own",
+                namesake.label
+            );
+        }
+        _ if namesake.kind == NamesakeKind::New => {
             return "give the objects different names, or declare the object once".to_owned();
         }
         [true, true] if namesake.has_same_type => format!("add `alias = \"{address}\"`"),

@@ -1,6 +1,8 @@
 //! One object, one owner, for creates and across the types of a provider (INV-38).
 
+mod interrupted;
 mod provider;
+mod retained;
 
 use crate::Paused;
 use crate::effects::allow;
@@ -47,6 +49,16 @@ fn template(type_name: &str, name: &str) -> TemplateInput {
 struct Scene {
     world: World,
     disk: Arc<Disk>,
+    store: Arc<MemStore>,
+    clock: Arc<Paused>,
+}
+
+fn plugins(disk: &Arc<Disk>) -> PluginTypes {
+    PluginTypes {
+        catalog: Some(Arc::new(Types)),
+        served: vec![(disk.clone(), Types.names())],
+        ..PluginTypes::default()
+    }
 }
 
 impl Scene {
@@ -55,15 +67,10 @@ impl Scene {
         let clock = Arc::new(Paused(tokio::time::Instant::now()));
         let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
         let disk = Arc::new(Disk::default());
-        let plugins = PluginTypes {
-            catalog: Some(Arc::new(Types)),
-            served: vec![(disk.clone(), Types.names())],
-            ..PluginTypes::default()
-        };
-        let (control, admin, project) = open("files", store, clock, plugins).await;
+        let (control, admin, project) = open("files", store.clone(), clock.clone(), plugins(&disk)).await;
         let world = World { control, admin, project, provider: ScriptedPlugin::new("MEM", Cloud::default()) };
         world.apply(site("prod", "one", &[(PLAIN, "ledger", "x", "live")])).await.unwrap();
-        Self { world, disk }
+        Self { world, disk, store, clock }
     }
 
     fn values(&self) -> Json {
@@ -203,6 +210,42 @@ async fn a_stack_may_repeat_a_declaration_or_swap_names_but_not_contradict_itsel
     refusal(apply(&[(PLAIN, "a", "y", "1"), (PRIVATE, "b", "x", "2"), (PLAIN, "c", "y", "3")]).await);
     apply(&[(PLAIN, "a", "y", "1"), (PRIVATE, "b", "x", "2"), (PLAIN, "c", "y", "1")]).await.unwrap();
     assert_eq!(scene.values(), json!({ "one/x": "live", "two/x": "2", "two/y": "1" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replacement_that_may_be_unnecessary_does_not_free_its_name() {
+    let scene = Scene::new().await;
+    let dev = |source: &str, added: &[File<'_>]| {
+        let files = [&[(PLAIN, "source", "s", source), (PLAIN, "copy", "y", "")][..], added].concat();
+        let mut dev = site("dev", "two", &files);
+        dev["Resources"][1]["Properties"]["value"] =
+            json!({ "$res": true, "$label": "source", "$type": PLAIN, "$stack": "dev", "$property": "copy" });
+        dev
+    };
+    scene.world.apply(dev("1", &[])).await.unwrap();
+    refusal(scene.world.apply(dev("2", &[(PLAIN, "added", "y", "3")])).await);
+    scene.world.apply(dev("2", &[])).await.unwrap();
+    assert_eq!(scene.values(), json!({ "one/x": "live", "two/s": "2", "two/y": "2" }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_relative_path_may_be_replaced_in_each_of_two_directories() {
+    let scene = Scene::new().await;
+    let world = &scene.world;
+    let config = |stack: &str, value: &str| site(stack, "two", &[(PLAIN, "config", "./c", value)]);
+    world.apply(config("first", "1")).await.unwrap();
+    refusal(world.apply(config("second", "1")).await);
+
+    scene.disk.files().directory = "elsewhere/";
+    world.apply(config("second", "1")).await.unwrap();
+    let edit = world.request(config("second", "2"));
+    let warnings = world.control.formae().plan(&world.admin, &edit).await.unwrap().warnings;
+    assert!(
+        warnings.iter().any(|warning| warning.message.ends_with("if both are in one place")),
+        "{warnings:?}"
+    );
+    world.apply(config("second", "2")).await.unwrap();
+    assert_eq!(scene.values(), json!({ "one/x": "live", "two/./c": "1", "elsewhere/two/./c": "2" }));
 }
 
 #[tokio::test(start_paused = true)]

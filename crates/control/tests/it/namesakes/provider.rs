@@ -1,5 +1,5 @@
 //! A provider in memory that plans, and keeps files by account and name. Its create overwrites a file, and all of its file
-//! types manage the same files.
+//! types manage the same files. A name that starts with `./` is a relative path.
 
 use async_trait::async_trait;
 use formwork_core_model::{
@@ -8,8 +8,9 @@ use formwork_core_model::{
 };
 use formwork_plugin::{
     AttributeRole, CallContext, CreateRequest, DeleteRequest, EXISTED, IdentifyRequest, IdentifyingAttribute,
-    ObjectIdentity, Operation, Opinion, PlanChangeRequest, PluginError, ProgressResult, PropertyChange,
-    ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, UpdateRequest,
+    ObjectIdentity, Operation, OperationErrorCode, Opinion, PlanChangeRequest, PluginError, ProgressResult,
+    PropertyChange, ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, StatusRequest,
+    UpdateRequest,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -25,12 +26,52 @@ pub(super) const NAMED: [&str; 2] = ["DISK::Named::Queue", "DISK::Named::Topic"]
 /// A type whose objects all have one `id`.
 pub(super) const TIMER: &str = "DISK::Clock::Timer";
 
+/// The moment at which a create hangs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stall {
+    BeforeWrite,
+    AfterWrite,
+}
+
 #[derive(Default)]
 pub(super) struct Files {
     /// The values, by `ACCOUNT/NAME`.
     pub(super) values: BTreeMap<String, Json>,
     /// The path and the properties of each create, by its type and the id that it returned.
     made: BTreeMap<(TypeName, NativeId), (String, Json)>,
+    /// The directory of the command, which starts each key of `values`.
+    pub(super) directory: &'static str,
+    pub(super) stall: Option<Stall>,
+    /// The results of the creates that did not answer, by token.
+    receipts: BTreeMap<String, ProgressResult>,
+}
+
+impl Files {
+    fn key(&self, path: &str) -> String {
+        format!("{}{path}", self.directory)
+    }
+
+    fn write(&mut self, request: CreateRequest) -> ProgressResult {
+        let mut properties = request.properties.into_exposed();
+        let name = properties["name"].as_str().unwrap().to_owned();
+        let type_name = request.resource_type;
+        let mut path = format!("{}/{name}", account(&request.target_config));
+        let mut id = NativeId::from(format!("~{:08x}", self.made.len()));
+        if NAMED.contains(&type_name.as_str()) {
+            path = format!("{path}:{type_name}");
+            id = name.into();
+        } else if type_name.as_str() == TIMER {
+            path = format!("{path}{id}");
+            properties["id"] = json!("2026-01-01T12:00:00Z");
+        }
+        properties["copy"] = properties["value"].clone();
+        let key = self.key(&path);
+        if self.values.insert(key, properties["value"].clone()).is_some() {
+            properties[EXISTED] = json!(true);
+        }
+        self.made.insert((type_name, id.clone()), (path, properties.clone()));
+        ProgressResult::success(Operation::Create, id, properties)
+    }
 }
 
 #[derive(Default)]
@@ -53,7 +94,7 @@ impl ResourcePlugin for Disk {
     }
 
     fn abilities(&self, _: &TypeName) -> TypeAbilities {
-        TypeAbilities::default().with_plans()
+        TypeAbilities::default().with_plans().with_receipts()
     }
 
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
@@ -80,6 +121,9 @@ impl ResourcePlugin for Disk {
                     name.clone(),
                     AttributeRole::OwnName,
                 ));
+                if name.as_str().is_some_and(|name| name.starts_with("./")) {
+                    identity.relative_to = Some("Directory".to_owned());
+                }
                 identities.push(identity);
             }
         }
@@ -99,33 +143,33 @@ impl ResourcePlugin for Disk {
         Ok(opinion)
     }
 
-    async fn create(&self, _: &CallContext, request: CreateRequest) -> Result<ProgressResult, PluginError> {
-        let mut files = self.files();
-        let mut properties = request.properties.into_exposed();
-        let name = properties["name"].as_str().unwrap().to_owned();
-        let type_name = request.resource_type;
-        let mut path = format!("{}/{name}", account(&request.target_config));
-        let mut id = NativeId::from(format!("~{:08x}", files.made.len()));
-        if NAMED.contains(&type_name.as_str()) {
-            path = format!("{path}:{type_name}");
-            id = name.into();
-        } else if type_name.as_str() == TIMER {
-            path = format!("{path}{id}");
-            properties["id"] = json!("2026-01-01T12:00:00Z");
+    async fn create(
+        &self,
+        context: &CallContext,
+        request: CreateRequest,
+    ) -> Result<ProgressResult, PluginError> {
+        let stall = self.files().stall;
+        let Some(stall) = stall else { return Ok(self.files().write(request)) };
+        if stall == Stall::AfterWrite {
+            let mut files = self.files();
+            let result = files.write(request);
+            files.receipts.insert(context.token.unwrap().to_string(), result);
         }
-        properties["copy"] = properties["value"].clone();
-        if files.values.insert(path.clone(), properties["value"].clone()).is_some() {
-            properties[EXISTED] = json!(true);
-        }
-        files.made.insert((type_name, id.clone()), (path, properties.clone()));
-        Ok(ProgressResult::success(Operation::Create, id, properties))
+        std::future::pending().await
+    }
+
+    async fn status(&self, _: &CallContext, request: StatusRequest) -> Result<ProgressResult, PluginError> {
+        let receipt = self.files().receipts.remove(&request.request_id);
+        Ok(receipt.unwrap_or_else(|| {
+            ProgressResult::failure(Operation::CheckStatus, OperationErrorCode::InternalFailure, "no receipt")
+        }))
     }
 
     async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let ReadRequest { resource_type, native_id, .. } = request;
         let files = self.files();
         let (path, mut properties) = files.made[&(resource_type.clone(), native_id.clone())].clone();
-        let Some(value) = files.values.get(&path) else {
+        let Some(value) = files.values.get(&files.key(&path)) else {
             return Ok(ReadResult::absent(resource_type, native_id));
         };
         properties["value"] = value.clone();
@@ -139,7 +183,8 @@ impl ResourcePlugin for Disk {
     async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
         let mut files = self.files();
         let (path, _) = files.made[&(request.resource_type, request.native_id.clone())].clone();
-        let existed = files.values.remove(&path).is_some();
+        let key = files.key(&path);
+        let existed = files.values.remove(&key).is_some();
         Ok(ProgressResult::success(Operation::Delete, request.native_id, json!({ EXISTED: existed })))
     }
 }
@@ -156,7 +201,7 @@ impl TypeRules for Rules {
     }
 
     fn abilities(&self) -> TypeAbilities {
-        TypeAbilities::default().with_plans()
+        TypeAbilities::default().with_plans().with_receipts()
     }
 
     fn target_namespace(&self) -> Option<&str> {
