@@ -2,10 +2,10 @@
 //! is. An update compares with the values that were last sent, and sends the live ones.
 
 use crate::operation::Operation;
-use crate::step_properties::{Prepared, digest_part};
+use crate::step_properties::{Prepared, as_planned, digest_part};
 use crate::{SecretFill, SecretPiece};
 use formwork_core_model::{Action, Digest, Path, PinnedType, Row, SecretKeeping, Step, Stored, StoredLeaf};
-use formwork_planner::IgnoredChanges;
+use formwork_planner::{IgnoredChanges, with_values};
 use std::convert::Infallible;
 
 /// The ignored changes of a step that leaves its object in place.
@@ -17,15 +17,20 @@ pub(crate) fn ignored_by(step: &Step) -> Option<IgnoredChanges> {
 }
 
 impl Operation {
-    /// A step's resolved properties, with the ignored values as they were last sent.
-    pub(crate) fn ignoring(&self, step: &Step, prepared: Prepared) -> Prepared {
+    /// A step's resolved properties, with the ignored values as they were last sent. Those that it declares as secrets
+    /// become secret.
+    pub(crate) fn ignoring(&self, step: &Step, mut prepared: Prepared) -> Prepared {
         let Some((ignored, pinned)) = ignored_by(step).zip(self.pinned(&step.type_name)) else {
             return prepared;
         };
         let Some(object) = self.row_for(&step.row).and_then(|row| row.current.as_ref()) else {
             return prepared;
         };
-        let sent = ignored.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent);
+        let secrets = ignored.newly_secret(&pinned.schema, &as_planned(&prepared), &object.sent, &self.key);
+        let sent =
+            ignored.stored_as_sent(&pinned.schema, &prepared.sent, &with_values(&object.sent, &secrets));
+        prepared.same_values.retain(|(path, value)| sent.at(path).as_ref() == Some(value));
+        prepared.same_values.extend(secrets);
         refilled(prepared, sent, &ignored, pinned)
     }
 
@@ -92,5 +97,5 @@ fn refilled(prepared: Prepared, sent: Stored, ignored: &IgnoredChanges, pinned: 
         }
         fills.extend(pieces.map(|pieces| SecretFill { path: path.clone(), pieces }));
     });
-    Prepared { sent, fills, kept, marked_texts: prepared.marked_texts, observed: prepared.observed }
+    Prepared { sent, fills, kept, same_values: prepared.same_values, observed: prepared.observed }
 }

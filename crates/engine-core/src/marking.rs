@@ -1,21 +1,25 @@
 //! Steps in which a value becomes secret, or ceases to be, and otherwise stays the same.
 
+use crate::ignoring::ignored_by;
 use crate::operation::Operation;
 use crate::step::recorded;
 use crate::step_properties::{Prepared, as_planned};
 use formwork_core_model::{
-    Action, Digest, Object, Outcome, Path, Row, SecretKeeping, Step, Stored, StoredLeaf, digest_of, same,
-    secret_paths_of,
+    Action, Digest, Object, Outcome, Path, Row, Schema, SecretKeeping, Step, Stored, StoredLeaf, digest_of,
+    same, secret_paths_of,
 };
-use formwork_planner::{newly_secret, with_declared_secrecy};
+use formwork_planner::{conceal_like, is_create_only, newly_secret, with_declared_secrecy, with_values};
 use std::borrow::Cow;
 
 impl Prepared {
-    /// An object with the new digest of each text that has only become secret.
-    pub(crate) fn with_marked_texts<'o>(&self, object: &'o Object) -> Cow<'o, Object> {
+    /// An object with the new form of each create-only or kept value that differs only in its secrecy. For any other value an
+    /// update follows, which tells the plugin.
+    pub(crate) fn with_same_values<'o>(&self, schema: &Schema, object: &'o Object) -> Cow<'o, Object> {
+        let mut values = self.same_values.clone();
+        values.retain(|(path, _)| is_create_only(schema, path) || self.kept.contains(path));
         let mut object = Cow::Borrowed(object);
-        for (path, digest) in &self.marked_texts {
-            object.to_mut().sent.replace_plain(path, |_| StoredLeaf::Digest(*digest));
+        if !values.is_empty() {
+            object.to_mut().sent = with_values(&object.sent, &values);
         }
         object
     }
@@ -25,11 +29,12 @@ impl Operation {
     /// An object's sent properties with the secrecy of the new ones; `None` if that is the secrecy that they have.
     pub(crate) fn remarked(&self, step: &Step, object: &Object, prepared: &Prepared) -> Option<Stored> {
         let is_stored_here = self.capabilities(step)?.secrets == SecretKeeping::Ledger;
-        if !is_stored_here || secret_paths_of(&object.sent) == secret_paths_of(&prepared.sent) {
+        let has_same_secrets = secret_paths_of(&object.sent) == secret_paths_of(&prepared.sent);
+        if !is_stored_here || has_same_secrets && prepared.same_values.is_empty() {
             return None;
         }
-        let remarked =
-            with_declared_secrecy(&prepared.with_marked_texts(object), &as_planned(prepared), &self.key);
+        let computed = Object { sent: with_values(&object.sent, &prepared.same_values), ..object.clone() };
+        let remarked = with_declared_secrecy(&computed, &as_planned(prepared), &self.key);
         (!same(&remarked.comparable(), &object.sent.comparable())).then_some(remarked)
     }
 
@@ -75,7 +80,7 @@ impl Operation {
             return;
         }
         if is_record {
-            self.conceal_responses(&before.sent, object);
+            self.conceal_responses(step, &before.sent, object);
         }
         let prepared = Prepared { sent: object.sent.clone(), ..Prepared::default() };
         let is_marking = is_record && secrets != secret_paths_of(&before.sent)
@@ -103,9 +108,14 @@ impl Operation {
     }
 
     /// Conceals the values that a record makes secret. The read before it knew only the row's earlier secrets.
-    fn conceal_responses(&self, before: &Stored, object: &mut Object) {
+    fn conceal_responses(&self, step: &Step, before: &Stored, object: &mut Object) {
         let declared = as_planned(&Prepared { sent: object.sent.clone(), ..Prepared::default() });
-        for path in newly_secret(before, &declared) {
+        let secrets = newly_secret(before, &declared);
+        // No update follows for an ignored value, so its checksums are concealed here too.
+        if !secrets.is_empty() && ignored_by(step).is_some() {
+            conceal_like(step, &mut object.echo, Some(&self.key));
+        }
+        for path in secrets {
             if matches!(object.echo.at(&path), Some(Stored::Plain(value)) if !value.is_null()) {
                 object.echo.replace_plain(&path, |value| StoredLeaf::Digest(digest_of(&self.key, &value)));
             }

@@ -409,7 +409,7 @@ impl Operation {
         let desired = as_planned(&prepared);
         let mut remarked = Cow::Borrowed(object);
         if pinned.capabilities.secrets == SecretKeeping::Ledger {
-            remarked = prepared.with_marked_texts(object);
+            remarked = prepared.with_same_values(&pinned.schema, object);
             if let Some(sent) = with_fixed_secrecy(&pinned.schema, &remarked, &desired, &self.key) {
                 remarked.to_mut().sent = sent;
             }

@@ -2,6 +2,7 @@
 //! ledger stores, and the slots where the driver fills in secrets.
 
 mod computed;
+mod marked;
 
 use crate::{SecretFill, SecretOutput, SecretPiece};
 use formwork_core_model::{
@@ -24,8 +25,8 @@ pub(crate) struct Prepared {
     pub(crate) fills: Vec<SecretFill>,
     /// The paths of secrets whose value at the provider must stay.
     pub(crate) kept: Vec<Path>,
-    /// The secret texts that equal what was last sent in the clear, with their digests.
-    pub(crate) marked_texts: Vec<(Path, Digest)>,
+    /// The values that equal the last sent ones, although their secrecy makes them compare differently.
+    pub(crate) same_values: Vec<(Path, Stored)>,
     /// The result of the guard's read.
     pub(crate) observed: Option<Stored>,
 }
@@ -79,11 +80,10 @@ impl Resolver<'_, '_> {
     pub(crate) fn resolve(&self, inputs: &Inputs) -> Result<Prepared, Unresolved> {
         let mut fills = Vec::new();
         let mut kept = Vec::new();
-        let mut marked_texts = Vec::new();
         let sent = inputs.try_map(&mut |path, leaf| {
             Ok(Some(match leaf {
                 InputLeaf::Ref(bound) => self.reference(bound, path, &mut fills)?,
-                InputLeaf::Template(parts) => self.template(parts, path, &mut fills, &mut marked_texts)?,
+                InputLeaf::Template(parts) => self.template(parts, path, &mut fills)?,
                 InputLeaf::Formula(formula, operands) => {
                     self.computed(formula.clone(), operands, path, &mut fills)?
                 }
@@ -103,13 +103,9 @@ impl Resolver<'_, '_> {
                 }
             }))
         })?;
-        Ok(Prepared {
-            sent: sent.unwrap_or_else(Stored::empty_object),
-            fills,
-            kept,
-            marked_texts,
-            observed: None,
-        })
+        let sent = sent.unwrap_or_else(Stored::empty_object);
+        let same_values = self.same_values(inputs, &sent);
+        Ok(Prepared { sent, fills, kept, same_values, observed: None })
     }
 
     /// Whether a reference or a template is secret because of its path. At a write-only key of a plugin's
@@ -173,7 +169,6 @@ impl Resolver<'_, '_> {
         parts: &[InputPart],
         path: &Path,
         fills: &mut Vec<SecretFill>,
-        marked_texts: &mut Vec<(Path, Digest)>,
     ) -> Result<Stored, Unresolved> {
         let mut pieces = Pieces::default();
         let mut secret = self.is_private(path, true);
@@ -203,11 +198,6 @@ impl Resolver<'_, '_> {
             return Ok(Stored::Plain(Json::String(pieces.into_text())));
         }
         let digest = self.digest(&pieces, path);
-        if let Some(Stored::Plain(Json::String(sent))) = self.previous.and_then(|sent| sent.at(path))
-            && formwork_planner::spells(&sent, &pieces.shape().collect::<Vec<_>>(), self.key)
-        {
-            marked_texts.push((path.clone(), digest));
-        }
         fills.push(SecretFill { path: path.clone(), pieces: pieces.list });
         Ok(Stored::Leaf(StoredLeaf::Digest(digest)))
     }

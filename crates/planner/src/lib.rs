@@ -24,10 +24,10 @@ mod request;
 mod secrecy;
 
 pub use change::{
-    Comparison, IgnoredChanges, UndeclaredChanges, Verdict, changed_inner_secrets, changed_secrets,
-    declared_fingerprint, diff, drift, has_other_secrets, is_same, is_seen_as, moved_only_as_declared,
-    newly_secret, observed_as_declared, spells, unabsorbed, until_ready, with_declared_secrecy,
-    with_fixed_secrecy,
+    Comparison, IgnoredChanges, Ingredient, Recipe, UndeclaredChanges, Verdict, changed_inner_secrets,
+    changed_secrets, declared_fingerprint, diff, drift, has_other_secrets, is_create_only, is_same,
+    is_seen_as, moved_only_as_declared, newly_secret, observed_as_declared, unabsorbed, until_ready,
+    with_declared_secrecy, with_fixed_secrecy, with_values,
 };
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
@@ -39,8 +39,7 @@ pub use opinion::{
 };
 pub use partial_text::{PartialText, TextPart};
 pub use planning::{
-    RowMove, adopted_certainty, can_rename, conceal_in_step, conceal_like, plan_move, renames_object,
-    request_replacement,
+    RowMove, adopted_certainty, can_rename, conceal_like, plan_move, renames_object, request_replacement,
 };
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;

@@ -5,15 +5,12 @@
 
 use super::compare_hinted::Hints;
 use super::create_only::is_fixed;
+use super::ignored::edited;
 use crate::moves::in_clear;
 use formwork_core_model::{
-    InstanceKey, Object, Path, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, TextPiece,
-    digest_of,
+    InstanceKey, Object, Path, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, digest_of,
 };
 use std::convert::Infallible;
-
-/// The most positions that are tried as the end of a secret within a text.
-const MAX_SPLITS: usize = 4096;
 
 /// An object's sent properties in which each unchanged value is secret exactly if it is declared so.
 pub fn with_declared_secrecy(object: &Object, declared: &Planned, key: &InstanceKey) -> Stored {
@@ -34,30 +31,9 @@ pub fn with_fixed_secrecy(
     (converted.comparable() != object.sent.comparable()).then_some(converted)
 }
 
-/// Whether a text that was sent in the clear consists of these pieces, of which the secret ones are known by their digests.
-pub fn spells(text: &str, pieces: &[TextPiece], key: &InstanceKey) -> bool {
-    match pieces {
-        [] => text.is_empty(),
-        [TextPiece::Text(literal), rest @ ..] => {
-            text.strip_prefix(literal.as_str()).is_some_and(|text| spells(text, rest, key))
-        }
-        [TextPiece::Secret(digest), rest @ ..] => {
-            let may_end = |end: &usize| match rest.first() {
-                None => *end == text.len(),
-                Some(TextPiece::Text(next)) => {
-                    text.get(*end..).is_some_and(|after| after.starts_with(next.as_str()))
-                }
-                Some(TextPiece::Secret(_)) => text.is_char_boundary(*end),
-            };
-            // A number or a document is embedded as its JSON.
-            let is_secret = |part: &str| {
-                digest_of(key, &part.into()) == *digest
-                    || serde_json::from_str(part).is_ok_and(|value| digest_of(key, &value) == *digest)
-            };
-            let mut ends = (0..=text.len()).filter(may_end).take(MAX_SPLITS);
-            ends.find(|end| is_secret(&text[..*end])).is_some_and(|end| spells(&text[end..], rest, key))
-        }
-    }
+/// Stored properties with other values at some paths.
+pub fn with_values(properties: &Stored, values: &[(Path, Stored)]) -> Stored {
+    edited(properties, values.iter().map(|(path, value)| (path.clone(), Some(value.clone()))).collect())
 }
 
 fn with_secrecy(
@@ -133,7 +109,7 @@ fn converted(
 }
 
 /// Whether the value at a path is create-only, lies in such a value or contains one.
-fn is_create_only(schema: &Schema, path: &Path) -> bool {
+pub fn is_create_only(schema: &Schema, path: &Path) -> bool {
     let mut keys = path.segments().iter().filter_map(|segment| match segment {
         Segment::Key(name) => Some(&**name),
         Segment::Index(_) => None,
@@ -167,18 +143,6 @@ mod tests {
             drifted_since: None,
             kept_marks: std::collections::BTreeMap::new(),
             certainty: Certainty::Certain,
-        }
-    }
-
-    #[test]
-    fn a_text_is_recognised_by_the_digests_of_its_secret_parts() {
-        let key = InstanceKey::from_bytes([7; 32]);
-        let text = |text: &str| TextPiece::Text(text.to_owned());
-        let secret = |value| TextPiece::Secret(digest_of(&key, &value));
-        let pieces = [text("v-"), secret(json!("é-b")), text("-"), secret(json!(12)), secret(json!("c"))];
-        assert!(spells("v-é-b-12c", &pieces, &key));
-        for other in ["v-é-x-12c", "v-é-b-12", "v-é-b-12cc", ""] {
-            assert!(!spells(other, &pieces, &key), "{other}");
         }
     }
 

@@ -14,6 +14,7 @@ mod ignored;
 mod kept;
 mod marking;
 pub(crate) mod provider;
+mod recipe;
 mod reverted;
 mod rule;
 mod unready;
@@ -25,7 +26,8 @@ pub use compare_hinted::{is_same, is_seen_as};
 pub use declared::{declared_fingerprint, moved_only_as_declared, observed_as_declared};
 pub use drift::drift;
 pub use ignored::IgnoredChanges;
-pub use marking::{newly_secret, spells, with_declared_secrecy, with_fixed_secrecy};
+pub use marking::{is_create_only, newly_secret, with_declared_secrecy, with_fixed_secrecy, with_values};
+pub use recipe::{Ingredient, Recipe};
 pub use reverted::UndeclaredChanges;
 pub use unready::until_ready;
 

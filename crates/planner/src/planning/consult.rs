@@ -7,6 +7,7 @@ use super::case::Case;
 use super::cause::declaration_place;
 use super::draft::Draft;
 use super::links::for_each_ref;
+use super::marking::Marking;
 use super::request_index::Referent;
 use super::resolve::{Resolver, SecretSource, Sources};
 use crate::change::{Bag, Subject, Verdict, grown, provider};
@@ -29,8 +30,8 @@ pub(crate) struct Consultation<'w> {
     pub(crate) questions: Vec<Question>,
     /// By declared resource: the opinion on its update, or the values of its data source.
     pub(crate) foreseen: FxHashMap<u32, &'w Opinion>,
-    /// By declared resource: the paths that its declaration makes secret, and that its row has in the clear.
-    pub(crate) marked: FxHashMap<u32, Vec<Path>>,
+    /// By declared resource: the values that its declaration makes secret.
+    pub(crate) marked: FxHashMap<u32, Marking>,
     /// The answers that the plan relies on, by declared resource.
     relied_on: Vec<(u32, &'w Opinion)>,
     /// A cache of the targets that the plan changes; `None` for one whose provider cannot be asked.
@@ -341,7 +342,7 @@ impl<'w, 'a> Draft<'w, 'a> {
 
     /// Resolves a declaration once more, for the sources of its secrets or with other values. Its errors were reported
     /// the first time.
-    pub(super) fn resolve_quietly(
+    fn resolve_quietly(
         &self,
         index: u32,
         previous: Option<&'a Stored>,

@@ -154,9 +154,19 @@ impl<'a> Draft<'_, 'a> {
             (bag, plain) = owned(self.bag(case, Some(&object.sent), SecretSource::MustSend));
             verdict = case.judge(&subject, &bag);
         }
+        // An ignored value that becomes secret is only recorded so: an update could overwrite the live one.
+        let marked = self.with_ignored_secrets(case, &bag, object);
+        let subject = Subject { object: marked.as_ref().unwrap_or(object), ..subject };
+        if marked.is_some() {
+            verdict = case.judge(&subject, &bag);
+        }
         let verdict = self.apart_from_marking(case, &subject, &bag, verdict);
-        let declared = case.as_sent(&bag, object).map(|compared| std::mem::replace(&mut bag, compared));
+        let declared =
+            case.as_sent(&bag, subject.object).map(|compared| std::mem::replace(&mut bag, compared));
         let mut verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
+        if verdict == Verdict::NoOp && marked.is_some() {
+            verdict = Verdict::Record;
+        }
         if matches!(verdict, Verdict::NoOp | Verdict::Record) && self.gains_coverage(case, object) {
             verdict = Verdict::Update { patch: Vec::new() };
         }

@@ -4,10 +4,11 @@
 //! whose property is becoming secret has that in the clear.
 
 use super::request_index::RequestIndex;
+use crate::moves::in_clear;
 use crate::{Import, ImportKey, Imports, PlanRequest, secret_paths};
 use formwork_core_model::{
-    Action, ContentHint, Diagnostics, Digest, Expr, ExprLeaf, InputLeaf, Inputs, InstanceKey, Json, Part,
-    Patch, Path, Planned, PlannedLeaf, Ref, RowRef, Segment, Step, Stored, StoredLeaf, digest_of,
+    Action, ContentHint, Diagnostics, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Patch, Path, Planned,
+    PlannedLeaf, Ref, RowRef, Segment, Step, Stored, StoredLeaf, digest_of,
 };
 use std::collections::BTreeMap;
 
@@ -201,11 +202,20 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
             let stack = world.request.desired.stacks.iter().position(|it| it.id == step.stack);
             stack.is_some_and(|stack| world.leads_to_secret(stack, from))
         };
+        let is_shown = |path: &Path| {
+            let before = step.before.as_ref().and_then(|before| before.at(path));
+            before.and_then(in_clear).is_some_and(|value| !value.is_null())
+        };
         let mut declared = Declared::default();
         after.for_each_leaf(&mut |path, leaf| match leaf {
             PlannedLeaf::Secret(digest) if is_in_list(path) => declared.listed.push((path.clone(), *digest)),
             PlannedLeaf::Secret(_) => declared.places.push(path.clone()),
             PlannedLeaf::Unknown { from, secret } if !is_in_list(path) && (*secret || leads(from)) => {
+                declared.places.push(path.clone());
+            }
+            // An ignored value that becomes secret.
+            PlannedLeaf::Kept(digest) if is_shown(path) => {
+                declared.listed.push((path.clone(), *digest));
                 declared.places.push(path.clone());
             }
             PlannedLeaf::Unknown { .. } | PlannedLeaf::Kept(_) => {}
@@ -248,39 +258,4 @@ pub fn conceal_like(step: &Step, value: &mut Stored, key: Option<&InstanceKey>) 
             conceal_at(value, path, &|plain| key.map_or(digest, |key| digest_of(key, plain)));
         }
     });
-}
-
-/// Conceals the values at some paths in all that a step shows. The step is then fit to be shown, not to be run.
-pub fn conceal_in_step(step: &mut Step, places: Vec<Path>, key: &InstanceKey) {
-    let declared = Declared { places, listed: Vec::new() };
-    let conceal_planned = |value: &mut Planned, at: &Path| {
-        for place in declared.places.iter().filter(|place| at.contains(place) || place.contains(at)) {
-            let below: Path = place.segments().iter().skip(at.segments().len()).cloned().collect();
-            if matches!(value.at(&below), Some(Planned::Plain(plain)) if !plain.is_null()) {
-                value.replace_plain(&below, |plain| PlannedLeaf::Secret(digest_of(key, &plain)));
-            }
-        }
-    };
-    if let Some(before) = &mut step.before {
-        declared.conceal(before, &Path::root(), key);
-    }
-    if let Some(after) = &mut step.after {
-        conceal_planned(after, &Path::root());
-    }
-    if let Some(inputs) = &mut step.inputs {
-        for place in &declared.places {
-            if matches!(inputs.at(place), Some(Inputs::Plain(_))) {
-                inputs.replace_plain(place, |plain| InputLeaf::Kept(digest_of(key, &plain)));
-            }
-        }
-    }
-    let Patch::Final(patch) = &mut step.patch else { return };
-    for operation in patch {
-        if let Some(before) = &mut operation.before {
-            declared.conceal(before, &operation.path, key);
-        }
-        if let Some(after) = &mut operation.after {
-            conceal_planned(after, &operation.path);
-        }
-    }
 }

@@ -3,15 +3,50 @@
 use super::case::Case;
 use super::consult::Values;
 use super::draft::Draft;
-use crate::change::{Bag, Subject, Verdict, newly_secret, with_fixed_secrecy};
-use crate::opinion::Piece;
-use formwork_core_model::{
-    Json, Object, Operand, Planned, PlannedLeaf, SecretKeeping, Stored, StoredLeaf, digest_of,
+use super::resolve::{Resolver, SecretSource};
+use crate::change::{
+    Bag, Subject, Verdict, is_create_only, newly_secret, with_declared_secrecy, with_fixed_secrecy,
+    with_values,
 };
-use std::collections::BTreeMap;
-use std::convert::Infallible;
+use formwork_core_model::{
+    Diagnostics, Object, Path, Planned, PlannedLeaf, SecretKeeping, Segment, Stored, StoredLeaf, same,
+};
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
+
+/// The facts about a resource with newly secret values that the resources which refer to it need.
+#[derive(Default)]
+pub(crate) struct Marking {
+    /// The paths that its declaration makes secret, and that its row has in the clear.
+    pub(crate) paths: Vec<Path>,
+    /// The properties that keep their values.
+    pub(crate) unchanged: Vec<Arc<str>>,
+}
 
 impl<'a> Draft<'_, 'a> {
+    /// The object with a digest for each ignored value that its declaration makes secret; `None` if there is none.
+    pub(super) fn with_ignored_secrets(
+        &mut self,
+        case: &Case<'_, 'a>,
+        bag: &Bag<'_>,
+        object: &Object,
+    ) -> Option<Object> {
+        let request = self.world.request;
+        let ignored = case.node.ignored.as_ref()?;
+        let secrets = ignored.newly_secret(case.schema, &bag.to_planned(), &object.sent, request.key);
+        if secrets.is_empty() {
+            return None;
+        }
+        let paths = &mut self.consultation.marked.entry(case.index).or_default().paths;
+        paths.extend(secrets.iter().map(|(path, _)| path.clone()));
+        for content in request.hints.contents(&object.type_name) {
+            if content.spelling_paths().iter().any(|spelling| paths.contains(spelling)) {
+                paths.extend(content.checksum_paths());
+            }
+        }
+        Some(Object { sent: with_values(&object.sent, &secrets), ..object.clone() })
+    }
+
     /// The verdict without the changes of create-only values that differ only in their secrecy. Also notes the values that
     /// become secret, for the resources that refer to them.
     pub(super) fn apart_from_marking(
@@ -29,20 +64,17 @@ impl<'a> Draft<'_, 'a> {
         };
         let object = subject.object;
         let declared = case.as_sent(bag, object).as_ref().unwrap_or(bag).to_planned();
-        let marked = newly_secret(&object.sent, &declared);
         // A provider that keeps the secrets itself has to be sent them.
         let is_decisive =
             case.capabilities.secrets == SecretKeeping::Ledger && patch.iter().any(|change| change.immutable);
         let mut sent = None;
         if is_decisive {
-            let computed = self.with_computed_secrets(case, &declared);
+            let computed = self.with_computed_secrecy(case, object, &declared);
             let base = computed.as_ref().unwrap_or(object);
             sent = with_fixed_secrecy(case.schema, base, &declared, self.world.request.key)
                 .or(computed.map(|computed| computed.sent));
         }
-        if !marked.is_empty() {
-            self.consultation.marked.insert(case.index, marked);
-        }
+        self.note_marking(case, object, &declared);
         let Some(sent) = sent else { return verdict };
         let object = Object { sent, ..object.clone() };
         match case.judge(&Subject { object: &object, ..*subject }, bag) {
@@ -51,53 +83,71 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    /// The object with the declared digest in place of each sent value that a secret text or formula still yields; `None` if
-    /// there is none. Such a digest is made from the parts, so only the value shows that it is the same.
-    fn with_computed_secrets(&self, case: &Case<'_, 'a>, declared: &Planned) -> Option<Object> {
-        if declared.as_plain().is_some() {
+    fn note_marking(&mut self, case: &Case<'_, 'a>, object: &Object, declared: &Planned) {
+        let paths = newly_secret(&object.sent, declared);
+        if paths.is_empty() {
+            return;
+        }
+        let sent = with_declared_secrecy(object, declared, self.world.request.key);
+        let marking = self.consultation.marked.entry(case.index).or_default();
+        marking.paths.extend(paths);
+        for (name, value) in declared.members().unwrap_or_default() {
+            let both = value.comparable().zip(sent.child(&Segment::Key(Arc::clone(&name))));
+            if both.is_some_and(|(value, sent)| same(&value, &sent.comparable())) {
+                marking.unchanged.push(name);
+            }
+        }
+    }
+
+    /// The object with the declared form of each create-only value that a reference, text or formula still yields; `None` if
+    /// there is none.
+    fn with_computed_secrecy(
+        &self,
+        case: &Case<'_, 'a>,
+        object: &Object,
+        declared: &Planned,
+    ) -> Option<Object> {
+        if declared.as_plain().is_some() && object.sent.as_plain().is_some() {
             return None;
         }
-        let object = case.object()?;
-        let key = self.world.request.key;
-        let sources = self.resolve_quietly(case.index, Some(&object.sent), Values::Planned).1.into_inner();
-        let mut unchanged = BTreeMap::new();
-        declared.for_each_leaf(&mut |path, leaf| {
-            let PlannedLeaf::Secret(digest) = leaf else { return };
-            let value = sources.iter().find(|(of, _)| of == digest).and_then(|(_, pieces)| evaluated(pieces));
-            let whole = value.map(|value| digest_of(key, &value)).filter(|whole| whole != digest);
-            let before = match (object.sent.at(path), object.echo.at(path)) {
-                (Some(Stored::Plain(sent)), _) => Some(digest_of(key, &sent)),
-                (Some(Stored::Leaf(_)), Some(Stored::Leaf(returned))) => returned.digest(),
-                _ => None,
+        // The values that this plan conceals are still at hand, so they are resolved as they are stored.
+        let unconcealed = self.consultation.marked.iter().map(|(node, marking)| {
+            (*node, Marking { paths: Vec::new(), unchanged: marking.unchanged.clone() })
+        });
+        let unconcealed: FxHashMap<u32, Marking> = unconcealed.collect();
+        let previous = case.object().map(|object| &object.sent);
+        let resolver = Resolver {
+            world: self.world,
+            planned_outcomes: &self.planned_outcomes,
+            steps: &self.steps,
+            foreseen: &self.consultation.foreseen,
+            marked: &unconcealed,
+            values: Values::Planned,
+            sources: None,
+            stack: case.node.stack,
+            resource: case.resource(),
+            secrecy: self.world.secrecy(case, previous),
+            has_private: self.world.kind(case.node.kind).has_private,
+            previous,
+            keeping: SecretSource::MustSend,
+            found: &mut Diagnostics::default(),
+        };
+        let mut unchanged = Vec::new();
+        case.resource().properties.for_each_leaf(&mut |path, leaf| {
+            let value = match (declared.at(path), object.sent.at(path)) {
+                (Some(Planned::Leaf(PlannedLeaf::Secret(digest))), _) => {
+                    Stored::Leaf(StoredLeaf::Digest(digest))
+                }
+                (Some(Planned::Plain(value)), Some(Stored::Leaf(sent))) if sent.digest().is_some() => {
+                    Stored::Plain(value)
+                }
+                _ => return,
             };
-            if whole.is_some() && whole == before {
-                unchanged.insert(path.clone(), *digest);
+            if is_create_only(case.schema, path) && resolver.yields_sent(leaf, path, object) {
+                unchanged.push((path.clone(), value));
             }
         });
-        let Ok(sent) = object.sent.try_map::<_, Infallible>(&mut |path, leaf| {
-            Ok(Some(Stored::Leaf(
-                unchanged.get(path).map_or_else(|| leaf.clone(), |digest| StoredLeaf::Digest(*digest)),
-            )))
-        });
-        let mut sent = sent?;
-        for (path, digest) in &unchanged {
-            sent.replace_plain(path, |_| StoredLeaf::Digest(*digest));
-        }
+        let sent = with_values(&object.sent, &unchanged);
         (sent.comparable() != object.sent.comparable()).then(|| Object { sent, ..object.clone() })
     }
-}
-
-/// The value of a secret, unless a part of it has to be fetched.
-fn evaluated(pieces: &[Piece]) -> Option<Json> {
-    let (formula, operands) = match pieces {
-        [Piece::Value(value)] => return Some(value.expose().clone()),
-        [Piece::Formula(formula), operands @ ..] => (formula, operands),
-        _ => return None,
-    };
-    let operand = |piece: &Piece| match piece {
-        Piece::Value(value) => Operand::Known(value.expose().clone()),
-        Piece::Operand(operand) => operand.clone(),
-        Piece::Lent(_) | Piece::Formula(_) => Operand::Pending,
-    };
-    formula.evaluate(&operands.iter().map(operand).collect::<Vec<_>>()).ok()?
 }

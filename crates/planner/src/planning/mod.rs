@@ -42,7 +42,7 @@ mod tiers;
 pub use adopt::adopted_certainty;
 
 pub use in_place::{can_rename, renames_object};
-pub use live_secrets::{conceal_in_step, conceal_like};
+pub use live_secrets::conceal_like;
 pub(crate) use make::make;
 pub(crate) use matching::{matched_rows, possible_moves};
 pub use requested::request_replacement;

@@ -3,6 +3,7 @@
 mod computed;
 mod dangling;
 mod foreseen;
+mod marked;
 mod partial_texts;
 mod repeated;
 
@@ -11,14 +12,15 @@ pub(crate) use foreseen::Sources;
 use super::consult::Values;
 use super::draft::{Identity, PlannedOutcome};
 use super::in_place::name_paths;
+use super::marking::Marking;
 use super::request_index::{Referent, RequestIndex};
-use crate::change::{Bag, Member, View, hint, spells};
-use crate::opinion::{Opinion, Piece, overlap};
+use crate::change::{Bag, Ingredient, Member, Recipe, View, hint};
+use crate::opinion::{Opinion, Piece};
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Digest, Expr, ExprLeaf, INPUT_DEPTH, Json, Object, Part, Path,
-    Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Secret, Segment, Step, Stored, StoredLeaf,
-    TargetRev, TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
+    Diagnostic, DiagnosticCode, Diagnostics, Digest, Expr, ExprLeaf, INPUT_DEPTH, InstanceKey, Json, Object,
+    Part, Path, Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Secret, Segment, Step, Stored,
+    StoredLeaf, TargetRev, TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
     secret_digest_at,
 };
 use indexmap::IndexMap;
@@ -70,8 +72,8 @@ pub(crate) struct Resolver<'r, 'a> {
     pub(crate) steps: &'r [Step],
     /// Providers' opinions on the resources that were planned before this one.
     pub(crate) foreseen: &'r FxHashMap<u32, &'r Opinion>,
-    /// The paths that become secret in those resources.
-    pub(crate) marked: &'r FxHashMap<u32, Vec<Path>>,
+    /// The values that become secret in those resources.
+    pub(crate) marked: &'r FxHashMap<u32, Marking>,
     pub(crate) values: Values,
     /// If set, collects the pieces of each secret, for a question to the provider.
     pub(crate) sources: Option<&'r Sources>,
@@ -276,7 +278,7 @@ impl<'a> Resolver<'_, 'a> {
             let digest = digest_of_text(key, pieces.iter().cloned());
             self.note_source(digest, || match self.previous_at(path) {
                 // It was sent in the clear, and a part has only become secret since.
-                Some(Stored::Plain(sent)) if sent.as_str().is_some_and(|text| spells(text, &pieces, key)) => {
+                Some(Stored::Plain(sent)) if spells(&sent, &pieces, key) => {
                     Some(vec![Piece::Value(Secret::new(sent))])
                 }
                 _ => self.text_pieces(parts),
@@ -300,7 +302,10 @@ impl<'a> Resolver<'_, 'a> {
                         foreseen::Foreseen::Nothing => {}
                     }
                     let fixed = match planned_outcome.identity {
-                        Identity::Stays => self.is_fixed(node, &reference.path),
+                        Identity::Stays => {
+                            self.is_fixed(node, &reference.path)
+                                || self.stays_through_marking(node, reference)
+                        }
                         Identity::Renamed => match self.new_name(node, &reference.path) {
                             Some(name) => return select(name, reference.json.as_ref()),
                             None => self.is_declared_fixed(node, &reference.path),
@@ -323,14 +328,16 @@ impl<'a> Resolver<'_, 'a> {
             RefPath::Output(name) if settled => View::of(answered).member(name),
             _ => None,
         };
+        if !matches!(part, None | Some(View::Digest(_) | View::Json(Json::Null)))
+            && let Some(digest) = self.marked_digest(referent, reference, answered)
+        {
+            return RefValue::Secret(self.part(digest, reference));
+        }
         match part {
             Some(View::Digest(digest)) => match self.sent_in_plaintext(reference, object, digest) {
                 Some(given) => select(given, reference.json.as_ref()),
                 None => RefValue::Secret(self.part(digest, reference)),
             },
-            Some(View::Json(value)) if self.becomes_secret(referent, reference) && !value.is_null() => {
-                RefValue::Secret(self.part(digest_of(self.world.request.key, value), reference))
-            }
             Some(View::Json(value)) => self
                 .with_secret_part(reference, answered)
                 .or_else(|| select(value.clone(), reference.json.as_ref())),
@@ -340,15 +347,6 @@ impl<'a> Resolver<'_, 'a> {
             None if settled => self.held_by_provider(reference, object, answered),
             None => RefValue::Unknown,
         }
-    }
-
-    /// Whether this plan makes the referenced value, or a part of it, secret.
-    fn becomes_secret(&self, referent: Referent, reference: &Ref) -> bool {
-        let Referent::Node(node) = referent else { return false };
-        self.marked.get(&node).is_some_and(|marked| {
-            foreseen::property(reference)
-                .is_some_and(|path| marked.iter().any(|secret| overlap(secret, &path)))
-        })
     }
 
     /// Resolves a value that contains a secret or lies in one, or that a response leaves out as a secret.
@@ -472,6 +470,16 @@ impl<'a> Resolver<'_, 'a> {
     fn previous_at(&self, path: &Path) -> Option<Stored> {
         subtree(self.previous?, path.segments())
     }
+}
+
+/// Whether a text that was sent in the clear consists of these pieces.
+fn spells(sent: &Json, pieces: &[TextPiece], key: &InstanceKey) -> bool {
+    let ingredient = |piece: &TextPiece| match piece {
+        TextPiece::Text(text) => Ingredient::public(text.as_str().into(), None),
+        TextPiece::Secret(digest) => Ingredient::secret(*digest, None),
+    };
+    let ingredients: Vec<Ingredient> = pieces.iter().map(ingredient).collect();
+    Recipe::Text.yields(&ingredients, &Stored::Plain(sent.clone()), None, key)
 }
 
 /// The first value of a `setOnce`, if it was stored in the clear and is now declared as a secret.

@@ -6,10 +6,10 @@ use indexmap::IndexMap;
 use std::sync::Arc;
 
 /// The value for a path; `None` removes it.
-pub(super) type Edit<L> = (Path, Option<Tree<L>>);
+pub(in crate::change) type Edit<L> = (Path, Option<Tree<L>>);
 
 /// A tree with edits, whose paths are in order and are those before any edit.
-pub(super) fn edited<L: Facet>(tree: &Tree<L>, edits: Vec<Edit<L>>) -> Tree<L> {
+pub(in crate::change) fn edited<L: Facet>(tree: &Tree<L>, edits: Vec<Edit<L>>) -> Tree<L> {
     let (puts, removals): (Vec<_>, Vec<_>) = edits.into_iter().partition(|(_, value)| value.is_some());
     let mut tree = tree.clone();
     // A removal shifts the later elements of its list.

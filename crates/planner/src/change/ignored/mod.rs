@@ -14,11 +14,13 @@ mod tests;
 
 use super::declared::declared_fingerprint;
 use super::view::{Facet, View};
+use crate::moves::in_clear;
 use crate::unabsorbed;
-use edit::{at, edited};
+use edit::at;
+pub(super) use edit::edited;
 use formwork_core_model::{
-    Digest, DriftedProperty, Guard, Json, Metadata, Object, Path, PathPattern, Planned, PlannedLeaf, Schema,
-    Stored, StoredLeaf, Tree, TypeCapabilities, same,
+    Digest, DriftedProperty, Guard, InstanceKey, Json, Metadata, Object, Path, PathPattern, Planned,
+    PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, TypeCapabilities, digest_of, same,
 };
 use pairs::Pair;
 use std::convert::Infallible;
@@ -112,6 +114,41 @@ impl IgnoredChanges {
         edited(resolved, self.differences(Some(schema), resolved, &sent.unwrap_or_default()))
     }
 
+    /// The ignored values that were sent in the clear and are declared as secrets, each as its digest at its path in `sent`.
+    pub fn newly_secret(
+        &self,
+        schema: &Schema,
+        declared: &Planned,
+        sent: &Stored,
+        key: &InstanceKey,
+    ) -> Vec<(Path, Stored)> {
+        let mut secrets = Vec::new();
+        declared.for_each_leaf(&mut |path, leaf| match leaf {
+            PlannedLeaf::Secret(digest) => secrets.push((path.clone(), Some(*digest))),
+            PlannedLeaf::Unknown { secret: true, .. } => secrets.push((path.clone(), None)),
+            PlannedLeaf::Unknown { .. } | PlannedLeaf::Kept(_) => {}
+        });
+        let mut found = Vec::new();
+        if secrets.is_empty() {
+            return found;
+        }
+        for Pair { own, other, .. } in self.pairs(Some(schema), declared, sent) {
+            let Some((value, other)) = other.and_then(|other| Some((at(sent, &other)?, other))) else {
+                continue;
+            };
+            for (path, digest) in &secrets {
+                let Some(within) = path.segments().strip_prefix(own.segments()) else { continue };
+                let place = digest.and_then(|digest| position(&value, within, digest, key));
+                let place = place.unwrap_or_else(|| within.iter().cloned().collect());
+                if let Some(plain) = at(&value, &place).and_then(in_clear).filter(|plain| !plain.is_null()) {
+                    found
+                        .push((other.join(&place), Stored::Leaf(StoredLeaf::Digest(digest_of(key, &plain)))));
+                }
+            }
+        }
+        found
+    }
+
     /// [`unabsorbed`] for a resource with ignored changes. All sides get the sent values at those paths, so that no edit
     /// touches them.
     pub fn unabsorbed(
@@ -196,5 +233,25 @@ impl IgnoredChanges {
         other: &Tree<B>,
     ) -> Vec<Pair<'s>> {
         pairs::pairs((&self.patterns, self.is_loose), schema, View::of(own), View::of(other))
+    }
+}
+
+/// The path of the value with a digest, in any element of the lists on `path`. An ignored list may be declared in another
+/// order than it was sent in.
+fn position(value: &Stored, path: &[Segment], digest: Digest, key: &InstanceKey) -> Option<Path> {
+    let Some((first, rest)) = path.split_first() else {
+        let own = match value {
+            Stored::Leaf(leaf) if leaf.digest().is_some() => leaf.digest(),
+            other => Some(digest_of(key, &other.comparable())),
+        };
+        return (own == Some(digest)).then(Path::root);
+    };
+    let within = |step: Path, child: &Stored| Some(step.join(&position(child, rest, digest, key)?));
+    match first {
+        Segment::Key(name) => within(Path::of([name]), &at(value, &Path::of([name]))?),
+        Segment::Index(_) => {
+            let items = edit::items(value.clone());
+            items.iter().enumerate().find_map(|(index, item)| within(Path::root().index(index), item))
+        }
     }
 }

@@ -97,7 +97,7 @@ impl Resolver<'_, '_> {
     }
 
     /// Whether a reference without a known value will have none when the plan runs either.
-    fn is_missing(&self, reference: &Ref) -> bool {
+    pub(super) fn is_missing(&self, reference: &Ref) -> bool {
         if self.world.is_never_reported(self.stack, reference) {
             return true;
         }

@@ -1,0 +1,66 @@
+//! Finds the references, texts and formulas that yield their last sent values, with other secrecy.
+
+use super::Resolver;
+use formwork_core_model::{
+    BoundRef, InputLeaf, InputPart, Inputs, Json, Path, Ref, Stored, digest_of, digest_of_part, omits_secret,
+};
+use formwork_planner::{Ingredient, Recipe};
+
+impl Resolver<'_, '_> {
+    /// The values of `resolved` that differ from the last sent ones only because an operand's secrecy has changed.
+    pub(super) fn same_values(&self, inputs: &Inputs, resolved: &Stored) -> Vec<(Path, Stored)> {
+        let mut found = Vec::new();
+        let Some(previous) = self.previous else { return found };
+        if !super::has_secret(previous) && !super::has_secret(resolved) {
+            return found;
+        }
+        inputs.for_each_leaf(&mut |path, leaf| {
+            let Some((sent, value)) = previous.at(path).zip(resolved.at(path)) else { return };
+            let is_public = !super::has_secret(&sent) && !super::has_secret(&value);
+            if is_public || sent.comparable() == value.comparable() {
+                return;
+            }
+            let of_parts = |parts: &[InputPart]| parts.iter().map(|part| self.ingredient(part)).collect();
+            let (recipe, ingredients): (Recipe<'_>, Vec<Ingredient>) = match leaf {
+                InputLeaf::Ref(bound) => (Recipe::Reference, vec![self.referred_ingredient(bound)]),
+                InputLeaf::Template(parts) => (Recipe::Text, of_parts(parts)),
+                InputLeaf::Formula(formula, parts) => (Recipe::Formula(formula), of_parts(parts)),
+                InputLeaf::Secret { .. } | InputLeaf::Kept(_) => return,
+            };
+            if recipe.yields(&ingredients, &sent, None, self.key) {
+                found.push((path.clone(), value));
+            }
+        });
+        found
+    }
+
+    fn ingredient(&self, part: &InputPart) -> Ingredient {
+        match part {
+            InputPart::Text(text) => Ingredient::public(Json::from(&**text), None),
+            InputPart::Secret { digest, .. } => Ingredient::secret(*digest, None),
+            InputPart::Ref(bound) => self.referred_ingredient(bound),
+        }
+    }
+
+    fn referred_ingredient(&self, bound: &BoundRef) -> Ingredient {
+        if let Ok(value) = self.value(bound, None) {
+            let digest = match &bound.reference.json {
+                None => Some(digest_of(self.key, &value)),
+                Some(part) => {
+                    let reference = Ref { json: None, ..Ref::clone(&bound.reference) }.into();
+                    let whole = self.value(&BoundRef { row: bound.row.clone(), reference }, None).ok();
+                    whole.map(|whole| digest_of_part(self.key, digest_of(self.key, &whole), part))
+                }
+            };
+            return Ingredient::public(value, digest);
+        }
+        let Some((output, digest)) = self.secret_output(bound) else { return Ingredient::MISSING };
+        // A collection with a secret member is recognised by its members.
+        let object = (self.rows)(&bound.row).and_then(|row| row.current.as_ref());
+        let collection = object
+            .filter(|object| output.json.is_none() && !omits_secret(&object.echo, &output.path))
+            .and_then(|object| object.echo.at(&output.path))
+            .filter(|value| matches!(value, Stored::Array(_) | Stored::Object(_)));
+        Ingredient::secret(digest, collection)
+    }
+}

@@ -1,0 +1,111 @@
+//! Resolves references to a resource in which a value becomes secret, and recognises the values that only follow that.
+
+use super::foreseen::property;
+use super::{RefValue, Resolver, select_part, subtree};
+use crate::change::{Ingredient, Recipe};
+use crate::opinion::overlap;
+use crate::planning::request_index::Referent;
+use formwork_core_model::{
+    Digest, Expr, ExprLeaf, Json, Object, Part, Path, Ref, Segment, Stored, StoredLeaf, digest_of,
+    omits_secret, same, secret_digest_at,
+};
+
+impl Resolver<'_, '_> {
+    /// Whether a reference names a declared value that an update leaves as it is, apart from its secrecy.
+    pub(super) fn stays_through_marking(&self, node: u32, reference: &Ref) -> bool {
+        let Some(marking) = self.marked.get(&node) else { return false };
+        let Some((path, (object, answered))) = property(reference).zip(self.world.object_of(node)) else {
+            return false;
+        };
+        let [sent, answered] = [&object.sent, answered].map(|value| subtree(value, path.segments()));
+        matches!(path.segments().first(), Some(Segment::Key(name)) if marking.unchanged.contains(name))
+            && sent
+                .zip(answered)
+                .is_some_and(|(sent, answered)| same(&sent.comparable(), &answered.comparable()))
+    }
+
+    /// The digest that a referenced value will compare as, if this plan makes it secret, or a part of it.
+    pub(super) fn marked_digest(
+        &self,
+        referent: Referent,
+        reference: &Ref,
+        answered: &Stored,
+    ) -> Option<Digest> {
+        let Referent::Node(node) = referent else { return None };
+        let marked = &self.marked.get(&node)?.paths;
+        let path = property(reference).filter(|path| marked.iter().any(|secret| overlap(secret, path)))?;
+        let key = self.world.request.key;
+        let mut concealed = answered.clone();
+        for secret in marked {
+            if matches!(answered.at(secret), Some(Stored::Plain(value)) if !value.is_null()) {
+                concealed.replace_plain(secret, |value| StoredLeaf::Digest(digest_of(key, &value)));
+            }
+        }
+        secret_digest_at(&concealed, &path, key)
+    }
+
+    /// Whether a reference, text or formula yields the value that was sent at its path, whatever the secrecy of either.
+    pub(crate) fn yields_sent(&self, leaf: &ExprLeaf, path: &Path, object: &Object) -> bool {
+        let of_parts = |parts: &[Part]| parts.iter().map(|part| self.ingredient(part)).collect();
+        let (recipe, ingredients): (Recipe<'_>, Option<Vec<Ingredient>>) = match leaf {
+            ExprLeaf::Ref(reference) => (Recipe::Reference, of_parts(&[Part::Ref(reference.clone())])),
+            ExprLeaf::Template(parts) => (Recipe::Text, of_parts(parts)),
+            ExprLeaf::Formula(formula, parts) => (Recipe::Formula(formula), of_parts(parts)),
+            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => return false,
+        };
+        let returned = if let Some(Stored::Leaf(leaf)) = object.echo.at(path) { leaf.digest() } else { None };
+        ingredients.zip(object.sent.at(path)).is_some_and(|(ingredients, sent)| {
+            recipe.yields(&ingredients, &sent, returned, self.world.request.key)
+        })
+    }
+
+    /// An operand; `None` if it is not known yet.
+    fn ingredient(&self, part: &Part) -> Option<Ingredient> {
+        let key = self.world.request.key;
+        let reference = match part {
+            Part::Text(text) => return Some(Ingredient::public(Json::from(&**text), None)),
+            Part::Secret(secret) => {
+                let value = secret.expose();
+                return Some(Ingredient::secret(digest_of(key, value), Some(Stored::Plain(value.clone()))));
+            }
+            Part::Ref(reference) => reference,
+        };
+        match self.known(reference).or_else(|| self.null_output(reference)) {
+            RefValue::Value(value) => {
+                let digest = match self.known(&Ref { json: None, ..reference.clone() }) {
+                    RefValue::Value(whole) => Some(self.part(digest_of(key, &whole), reference)),
+                    RefValue::Secret(_) | RefValue::Unknown => None,
+                };
+                Some(Ingredient::public(value, digest))
+            }
+            RefValue::Secret(digest) => {
+                Some(Ingredient::secret(digest, self.secret_value(reference, digest)))
+            }
+            RefValue::Unknown => self.is_missing(reference).then_some(Ingredient::MISSING),
+        }
+    }
+
+    /// The known parts of a referenced secret: all of it if the source states it, or the public members of a collection.
+    fn secret_value(&self, reference: &Ref, digest: Digest) -> Option<Stored> {
+        let key = self.world.request.key;
+        let path = property(reference)?;
+        let there = match self.world.find(self.stack, &reference.to) {
+            Referent::Node(node) => {
+                if let Some(Expr::Leaf(ExprLeaf::Secret(stated))) =
+                    self.world.node(node).resource.properties.at(&path)
+                    && self.part(digest_of(key, stated.expose()), reference) == digest
+                {
+                    return select_part(stated.expose().clone(), reference.json.as_ref()).map(Stored::Plain);
+                }
+                self.world.object_of(node)
+            }
+            Referent::Row(row) => self.world.row_object(row),
+            Referent::Nothing | Referent::Several => None,
+        };
+        let (_, answered) = there?;
+        if omits_secret(answered, &path) || secret_digest_at(answered, &path, key) != Some(digest) {
+            return None;
+        }
+        answered.at(&path)
+    }
+}
