@@ -2,7 +2,9 @@
 
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};
-use formwork_core_model::{Digest, Failure, INPUT_DEPTH, Json, Path, Stored, WireCode, depth, fingerprint};
+use formwork_core_model::{
+    Digest, Failure, INPUT_DEPTH, Json, Path, Segment, Stored, WireCode, depth, fingerprint,
+};
 use formwork_engine_core::{Answer, ReadAnswer};
 use formwork_planner::IgnoredChanges;
 use formwork_plugin::{
@@ -95,27 +97,45 @@ fn deleted_nothing(result: &ProgressResult) -> bool {
         && result.resource_properties.as_ref().is_some_and(|properties| properties[EXISTED] == false)
 }
 
+/// The facts about an object that the mark of its read depends on.
+#[derive(Clone, Copy)]
+pub(crate) struct MarkRules<'a> {
+    /// If given, the mark covers only these sent properties, without the `ignored` ones.
+    pub(crate) sent: Option<&'a Stored>,
+    pub(crate) ignored: Option<&'a IgnoredChanges>,
+    /// The sent properties and the response to them, if the plugin's reads may leave out secrets.
+    pub(crate) written: Option<(&'a Stored, &'a Stored)>,
+    /// The mark that the step's guard expects.
+    pub(crate) baseline: Option<&'a str>,
+}
+
 /// Interprets the response to a read during an operation.
 ///
 /// The mark is computed with `observing`, the redactor that a plan's observation would use, so that the two
-/// fingerprints are comparable. If `sent` is given, the mark covers only the properties that were sent, without
-/// the `ignored` ones.
+/// fingerprints are comparable.
 pub(crate) fn read(
     raw: RawResponse<ReadResult>,
     secrecy: &Secrecy<'_>,
     observing: &OperationRedactor,
-    (sent, ignored): (Option<&Stored>, Option<&IgnoredChanges>),
+    rules: MarkRules<'_>,
 ) -> ReadAnswer {
+    let mark_of = |shown: &LiveProperties| {
+        let observed = shown.clone().concealed(Secrecy { redactor: observing, declared: None, ..*secrecy });
+        match (rules.sent, rules.ignored) {
+            (Some(sent), Some(ignored)) => ignored.baseline(&observed, sent),
+            (Some(sent), None) => formwork_planner::declared_fingerprint(&observed, sent),
+            (None, _) => fingerprint(&observed),
+        }
+    };
     match read_result(raw) {
         Ok(None) => ReadAnswer::Gone,
-        Ok(Some(shown)) => {
-            let observed =
-                shown.clone().concealed(Secrecy { redactor: observing, declared: None, ..*secrecy });
-            let mark = match (sent, ignored) {
-                (Some(sent), Some(ignored)) => ignored.baseline(&observed, sent),
-                (Some(sent), None) => formwork_planner::declared_fingerprint(&observed, sent),
-                (None, _) => fingerprint(&observed),
-            };
+        Ok(Some(mut shown)) => {
+            let mut mark = mark_of(&shown);
+            let has_unread = rules.written.is_some_and(|(sent, echo)| shown.add_unread_secrets(sent, echo));
+            // The baselines of imports and of earlier releases lack the unread secrets.
+            if has_unread && rules.baseline != Some(mark.as_str()) {
+                mark = mark_of(&shown);
+            }
             ReadAnswer::Present { properties: shown.concealed(*secrecy), mark }
         }
         Err(error) => ReadAnswer::Failed { code: error.code(), failure: error.failure(secrecy.redactor) },
@@ -132,6 +152,23 @@ pub(crate) struct LiveProperties {
 }
 
 impl LiveProperties {
+    /// Adds the sent secrets that the last write returned and the read lacks, as they were then, and returns whether there are
+    /// any. They cannot be compared, so they count as unchanged.
+    pub(crate) fn add_unread_secrets(&mut self, sent: &Stored, echo: &Stored) -> bool {
+        let count = self.digests.len();
+        echo.for_each_leaf(&mut |path, leaf| {
+            let Some(digest) = leaf.digest() else { return };
+            // The elements of a list may have moved, so a secret that one lacks is never drift.
+            let is_listed = path.segments().iter().any(|segment| matches!(segment, Segment::Index(_)));
+            let is_read = path.get(&self.properties).is_some_and(|value| !value.is_null())
+                || self.digests.iter().any(|(known, _)| known == path);
+            if !is_listed && !is_read && sent.at(path).is_some() {
+                self.digests.push((path.clone(), digest));
+            }
+        });
+        self.digests.len() > count
+    }
+
     /// Converts the properties to their stored form, in which each secret is a digest.
     pub(crate) fn concealed(self, secrecy: Secrecy<'_>) -> Stored {
         conceal(self.properties, &self.digests, secrecy)

@@ -1,7 +1,7 @@
 //! Makes an operation's calls to plugins. Each call has a deadline, its panics are caught, and its response is
 //! converted to an answer for the operation.
 
-use crate::answer::{self, CallNotMade, RawResponse, deadline_failure};
+use crate::answer::{self, CallNotMade, MarkRules, RawResponse, deadline_failure};
 use crate::contents::Transition;
 use crate::owning_row::OwningRow;
 use crate::patch_document::Patcher;
@@ -21,8 +21,8 @@ use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::type_limits::FetchedLimits;
 use crate::{Clock, Registry};
 use formwork_core_model::{
-    ActorId, Failure, Fence, InstanceKey, Json, NativeId, OperationId, Path, Plan, Planned, ProjectId, RowId,
-    Secret, SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
+    ActorId, Failure, Fence, Guard, InstanceKey, Json, NativeId, OperationId, Path, Plan, Planned, ProjectId,
+    RowId, Secret, SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
 };
 use formwork_engine_core::{
     Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
@@ -356,11 +356,21 @@ impl Calls {
         }
         let (sent, ignored) = owner.map(|owner| (owner.sent, owner.ignored)).unwrap_or_default();
         let marks_only_sent = plugin.abilities(&read.type_name).plans || ignored.is_some();
-        let sent = marks_only_sent.then(|| sent.unwrap_or_else(Stored::empty_object));
+        let sent = sent.unwrap_or_else(Stored::empty_object);
+        let may_omit = sent.as_plain().is_none() && !self.registry.has_complete_reads(&read.type_name);
+        let rules = MarkRules {
+            sent: marks_only_sent.then_some(&sent),
+            ignored: ignored.as_ref(),
+            written: may_omit.then_some(&sent).zip(read.prior.as_ref()),
+            baseline: match self.plan.step(read.step).map(|step| &step.guard) {
+                Some(Guard::Unchanged { baseline, .. }) => baseline.as_deref(),
+                _ => None,
+            },
+        };
         let redactor = self.secrets.of_step(Some(read.step));
         let declared = self.declared(read.step);
         let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
-        answer::read(raw, &secrecy, &config.redactor, (sent.as_ref(), ignored.as_ref()))
+        answer::read(raw, &secrecy, &config.redactor, rules)
     }
 
     pub(crate) async fn read_raw(

@@ -208,9 +208,12 @@ impl Observer {
         &self,
         row: &Row,
         object: &Object,
-        shown: LiveProperties,
+        mut shown: LiveProperties,
         redactor: &OperationRedactor,
     ) -> Observation {
+        if object.sent.as_plain().is_none() && !self.registry.has_complete_reads(&object.type_name) {
+            shown.add_unread_secrets(&object.sent, &object.echo);
+        }
         Observation::Present {
             row: row.id.clone(),
             native_id: object.native_id.clone(),

@@ -140,6 +140,14 @@ impl Registry {
         own.or_else(|| self.serving_all_of(type_name.as_str().split_once("::")?.0))
     }
 
+    /// Whether a secret that a write returned and a read lacks has been removed. Other plugins may just leave it out.
+    pub(crate) fn has_complete_reads(&self, type_name: &TypeName) -> bool {
+        // The responses of platform and custom types are made from reads.
+        let Some((namespace, _)) = type_name.as_str().split_once("::") else { return true };
+        self.hints.has_complete_reads(namespace)
+            || self.plugin(type_name).is_some_and(|plugin| plugin.abilities(type_name).plans)
+    }
+
     /// Whether the resources of a type are [groups](group).
     pub fn is_group(&self, type_name: &TypeName) -> bool {
         let abilities = self.plugin(type_name).map(|plugin| plugin.abilities(type_name));

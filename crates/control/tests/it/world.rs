@@ -9,7 +9,7 @@ use formwork_control::{
 };
 use formwork_core_model::{
     Catalog, Discovery, InstanceKey, Json, Kind, Mode, OnFailure, OperationId, OperationStatus, PlanHash,
-    ProjectId, PropertySchema, Schema, TypeCapabilities, TypeName, TypeRules,
+    PluginHints, ProjectId, PropertySchema, Schema, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_engine::EngineOptions;
 use formwork_iam::{Layer, Subject};
@@ -190,7 +190,10 @@ impl World {
     ) -> Self {
         let labels = LabelConfig { default_query: "$.value".to_owned(), ..LabelConfig::default() };
         let provider = ScriptedPlugin::new("MEM", Cloud { id_property: Some("name"), labels, ..cloud });
+        let mut hints = PluginHints::default();
+        hints.add_complete_reads("MEM");
         let plugins = PluginTypes {
+            hints: Arc::new(hints),
             catalog: Some(Arc::new(Types::new(is_readable))),
             served: vec![(provider.clone(), vec![THING.into()])],
             ..PluginTypes::default()
