@@ -5,8 +5,8 @@
 
 use crate::ControlError;
 use formwork_core_model::{
-    Action, DeletionPolicy, NativeId, Object, Path, Plan, PluginHints, ProjectId, Row, RowId, Segment,
-    TargetRev, TypeName, secret_paths_of, sha256_hex,
+    Action, DeletionPolicy, NativeId, Object, Path, Plan, PlannedLeaf, PluginHints, ProjectId, Row, RowId,
+    Segment, Step, TargetRev, TypeName, Undo, secret_paths_of, sha256_hex,
 };
 use formwork_engine::FormerSecrets;
 use formwork_store_core::{DomainError, DomainTx, ListQuery, ObjectWrite, Reader, Record};
@@ -26,6 +26,15 @@ struct FormerSecretsDoc {
 
 impl Record for FormerSecretsDoc {
     const TYPE: &'static str = "former_secrets";
+}
+
+impl FormerSecretsDoc {
+    /// The writes that put it in place of any record with an id.
+    fn replacing(&self, id: String, project: &ProjectId) -> impl Iterator<Item = ObjectWrite> + use<> {
+        let insert =
+            (!self.paths.is_empty()).then(|| ObjectWrite::Insert(self.new_object(&id, Some(project))));
+        std::iter::once(ObjectWrite::Delete { id }).chain(insert)
+    }
 }
 
 fn query(project: &ProjectId) -> ListQuery {
@@ -65,31 +74,68 @@ pub(super) fn writes(plan: &Plan, rows: &[Row], hints: &PluginHints) -> Vec<Obje
         if object.target == TargetRev::default() {
             continue;
         }
-        let whose = serde_json::json!([plan.project, object.target.name, object.type_name, object.native_id]);
-        let id = format!("fsec_{}", &sha256_hex(whose.to_string().as_bytes())[..24]);
+        let id = record_id(plan, &object.target, &object.type_name, &object.native_id);
         // The object may have been given up before, with other secrets.
-        writes.push(ObjectWrite::Delete { id: id.clone() });
-        let paths = secret_paths(object, hints);
+        writes.push(ObjectWrite::Delete { id: release_id(&id) });
+        let doc = FormerSecretsDoc {
+            type_name: object.type_name.clone(),
+            native_id: object.native_id.clone(),
+            paths: secret_paths(object, hints),
+        };
+        writes.extend(doc.replacing(id, &plan.project));
+    }
+    for step in plan.steps.iter().filter(|step| step.undo == Undo::Release) {
+        let Action::Adopt { native_id } = &step.action else { continue };
+        let paths = declared_secret_paths(plan, step, hints);
         if !paths.is_empty() {
-            let doc = FormerSecretsDoc {
-                type_name: object.type_name.clone(),
-                native_id: object.native_id.clone(),
-                paths,
-            };
-            writes.push(ObjectWrite::Insert(doc.new_object(&id, Some(&plan.project))));
+            let id = release_id(&record_id(plan, &step.target, &step.type_name, native_id));
+            let doc =
+                FormerSecretsDoc { type_name: step.type_name.clone(), native_id: native_id.clone(), paths };
+            writes.extend(doc.replacing(id, &plan.project));
         }
     }
     writes
 }
 
-/// The paths of an object's secrets. A list counts as a whole, because its elements may move.
+fn record_id(plan: &Plan, target: &TargetRev, type_name: &TypeName, native_id: &NativeId) -> String {
+    let whose = serde_json::json!([plan.project, target.name, type_name, native_id]);
+    format!("fsec_{}", &sha256_hex(whose.to_string().as_bytes())[..24])
+}
+
+/// The id of the record for an imported object that a rollback may release. It is one of its own, because the object still
+/// has the secrets that it was given up with.
+fn release_id(record: &str) -> String {
+    format!("{record}_import")
+}
+
+/// The paths at which a plan may send secrets to the object that a step imports.
+fn declared_secret_paths(plan: &Plan, import: &Step, hints: &PluginHints) -> Vec<Path> {
+    let mut paths = import.before.as_ref().map(secret_paths_of).unwrap_or_default();
+    let own = plan.steps.iter().skip(import.id.index()).filter(|step| step.row == import.row);
+    for declared in own.filter_map(|step| step.after.as_ref()) {
+        declared.for_each_leaf(&mut |path, leaf| {
+            if !matches!(leaf, PlannedLeaf::Unknown { secret: false, .. }) {
+                paths.push(path.clone());
+            }
+        });
+    }
+    widened(&paths, &import.type_name, hints)
+}
+
+/// The paths of an object's secrets.
 pub(crate) fn secret_paths(object: &Object, hints: &PluginHints) -> Vec<Path> {
+    let secrets: Vec<Path> = [&object.sent, &object.echo].into_iter().flat_map(secret_paths_of).collect();
+    widened(&secrets, &object.type_name, hints)
+}
+
+/// The paths of secrets with their other spellings and checksums. A list counts as a whole, because its elements may move.
+fn widened(secrets: &[Path], type_name: &TypeName, hints: &PluginHints) -> Vec<Path> {
     let mut paths = BTreeSet::new();
-    for path in [&object.sent, &object.echo].into_iter().flat_map(secret_paths_of) {
+    for path in secrets {
         let keys = path.segments().iter().take_while(|segment| matches!(segment, Segment::Key(_)));
         paths.insert(keys.cloned().collect::<Path>());
     }
-    for content in hints.contents(&object.type_name) {
+    for content in hints.contents(type_name) {
         if content.spelling_paths().iter().any(|path| paths.contains(path)) {
             paths.extend(content.property_paths());
             paths.extend(content.checksum_paths());
