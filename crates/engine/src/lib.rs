@@ -79,3 +79,4 @@ pub use requests::{BeginError, BeginRequest, CancelOutcome, ObserveRequest};
 pub use review::ReviewPlan;
 pub use scope::Endpoint;
 pub use scope_record::{ScopeRecord, Standing};
+pub use secrets::find_by_digest::Recogniser;

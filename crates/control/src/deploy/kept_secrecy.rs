@@ -31,15 +31,16 @@ impl StatedSecrets {
 }
 
 /// Marks the literals of an earlier template that are secret now, by their paths or by their values. `matched` is from
-/// [`formwork_planner::matched_rows`].
+/// [`formwork_planner::matched_rows`]. `deleted` has the last state of each resource that was deleted, whose secrets count too.
 pub(crate) fn keep_secrecy(
     desired: &mut Desired,
     rows: &[Row],
     matched: &[Option<usize>],
+    deleted: &[Row],
     catalog: &dyn Catalog,
     key: &InstanceKey,
 ) {
-    let stated = StatedSecrets::of(rows.iter().filter_map(sent));
+    let stated = StatedSecrets::of(rows.iter().chain(deleted).filter_map(sent));
     if stated.0.is_empty() {
         return;
     }
@@ -47,6 +48,7 @@ pub(crate) fn keep_secrecy(
     for (resource, row) in resources.zip(matched) {
         let Some(rules) = catalog.get(&resource.type_name) else { continue };
         let present = row.and_then(|row| sent(&rows[row]));
+        let present = present.or_else(|| sent(deleted.iter().find(|row| row.label == resource.label)?));
         resource.properties = rewritten(&resource.properties, &Path::root(), &mut |path, value| {
             // A literal that its type makes secret stays a literal, by which the history recognises its parameter.
             if value.as_plain().is_some_and(|plain| secret_paths(&*rules, path, plain) == [Path::root()]) {

@@ -32,6 +32,7 @@ pub(crate) mod interrupted;
 pub(crate) mod kept_safeguards;
 pub(crate) mod kept_secrecy;
 pub(crate) mod kept_write_only;
+pub(crate) mod later_secrets;
 pub(crate) mod locate;
 mod locks;
 pub(crate) mod observe;

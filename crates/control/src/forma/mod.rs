@@ -62,6 +62,7 @@ pub(crate) use origin::Origin;
 pub use plan::PlannedForma;
 pub use plan_file::ApplyPlanFile;
 pub use rollback::RollBack;
+pub(crate) use secret_outputs::secret_output_names;
 pub(crate) use stacks::{STACK, confirmed, emptied};
 
 use crate::TypeCatalog;

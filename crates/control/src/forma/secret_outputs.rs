@@ -5,7 +5,7 @@ use super::address::Address;
 use super::outputs::{
     OutputDeclarations, StackRows, follow, is_secret, references, refers_to_secret, resolved, row_of, shown,
 };
-use super::stacks::StackDoc;
+use super::stacks::{STACK, StackDoc, StackRecord};
 use super::{FormaStacks, State};
 use crate::deploy::{Effect, Effects, Purpose};
 use crate::{ControlError, Principal, access};
@@ -14,12 +14,31 @@ use formwork_core_model::{
     WireCode, same,
 };
 use formwork_forma_model::{Forma, stack_id, wire};
+use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 /// Whether a stored output is secret.
 pub(crate) fn is_sealed(stored: &Json) -> bool {
     stored["$visibility"] == "Opaque" && stored["$value"].is_string()
+}
+
+/// The names of the secret outputs of some stacks.
+pub(crate) async fn secret_output_names(
+    reader: &dyn Reader,
+    stacks: &[StackId],
+) -> Result<BTreeSet<String>, ControlError> {
+    let mut names = BTreeSet::new();
+    for stack in stacks {
+        let Some(object) = reader.object(stack.as_str()).await?.filter(|object| object.type_name == STACK)
+        else {
+            continue;
+        };
+        let outputs = StackRecord::decode(object)?.doc.outputs;
+        names.extend(outputs.into_iter().filter(|(_, stored)| is_sealed(stored)).map(|(name, _)| name));
+    }
+    Ok(names)
 }
 
 /// Whether a secret output's value is the declared one. That of `setOnce` or `keepStored` is known only to its resource.

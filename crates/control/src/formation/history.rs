@@ -3,7 +3,9 @@
 //! other.
 
 use super::record::{FormationDoc, FormationRecord, open_template};
+use super::revision_secrets::conceal;
 use super::{FormationRecords, FormationViews};
+use crate::deploy::later_secrets::Moment;
 use crate::{ControlError, Principal, TemplateInput, access};
 use formwork_core_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
 use formwork_store_core::{ObjectWrite, Page, Record};
@@ -112,14 +114,14 @@ impl FormationViews {
             access::demand(p, &record.question("formations:GetFormation"))?;
             let numbers = kept(&record.doc);
             let total = numbers.clone().count();
-            let secret = self.formation_records.secret_parameters(&record)?;
-            let mut items = Vec::new();
+            let mut docs = Vec::new();
             for number in numbers.rev().skip(offset).take(limit) {
                 // A deploy may have pruned this revision since the record was read.
-                if let Some(revision) = RevisionDoc::load(&*self.reader, &object_id(id, number)).await? {
-                    items.push(view(id, revision.doc, &secret));
-                }
+                docs.extend(
+                    RevisionDoc::load(&*self.reader, &object_id(id, number)).await?.map(|found| found.doc),
+                );
             }
+            let items = self.revision_views(&record, docs, false).await?;
             Ok(Page { items, total })
         })
     }
@@ -138,10 +140,42 @@ impl FormationViews {
             let record = self.formation_records.get(p, id).await?;
             access::demand(p, &record.question("formations:GetFormation"))?;
             let doc = self.formation_records.revision(&record, number).await?;
-            let template = self.masked(open_template(&self.key, id, &doc.template)?);
-            let secret = self.formation_records.secret_parameters(&record)?;
-            Ok(RevisionView { template: Some(template), ..view(id, doc, &secret) })
+            Ok(self.revision_views(&record, vec![doc], true).await?.remove(0))
         })
+    }
+
+    /// A view of each of some revisions, newest first, without the values that have become secret since.
+    async fn revision_views(
+        &self,
+        record: &FormationRecord,
+        docs: Vec<RevisionDoc>,
+        with_templates: bool,
+    ) -> Result<Vec<RevisionView>, ControlError> {
+        let id = &record.id;
+        let Some(oldest) = docs.last() else { return Ok(Vec::new()) };
+        let moment = Moment { operation: Some(&oldest.operation), at: oldest.at };
+        let mut secrets = self.secrets.since(std::slice::from_ref(id), moment).await?;
+        let secret_parameters = self.formation_records.secret_parameters(record)?;
+        let present = if secrets.is_empty() { Json::Null } else { record.template(&self.key)? };
+        let mut views = Vec::new();
+        for mut doc in docs {
+            let mut template = None;
+            if with_templates || !secrets.is_empty() {
+                let stored = open_template(&self.key, id, &doc.template)?;
+                template = with_templates.then(|| self.masked(stored.clone()));
+                if !secrets.is_empty() {
+                    conceal(
+                        &stored,
+                        template.as_mut(),
+                        doc.resolved_parameters.as_mut(),
+                        &present,
+                        &mut secrets,
+                    );
+                }
+            }
+            views.push(RevisionView { template, ..view(id, doc, &secret_parameters) });
+        }
+        Ok(views)
     }
 }
 

@@ -18,6 +18,7 @@ mod prepare;
 mod project_defaults;
 mod purge;
 mod record;
+mod revision_secrets;
 mod saved;
 mod source_lines;
 mod targets;
@@ -47,6 +48,7 @@ use crate::TypeCatalog;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::blocking::BlockingPool;
 use crate::deploy::Pipeline;
+use crate::deploy::later_secrets::SecretHistory;
 use crate::services::Services;
 use formwork_core_model::InstanceKey;
 use formwork_engine::Clock;
@@ -97,6 +99,7 @@ pub struct FormationViews {
     catalog: Arc<TypeCatalog>,
     key: InstanceKey,
     masked_templates: MaskedTemplates,
+    secrets: SecretHistory,
 }
 
 impl FormationViews {
@@ -114,6 +117,7 @@ impl FormationViews {
             catalog: services.catalog.clone(),
             key: services.key.clone(),
             masked_templates: MaskedTemplates::default(),
+            secrets: SecretHistory::new(services),
         }
     }
 }
@@ -131,6 +135,7 @@ pub struct Formations {
     catalog: Arc<TypeCatalog>,
     key: InstanceKey,
     clock: Arc<dyn Clock>,
+    secrets: SecretHistory,
 }
 
 impl Formations {
@@ -154,6 +159,7 @@ impl Formations {
             catalog: services.catalog.clone(),
             key: services.key.clone(),
             clock: services.clock.clone(),
+            secrets: SecretHistory::new(services),
         }
     }
 }

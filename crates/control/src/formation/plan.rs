@@ -11,6 +11,7 @@ use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::kept_secrecy::keep_secrecy;
+use crate::deploy::later_secrets::Moment;
 use crate::deploy::{
     AssessRequest, Clearance, DeniedAction, Effect, Intent, PlanChange, PreparedPlan, Preview, Purpose,
     SavedAt, ShownPlan,
@@ -312,15 +313,24 @@ impl Formations {
     }
 
     /// Keeps an earlier template from lifting a safeguard.
-    fn keep_safeguards(
+    async fn keep_safeguards(
         &self,
         input: &FormationPlanInput<'_>,
         template: &Json,
         desired: &mut Desired,
         rows: &[Row],
-    ) {
+    ) -> Result<(), ControlError> {
         if input.template_source == TemplateSource::Request {
-            return;
+            return Ok(());
+        }
+        let mut deleted = Vec::new();
+        if let Some(record) = input.existing
+            && input.template_source == TemplateSource::Revision
+        {
+            deleted = self.secrets.earlier_rows(&record.id, Moment::BEGINNING).await?;
+            let mut seen: BTreeSet<_> =
+                rows.iter().filter(|row| row.is_live()).map(|row| row.id.clone()).collect();
+            deleted.retain(|row| seen.insert(row.id.clone()));
         }
         let matched = self.matched(desired, rows, &MoveFacts::default());
         // Passing a parameter is an edit too. Its default is not, since the stored template may be that of a revision.
@@ -332,8 +342,9 @@ impl Formations {
             };
             input.template_source == TemplateSource::Stored && input.supplied.values.keys().any(is_used)
         };
-        keep_secrecy(desired, rows, &matched, &*self.catalog, &self.key);
+        keep_secrecy(desired, rows, &matched, &deleted, &*self.catalog, &self.key);
         keep_safeguards(desired, rows, matched, &self.catalog, is_passed);
+        Ok(())
     }
 
     /// Decides about the properties that were declared earlier, and that a template omits.
@@ -387,7 +398,7 @@ impl Formations {
         if let Some(record) = plan_input.existing {
             record.doc.former_ids.add_aliases(&mut desired, &rows);
         }
-        self.keep_safeguards(plan_input, checked.template.raw(), &mut desired, &rows);
+        self.keep_safeguards(plan_input, checked.template.raw(), &mut desired, &rows).await?;
         self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let mut consultation =

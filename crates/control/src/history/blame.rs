@@ -7,6 +7,7 @@ use super::History;
 use crate::access::operations::{follows, may_see_values};
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::history::{Creation, Line, PropertyEntry, Subject, leaves, member, read_entry};
+use crate::deploy::later_secrets::Moment;
 use crate::deploy::{Effect, Purpose};
 use crate::forma::state::{entry, find_row};
 use crate::formation::Formations;
@@ -120,7 +121,9 @@ impl History {
             let empty = Stored::empty_object();
             let sent = row.current.as_ref().map_or(&empty, |object| &object.sent);
             let search = Search { history: self, row, sent, outcomes: BTreeMap::new() };
-            for (path, cause) in search.causes(&project).await? {
+            let mut causes = search.causes(&project).await?;
+            self.conceal_earlier_values(row, &mut causes).await?;
+            for (path, cause) in causes {
                 let value = sent.at(&path).map(|it| it.masked()).unwrap_or_default();
                 let source = cause.filter(|it| follows(p, &it.record)).map(|cause| {
                     let before = cause.before.filter(|_| !cause.reverts || may_see_values(p, &cause.record));
@@ -159,6 +162,29 @@ impl History {
             };
             Ok(Blame { resource: entry(listed), properties, operations: named, drift, is_live })
         })
+    }
+
+    /// Conceals the replaced values that have been secret since.
+    async fn conceal_earlier_values(
+        &self,
+        row: &Row,
+        causes: &mut [(Path, Option<Cause>)],
+    ) -> Result<(), ControlError> {
+        let changes =
+            causes.iter().filter_map(|(_, cause)| cause.as_ref()).filter(|cause| cause.before.is_some());
+        let Some(oldest) = changes.min_by_key(|cause| cause.number) else { return Ok(()) };
+        let secrets =
+            self.secrets.since(std::slice::from_ref(&row.stack), Moment::of(&oldest.record)).await?;
+        let places = secrets.of_row(&row.id);
+        for (path, cause) in causes {
+            secrets.conceal_change(
+                cause.as_mut().and_then(|cause| cause.before.as_mut()),
+                None,
+                path,
+                &places,
+            );
+        }
+        Ok(())
     }
 
     async fn live_drift(

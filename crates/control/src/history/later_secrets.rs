@@ -2,58 +2,50 @@
 
 use super::History;
 use crate::deploy::history::{Subject, read_entry};
-use crate::{ControlError, Provenance};
-use formwork_core_model::{
-    OperationId, OperationRecord, Plan, RowRef, is_target_stack, mask, secret_paths_of,
-};
-use std::collections::{BTreeSet, HashMap};
-use std::sync::Arc;
+use crate::deploy::later_secrets::{LaterSecrets, Moment};
+use crate::forma::secret_output_names;
+use crate::{ControlError, PlannedForma, Provenance};
+use formwork_core_model::{OperationRecord, Path, StackId, is_target_stack, mask};
+use std::collections::BTreeSet;
 
 /// The number of operations that one query reads.
 const BATCH: usize = 32;
 
 impl History {
-    /// An operation's plan without the values at the paths that are secret in its resources now.
-    pub(super) async fn without_later_secrets(
+    /// Conceals the later secrets in the settings that an operation changed.
+    pub(super) async fn conceal_settings(
         &self,
-        operation: &OperationId,
-        mut plan: Arc<Plan>,
-    ) -> Result<Arc<Plan>, ControlError> {
-        let mut rows = HashMap::new();
-        for stack in &plan.stacks {
-            rows.extend(self.reader.rows(&stack.id).await?.into_iter().map(|row| (row.id.clone(), row)));
-        }
-        // A plan does not have the ids of the rows that it creates, and their labels may have changed since.
-        let mut created = HashMap::new();
-        if plan.steps.iter().any(|step| matches!(step.row, RowRef::New(_))) {
-            let events = self.reader.events(operation, 0, usize::MAX).await?;
-            created.extend(
-                events
-                    .into_iter()
-                    .filter_map(|event| event.subject)
-                    .map(|subject| (subject.step, subject.row)),
-            );
-        }
-        let mut secret = Vec::new();
-        for (at, step) in plan.steps.iter().enumerate() {
-            let Some(id) = step.row.existing().or_else(|| created.get(&step.id)) else { continue };
-            if !rows.contains_key(id) {
-                rows.extend(self.reader.row(id).await?.map(|moved| (id.clone(), moved)));
-            }
-            let Some(object) = rows.get(id).and_then(|row| row.current.as_ref()) else { continue };
-            let paths: Vec<_> = [&object.sent, &object.echo].into_iter().flat_map(secret_paths_of).collect();
-            if !paths.is_empty() {
-                secret.push((at, paths));
+        record: &OperationRecord,
+        planned: &mut PlannedForma,
+        secrets: &LaterSecrets,
+    ) -> Result<(), ControlError> {
+        for change in planned.changes.iter_mut().filter(|change| !change.details.settings.is_empty()) {
+            // The declared form of a text is listed under its path.
+            let places = secrets.of_label(Some(&change.stack), &change.logical_id);
+            let places: Vec<Path> = places.iter().map(|place| Path::root().key(place.to_string())).collect();
+            for setting in &mut change.details.settings {
+                secrets.conceal_change(
+                    setting.before.as_mut(),
+                    setting.after.as_mut(),
+                    &Path::root(),
+                    &places,
+                );
             }
         }
-        for (at, paths) in secret {
-            formwork_planner::conceal_in_step(&mut Arc::make_mut(&mut plan).steps[at], paths, &self.key);
+        let outputs = secret_output_names(&*self.reader, &record.stacks).await?;
+        for setting in planned.settings.iter_mut().filter(|setting| setting.kind == "output") {
+            for value in [&mut setting.before, &mut setting.after].into_iter().flatten() {
+                if outputs.contains(&setting.name) || !secrets.paths_in(value, &Path::root(), &[]).is_empty()
+                {
+                    *value = mask();
+                }
+            }
         }
-        Ok(plan)
+        Ok(())
     }
 
-    /// Masks each variable of some operations that the latest operation on one of their stacks masks. The history of each
-    /// project is read once, from its end until every variable is decided.
+    /// Masks each variable of some operations that a later operation on one of their stacks masks, unless a still later one
+    /// shows the same value. The history of each project is read once, from its end until every variable is decided.
     pub(super) async fn mask_later_secrets(
         &self,
         shown: &mut [(&OperationRecord, &mut Provenance)],
@@ -64,7 +56,7 @@ impl History {
             for (record, about) in shown.iter_mut().filter(|(record, _)| record.project == project) {
                 let public = about.variables.iter().filter(|(_, value)| **value != mask());
                 let undecided = public.map(|(name, _)| name.clone()).collect();
-                open.push(Shown { record, about, undecided });
+                open.push(Shown { record, about, undecided, dropped: BTreeSet::new() });
             }
             let key = Subject::About(&project).key();
             let mut before = None;
@@ -81,6 +73,24 @@ impl History {
                     }
                 }
             }
+            open.retain(|operation| !operation.dropped.is_empty());
+            self.mask_dropped_variables(&mut open).await?;
+        }
+        Ok(())
+    }
+
+    /// Masks the dropped variables whose values have been secret since. They may have been renamed when they were marked.
+    async fn mask_dropped_variables(&self, operations: &mut [Shown<'_>]) -> Result<(), ControlError> {
+        let records = || operations.iter().map(|operation| operation.record);
+        let Some(oldest) = records().min_by_key(|record| record.started_at) else { return Ok(()) };
+        let stacks: Vec<StackId> = records().flat_map(|record| record.stacks.clone()).collect();
+        let secrets = self.secrets.since(&stacks, Moment::of(oldest)).await?;
+        for Shown { about, dropped, .. } in operations {
+            for (_, value) in about.variables.iter_mut().filter(|(name, _)| dropped.contains(*name)) {
+                if !secrets.paths_in(value, &Path::root(), &[]).is_empty() {
+                    *value = mask();
+                }
+            }
         }
         Ok(())
     }
@@ -90,8 +100,10 @@ impl History {
 struct Shown<'a> {
     record: &'a OperationRecord,
     about: &'a mut Provenance,
-    /// The public variables that no later operation has had so far.
+    /// The public variables that no later operation has masked or repeated so far.
     undecided: BTreeSet<String>,
+    /// Those that a later operation does not have.
+    dropped: BTreeSet<String>,
 }
 
 impl Shown<'_> {
@@ -103,10 +115,16 @@ impl Shown<'_> {
         if !record.stacks.iter().any(|stack| self.record.stacks.contains(stack) && !is_target_stack(stack)) {
             return;
         }
-        for (name, value) in &about.variables {
-            if self.undecided.remove(name) && *value == mask() {
+        self.undecided.retain(|name| match about.variables.get(name) {
+            Some(later) if *later == mask() => {
                 self.about.variables.insert(name.clone(), mask());
+                false
             }
-        }
+            Some(later) => self.about.variables.get(name) != Some(later),
+            None => {
+                self.dropped.insert(name.clone());
+                true
+            }
+        });
     }
 }

@@ -12,13 +12,14 @@ pub use filter::HistoryFilter;
 
 use crate::access::operations::may_see_values;
 use crate::deploy::history::{Subject, read_entry};
+use crate::deploy::later_secrets::SecretHistory;
 use crate::deploy::{Pipeline, StoredSettings};
 use crate::forma::FormaStacks;
 use crate::formation::FormationRecords;
 use crate::operations::Operations;
 use crate::services::Services;
 use crate::{ControlError, PlannedForma, Principal, Provenance};
-use formwork_core_model::{InstanceKey, OperationId, OperationRecord, WireCode};
+use formwork_core_model::{OperationId, OperationRecord, WireCode};
 use formwork_store_core::Reader;
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -30,7 +31,7 @@ pub struct History {
     stacks: Arc<FormaStacks>,
     formation_records: Arc<FormationRecords>,
     pipeline: Arc<Pipeline>,
-    key: InstanceKey,
+    secrets: SecretHistory,
 }
 
 impl History {
@@ -46,7 +47,7 @@ impl History {
             stacks: stacks.clone(),
             formation_records: formation_records.clone(),
             pipeline: pipeline.clone(),
-            key: services.key.clone(),
+            secrets: SecretHistory::new(services),
         }
     }
 
@@ -107,9 +108,9 @@ impl History {
                 let message = "Forbidden: the values in a plan need the permission to plan its stacks.";
                 return Err(ControlError::new(WireCode::Forbidden, message));
             }
-            let plan =
+            let mut plan =
                 self.reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;
-            let plan = self.without_later_secrets(id, plan).await?;
+            let secrets = self.secrets.conceal_plan(&record, &mut plan).await?;
             let settings = self.reader.history_of(id, &Subject::Settings(&record.project).key()).await?;
             let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
             let mut changes = self.pipeline.describer.past_changes(&plan, &settings);
@@ -117,6 +118,7 @@ impl History {
             changes.iter_mut().filter(|it| it.action == "no-op").for_each(|it| it.diff = None);
             let mut planned = PlannedForma::past(plan, record.plan_hash, changes);
             planned.settings.iter_mut().for_each(crate::SettingChange::hide_users);
+            self.conceal_settings(&record, &mut planned, &secrets).await?;
             Ok(planned)
         })
     }

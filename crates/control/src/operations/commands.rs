@@ -240,6 +240,7 @@ impl Operations {
     ) -> Result<CommandList, ControlError> {
         let more = found.len() > limit;
         found.truncate(limit);
+        self.secrets.redact_failures(&mut found, &mut []).await?;
         let mut commands = Vec::with_capacity(found.len());
         for record in found {
             let state = self.command_state(&record).await?;
@@ -261,7 +262,7 @@ impl Operations {
         Box::pin(async move {
             let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
             let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
-            let view = operation_view(&*self.reader, record).await?;
+            let view = operation_view(&*self.reader, &self.secrets, record).await?;
             let state = self.command_state(&view.record).await?;
             let updates =
                 view.plan.as_ref().map(|plan| updates(plan, &view.events, state)).unwrap_or_default();

@@ -10,6 +10,7 @@ pub(crate) use commands::{command_name, passes};
 
 use crate::access::Authoriser;
 use crate::access::operations::{Intent, access_requests, follows, stacks_of};
+use crate::deploy::later_secrets::SecretHistory;
 use crate::engine::RunningOperations;
 use crate::services::Services;
 use crate::{ControlError, Principal};
@@ -44,6 +45,7 @@ pub struct Operations {
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
     runs: RunningOperations,
+    secrets: SecretHistory,
 }
 
 impl Operations {
@@ -53,6 +55,7 @@ impl Operations {
             store: services.store.clone(),
             reader: services.reader.clone(),
             runs: services.runs.clone(),
+            secrets: SecretHistory::new(services),
         }
     }
 
@@ -84,7 +87,7 @@ impl Operations {
     ) -> BoxFuture<'a, Result<OperationView, ControlError>> {
         Box::pin(async move {
             let record = self.record(p, id).await?;
-            operation_view(&*self.reader, record).await
+            operation_view(&*self.reader, &self.secrets, record).await
         })
     }
 
@@ -100,8 +103,12 @@ impl Operations {
         limit: usize,
     ) -> BoxFuture<'a, Result<Vec<Event>, ControlError>> {
         Box::pin(async move {
-            self.record(p, id).await?;
-            Ok(self.reader.events(id, after, limit).await?)
+            let record = self.record(p, id).await?;
+            let mut events = self.reader.events(id, after, limit).await?;
+            if events.iter().any(|event| event.failure.is_some()) {
+                self.secrets.redact_failures(&mut [record], &mut events).await?;
+            }
+            Ok(events)
         })
     }
 
@@ -183,9 +190,11 @@ impl Operations {
 
 pub(crate) async fn operation_view(
     reader: &dyn Reader,
-    record: OperationRecord,
+    secrets: &SecretHistory,
+    mut record: OperationRecord,
 ) -> Result<OperationView, ControlError> {
-    let events = reader.events(&record.id, 0, MAX_EVENTS).await?;
+    let mut events = reader.events(&record.id, 0, MAX_EVENTS).await?;
+    secrets.redact_failures(std::slice::from_mut(&mut record), &mut events).await?;
     let plan = reader.plan_outline(&record.id).await?;
     let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());
     Ok(OperationView { record, events, plan, formation })

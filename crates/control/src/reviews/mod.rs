@@ -3,6 +3,7 @@
 //! This module submits, lists and decides them. The rule that a stack is changed only by an approved review is enforced
 //! where operations start, in `deploy/approval/`.
 
+mod concealment;
 mod decide;
 mod proposal;
 mod requirements;
@@ -15,6 +16,7 @@ use crate::access::Authoriser;
 use crate::access::stacks::{APPLY, APPROVE, PLAN, stack_request};
 use crate::deploy::Pipeline;
 use crate::deploy::approval::{Decision, Participant, Requirements, ReviewRecord, ReviewStatus, may_name};
+use crate::deploy::later_secrets::SecretHistory;
 use crate::forma::{Formae, State};
 use crate::formation::{FormationRecords, Formations};
 use crate::services::Services;
@@ -79,6 +81,7 @@ pub struct Reviews {
     reader: Arc<dyn Reader>,
     notifier: Arc<crate::Notifier>,
     key: InstanceKey,
+    secrets: SecretHistory,
     clock: Arc<dyn Clock>,
 }
 
@@ -101,6 +104,7 @@ impl Reviews {
             reader: services.reader.clone(),
             notifier: services.notifier.clone(),
             key: services.key.clone(),
+            secrets: SecretHistory::new(services),
             clock: services.clock.clone(),
         }
     }
@@ -136,7 +140,12 @@ impl Reviews {
         Box::pin(async move {
             let record = self.record(p, id).await?;
             let required = Requirements::load(&*self.reader, &record.project).await?;
-            let plan = self.reader.object(&ReviewRecord::plan_id(id)).await?.map(|it| it.doc);
+            let mut plan = self.reader.object(&ReviewRecord::plan_id(id)).await?.map(|it| it.doc);
+            if let Some(plan) = &mut plan
+                && !record.doc.status.is_open()
+            {
+                self.conceal_later_secrets(&record, plan).await?;
+            }
             Ok(Review { plan, ..view(p, record, &required) })
         })
     }

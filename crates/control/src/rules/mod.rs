@@ -7,6 +7,7 @@ pub use replay::{Replay, ReplayedOperation};
 use crate::access::Authoriser;
 use crate::access::authorise::AccessRequest;
 use crate::deploy::Pipeline;
+use crate::deploy::later_secrets::SecretHistory;
 use crate::deploy::rules::{MAX_RULES, StoredRule, StoredRules};
 use crate::services::Services;
 use crate::{Clock, ControlError, Principal, access};
@@ -29,6 +30,7 @@ pub struct Rules {
     clock: Arc<dyn Clock>,
     authoriser: Arc<Authoriser>,
     pipeline: Arc<Pipeline>,
+    secrets: SecretHistory,
 }
 
 impl Rules {
@@ -39,6 +41,7 @@ impl Rules {
             clock: services.clock.clone(),
             authoriser: authoriser.clone(),
             pipeline: pipeline.clone(),
+            secrets: SecretHistory::new(services),
         }
     }
 

@@ -86,7 +86,9 @@ impl Rules {
                     }
                     let began = Instant::now();
                     match self.reader.plan(&record.id).await? {
-                        Some(plan) => {
+                        Some(mut plan) => {
+                            // A rule can quote any value in its message.
+                            self.secrets.conceal_plan(&record, &mut plan).await?;
                             replay.add(&record, self.pipeline.rules.replay_rule((name, &*rule), &plan).await);
                         }
                         None => replay.skipped += 1,

@@ -7,7 +7,7 @@ use std::path::Path;
 const FOLDERS: &[(&str, &[&str])] = &[
     ("access", &[]),
     ("deploy", &["access"]),
-    ("operations", &["access"]),
+    ("operations", &["access", "deploy"]),
     ("formation", &["access", "deploy", "operations"]),
     ("forma", &["access", "deploy"]),
     ("background", &["access", "deploy", "forma", "formation"]),

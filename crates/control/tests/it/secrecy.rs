@@ -5,14 +5,14 @@ use formwork_control::{DestroySelector, ForgetResources, PlannedForma, RequestOp
 use formwork_core_model::{DiagnosticCode, Json, NativeId, OperationId, WireCode, mask};
 use serde_json::json;
 
-const TOKEN: &str = "live-token-4711";
+pub(crate) const TOKEN: &str = "live-token-4711";
 
-fn secret(value: &str) -> Json {
+pub(crate) fn secret(value: &str) -> Json {
     json!({ "$value": value, "$visibility": "Opaque", "$strategy": "Update" })
 }
 
 /// Two resources. The first has this value, and the second uses it.
-fn with_value(value: Json) -> Json {
+pub(crate) fn with_value(value: Json) -> Json {
     let mut declared = forma("a", 2);
     declared["Resources"][0]["Properties"]["value"] = value;
     declared["Resources"][1]["Properties"]["uses"]["$property"] = "value".into();
@@ -20,16 +20,16 @@ fn with_value(value: Json) -> Json {
 }
 
 impl World {
-    fn live(&self, name: &str) -> Json {
+    pub(crate) fn live(&self, name: &str) -> Json {
         self.cloud().objects[&NativeId::from(name)].clone()
     }
 
-    async fn shown_state(&self, label: &str) -> Json {
+    pub(crate) async fn shown_state(&self, label: &str) -> Json {
         let entry = self.control.state().entries(&self.admin, None, Some(label)).await.unwrap().remove(0);
         json!({ "properties": entry.properties, "attributes": entry.attributes })
     }
 
-    async fn plans_nothing(&self, declared: Json) -> bool {
+    pub(crate) async fn plans_nothing(&self, declared: Json) -> bool {
         self.control.formae().plan(&self.admin, &self.request(declared)).await.unwrap().plan.is_no_op()
     }
 }
@@ -98,7 +98,7 @@ async fn discovery_conceals_the_secrets_of_retained_and_forgotten_objects() {
 }
 
 impl World {
-    async fn applying(&self, declared: Json) -> OperationId {
+    pub(crate) async fn applying(&self, declared: Json) -> OperationId {
         let applied = self.control.formae().apply(&self.admin, self.request(declared)).await.unwrap();
         let operation = applied.operation.unwrap();
         self.succeeds(&operation).await;

@@ -18,12 +18,17 @@ const REPLACEMENT: &str = "(secret)";
 
 /// Recognises secrets by their digests.
 #[derive(Clone, Debug)]
-pub(crate) struct Recogniser {
+pub struct Recogniser {
     key: InstanceKey,
     digests: Vec<Digest>,
 }
 
 impl Recogniser {
+    /// A recogniser for the secrets with these digests.
+    pub fn new(digests: Vec<Digest>, key: &InstanceKey) -> Self {
+        Self { key: key.clone(), digests }
+    }
+
     /// Builds a recogniser for the secrets in these rows; `None` if they have none.
     pub(crate) fn of<'a>(rows: impl IntoIterator<Item = &'a Row>, key: &InstanceKey) -> Option<Self> {
         let rows: BTreeMap<&RowId, &Row> = rows.into_iter().map(|row| (&row.id, row)).collect();
@@ -52,6 +57,20 @@ impl Recogniser {
         digests.sort_unstable_by_key(Digest::hex);
         digests.dedup();
         (!digests.is_empty()).then(|| Self { key: key.clone(), digests })
+    }
+
+    /// The secrets that occur in a string.
+    pub fn secrets_in<'t>(&self, text: &'t str) -> Vec<&'t str> {
+        if self.digests.is_empty() {
+            return Vec::new();
+        }
+        let mut parts: Vec<&str> = candidates(text).into_iter().map(|range| &text[range]).collect();
+        // A long string is not searched, but may be a secret itself.
+        if text.len() > MAX_TEXT_BYTES {
+            parts.push(text);
+        }
+        parts.retain(|part| self.is_secret(part));
+        parts
     }
 
     /// Replaces the secrets in a string. The result is borrowed if there are none.
