@@ -4,7 +4,7 @@ use super::Resolver;
 use formwork_core_model::{
     BoundRef, InputLeaf, InputPart, Inputs, Json, Path, Ref, Stored, digest_of, digest_of_part, omits_secret,
 };
-use formwork_planner::{Ingredient, Recipe};
+use formwork_planner::{Ingredient, Recipe, is_create_only};
 
 impl Resolver<'_, '_> {
     /// The values of `resolved` that differ from the last sent ones only because an operand's secrecy has changed.
@@ -15,6 +15,12 @@ impl Resolver<'_, '_> {
             return found;
         }
         inputs.for_each_leaf(&mut |path, leaf| {
+            // The planner has decided about a known value, and only a create-only one can undo that.
+            let is_known =
+                self.after.and_then(|after| after.at(path)).is_some_and(|planned| planned.is_known());
+            if is_known && !is_create_only(self.schema, path) {
+                return;
+            }
             let Some((sent, value)) = previous.at(path).zip(resolved.at(path)) else { return };
             let is_public = !super::has_secret(&sent) && !super::has_secret(&value);
             if is_public || sent.comparable() == value.comparable() {
@@ -44,14 +50,11 @@ impl Resolver<'_, '_> {
 
     fn referred_ingredient(&self, bound: &BoundRef) -> Ingredient {
         if let Ok(value) = self.value(bound, None) {
-            let digest = match &bound.reference.json {
-                None => Some(digest_of(self.key, &value)),
-                Some(part) => {
-                    let reference = Ref { json: None, ..Ref::clone(&bound.reference) }.into();
-                    let whole = self.value(&BoundRef { row: bound.row.clone(), reference }, None).ok();
-                    whole.map(|whole| digest_of_part(self.key, digest_of(self.key, &whole), part))
-                }
-            };
+            let digest = bound.reference.json.as_ref().and_then(|part| {
+                let reference = Ref { json: None, ..Ref::clone(&bound.reference) }.into();
+                let whole = self.value(&BoundRef { row: bound.row.clone(), reference }, None).ok()?;
+                Some(digest_of_part(self.key, digest_of(self.key, &whole), part))
+            });
             return Ingredient::public(value, digest);
         }
         let Some((output, digest)) = self.secret_output(bound) else { return Ingredient::MISSING };

@@ -14,8 +14,8 @@ use formwork_core_model::{
 
 /// The most parts of a sent value that are examined.
 const MAX_GUESSES: usize = 16_384;
-/// The most operands whose secrecy is varied together. Further ones are varied one at a time.
-const MAX_COMBINED: usize = 6;
+/// The most sets of operands that are tried with the other secrecy.
+const MAX_VARIATIONS: usize = 512;
 
 /// The way in which a value is made from its operands.
 #[derive(Clone, Copy)]
@@ -33,7 +33,7 @@ pub enum Recipe<'a> {
 pub struct Ingredient {
     /// Its value, with a digest for each secret whose plaintext is not at hand; `None` if it is missing.
     pub value: Option<Stored>,
-    /// The digest that it compares as while it is secret; `None` if it never is.
+    /// The digest that it compares as while it is secret, if that is not the digest of its value.
     pub digest: Option<Digest>,
     /// Whether it is secret now.
     pub is_secret: bool,
@@ -84,13 +84,30 @@ impl Recipe<'_> {
         {
             let whole = search.value(&term).map(|value| digest_of(key, &value));
             return whole.is_some_and(|whole| whole == digest || Some(whole) == returned)
-                || variations(ingredients)
-                    .iter()
-                    .any(|varied| self.digest(ingredients, varied, key) == Some(digest));
+                || self.had_other_secrets(ingredients, digest, key);
         }
         let Some(sent) = in_clear(sent.clone()) else { return false };
         search.find(&term, &sent);
         search.value(&term).is_some_and(|value| same(&value, &sent))
+    }
+
+    /// Whether it had a digest while other operands or literals were secret.
+    fn had_other_secrets(self, ingredients: &[Ingredient], digest: Digest, key: &InstanceKey) -> bool {
+        let had = |recipe: Recipe<'_>, mut ingredients: Vec<Ingredient>| {
+            for Ingredient { value, digest, .. } in &mut ingredients {
+                *digest = digest.or_else(|| Some(digest_of(key, value.as_ref()?.as_plain()?)));
+            }
+            variations(&ingredients)
+                .iter()
+                .any(|varied| recipe.digest(&ingredients, varied, key) == Some(digest))
+        };
+        let Self::Formula(formula) = self else { return had(self, ingredients.to_vec()) };
+        // A secret variable conceals a literal collection as a whole, and `.opaque` only a member.
+        [false, true].into_iter().any(|opens| {
+            let mut all = ingredients.to_vec();
+            let term = without_literals(formula.term(), opens, &mut all);
+            Formula::new(term).is_some_and(|formula| had(Recipe::Formula(&formula), all))
+        })
     }
 
     /// The digest that it has if the operands with the `varied` digests have the other secrecy.
@@ -124,23 +141,53 @@ impl Recipe<'_> {
     }
 }
 
-/// The sets of operands, by their digests, that may have had the other secrecy. The first is empty.
-fn variations(ingredients: &[Ingredient]) -> Vec<Vec<Digest>> {
-    let mut sets = vec![Vec::new()];
-    let mut seen = Vec::new();
-    for ingredient in
-        ingredients.iter().filter(|ingredient| matches!(ingredient.value, Some(Stored::Plain(_))))
-    {
-        let Some(digest) = ingredient.digest.filter(|digest| !seen.contains(digest)) else { continue };
-        let count = if seen.len() < MAX_COMBINED { sets.len() } else { 1 };
-        for at in 0..count {
-            let mut set: Vec<Digest> = sets[at].clone();
-            set.push(digest);
-            sets.push(set);
+/// A term whose literals are operands, which are added to `ingredients`. With `opens`, so is each member of a collection.
+fn without_literals(term: &Term, opens: bool, ingredients: &mut Vec<Ingredient>) -> Term {
+    let literal = |value: &Json| Term::Literal(value.clone());
+    let (function, arguments) = match term {
+        Term::Operand(_) => return term.clone(),
+        Term::Call(function, arguments) => (*function, arguments.clone()),
+        Term::Literal(Json::Array(items)) if opens => (Function::Array, items.iter().map(literal).collect()),
+        Term::Literal(Json::Object(members)) if opens => {
+            let pairs = members
+                .iter()
+                .flat_map(|(name, member)| [Term::Literal(name.as_str().into()), literal(member)]);
+            (Function::Object, pairs.collect())
         }
-        seen.push(digest);
+        Term::Literal(value) => {
+            ingredients.push(Ingredient::public(value.clone(), None));
+            return Term::Operand(ingredients.len() - 1);
+        }
+    };
+    let arguments = arguments.into_iter().enumerate().map(|(at, argument)| {
+        let is_key = function == Function::Object && at % 2 == 0;
+        if is_key { argument } else { without_literals(&argument, opens, ingredients) }
+    });
+    Term::Call(function, arguments.collect())
+}
+
+/// The sets of operands, by their digests, that may have had the other secrecy. The smallest come first.
+fn variations(ingredients: &[Ingredient]) -> Vec<Vec<Digest>> {
+    let mut digests = Vec::new();
+    for ingredient in ingredients {
+        if let (Some(Stored::Plain(_)), Some(digest)) = (&ingredient.value, ingredient.digest)
+            && !digests.contains(&digest)
+        {
+            digests.push(digest);
+        }
     }
-    sets
+    // Each set is extended only by the digests after its last one.
+    let mut sets: Vec<(Vec<Digest>, usize)> = vec![(Vec::new(), 0)];
+    let mut next = 0;
+    while let Some((set, first)) = sets.get(next).cloned()
+        && sets.len() < MAX_VARIATIONS
+    {
+        for (at, digest) in digests.iter().enumerate().skip(first) {
+            sets.push(([set.as_slice(), &[*digest]].concat(), at + 1));
+        }
+        next += 1;
+    }
+    sets.into_iter().take(MAX_VARIATIONS).map(|(set, _)| set).collect()
 }
 
 /// The search of a result for the plaintexts of its secret operands.
@@ -336,7 +383,7 @@ mod tests {
     }
 
     fn public(value: &Json) -> Ingredient {
-        Ingredient::public(value.clone(), Some(digest_of(&key(), value)))
+        Ingredient::public(value.clone(), None)
     }
 
     fn call<const N: usize>(function: Function, arguments: [Term; N]) -> Term {
@@ -386,6 +433,23 @@ mod tests {
             let concealed = Stored::Leaf(StoredLeaf::Digest(digest));
             assert!(recipe.yields(&values.each_ref().map(public), &concealed, None, &key()), "{clear:?}");
             assert!(!recipe.yields(&[public(&values[0]), public(&json!(1))], &concealed, None, &key()));
+        }
+    }
+
+    #[test]
+    fn a_formula_is_recognised_when_a_secret_of_its_source_has_become_a_literal() {
+        let login = call(Function::Object, [literal("password"), Term::Operand(1)]);
+        let marked = Formula::new(call(Function::Array, [Term::Operand(0), login])).unwrap();
+        let operands = [Operand::Known(json!("host")), Operand::Pending];
+        let digest = marked.digest(&key(), &operands, &[digest_of(&key(), &json!("one"))]).unwrap();
+        let sent = Stored::Leaf(StoredLeaf::Digest(digest));
+        for (password, is_same) in [("one", true), ("two", false)] {
+            let login = Term::Literal(json!({ "password": password }));
+            let formula = Formula::new(call(Function::Array, [Term::Operand(0), login])).unwrap();
+            assert_eq!(
+                Recipe::Formula(&formula).yields(&[public(&json!("host"))], &sent, None, &key()),
+                is_same
+            );
         }
     }
 }
