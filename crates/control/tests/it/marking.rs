@@ -6,11 +6,11 @@ use crate::world::{Cloud, World, forma, open};
 use formwork_control::PluginTypes;
 use formwork_core_model::{
     Catalog, Expr, ExprLeaf, FieldHint, Formula, Function, Json, Kind, NativeId, Part, PropertySchema,
-    Schema, Term, TypeCapabilities, TypeName, TypeRules, mask,
+    Schema, Secret, Term, TypeCapabilities, TypeName, TypeRules, mask,
 };
 use formwork_forma_model::wire;
 use formwork_plugin::Operation;
-use formwork_scripted_plugin::ScriptedPlugin;
+use formwork_scripted_plugin::{How, ScriptedPlugin};
 use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
 use std::sync::Arc;
@@ -196,4 +196,22 @@ async fn a_secret_that_only_the_response_to_a_write_has_is_not_drift() {
     }
     world.cloud().objects.get_mut(&NativeId::from("a0")).unwrap()["value"]["token"] = "by hand".into();
     assert_eq!(world.sync().await.changed, 1, "one that a read returns is compared");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_document_of_literals_is_not_replaced_even_if_its_plugin_does_not_return_it() {
+    let world = world().await;
+    let marked = Formula::new(document(vec![Term::Operand(0)])).unwrap();
+    let marked = ExprLeaf::Formula(marked, vec![Part::Secret(Secret::new(TOKEN.into()))]);
+    let marked = wire::write_value(&Expr::Leaf(marked));
+    let returned = json!({ "name": "a0", "value": "declared" });
+    world.provider.next(Operation::Create, "a0", How::Answer(returned.clone()));
+    for uses in [marked.clone(), json!([TOKEN]).to_string().into(), marked] {
+        let mut declared = forma("a", 1);
+        declared["Resources"][0]["Properties"]["uses"] = uses;
+        world.apply(declared.clone()).await.unwrap();
+        world.cloud().objects.insert("a0".into(), returned.clone());
+        assert_eq!(world.provider.calls(Operation::Create), 1);
+        assert!(world.plans_nothing(declared).await);
+    }
 }

@@ -43,6 +43,7 @@ impl Resolver<'_, '_> {
             Ok(Some(value)) => Ok(self.computed_value(value, is_secret, path)),
             Ok(None) => {
                 formula.digest(self.world.request.key, &values, &digests).map_err(failed).map(|digest| {
+                    let digest = self.stated_digest(formula, parts, digest).unwrap_or(digest);
                     self.note_source(digest, || self.formula_pieces(formula, parts, &values));
                     Planned::Leaf(PlannedLeaf::Secret(digest))
                 })
@@ -55,6 +56,24 @@ impl Resolver<'_, '_> {
             // Unknown, so that a provider is not asked about a value that nobody declared.
             Planned::Leaf(PlannedLeaf::Unknown { from: Vec::new(), secret: is_hidden })
         })
+    }
+
+    /// The digest of the value of a formula whose operands are all secrets of the source. Without its marks it is a literal,
+    /// which only that digest recognises. A value that was stored with the digest of its parts keeps that.
+    fn stated_digest(&self, formula: &Formula, parts: &[Part], of_parts: Digest) -> Option<Digest> {
+        let operand = |part: &Part| match part {
+            Part::Secret(secret) => Some(Operand::Known(secret.expose().clone())),
+            Part::Text(_) | Part::Ref(_) => None,
+        };
+        let operands: Vec<Operand> = parts.iter().map(operand).collect::<Option<_>>()?;
+        let mut is_stored = false;
+        if let Some(previous) = self.previous {
+            previous.for_each_leaf(&mut |_, leaf| is_stored |= leaf.digest() == Some(of_parts));
+        }
+        if is_stored {
+            return None;
+        }
+        Some(digest_of(self.world.request.key, &formula.evaluate(&operands).ok()??))
     }
 
     fn computed_value(&self, value: Json, is_secret: bool, path: &Path) -> Planned {
