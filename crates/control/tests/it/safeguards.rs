@@ -573,3 +573,13 @@ async fn the_default_of_a_revisions_parameter_is_no_consent_to_a_loss() {
         assert_eq!(world.tables("mayLose"), json!([null]));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_plan_foresees_that_a_retained_object_is_in_the_way_of_its_replacement() {
+    let world = world().await;
+    let retaining = flagged(shop("a=a"), "Retain");
+    world.applied(retaining.clone()).await;
+    let request = world.request(with(retaining, "/Selection", json!({ "Replace": ["a"] })));
+    let refused = world.control.formae().plan(&world.admin, &request).await.unwrap_err();
+    assert!(refused.diagnostics[0].message.contains("its old object is retained"), "{refused:?}");
+}

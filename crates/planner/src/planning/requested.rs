@@ -1,11 +1,15 @@
 //! Replacing an object because the user asks for it, whether or not anything changed.
 
 use super::case::Case;
+use super::cause::declaration_place;
 use super::declare::Change;
 use super::draft::Draft;
 use super::resolve::SecretSource;
 use crate::change::{Subject, Verdict, judge};
-use formwork_core_model::{Condition, Object, Path, PlanOverrides, Row};
+use formwork_core_model::{
+    Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, LookupRule, Object, PatchOp, Path,
+    PlanOverrides, Row,
+};
 
 /// Requests that the next plan replaces a resource, by marking its whole object as immutable.
 pub fn request_replacement(handling: &mut PlanOverrides) {
@@ -15,6 +19,25 @@ pub fn request_replacement(handling: &mut PlanOverrides) {
 /// Whether [`request_replacement`] was called for a resource.
 pub(crate) fn is_requested(handling: &PlanOverrides) -> bool {
     handling.fixed.iter().any(Path::is_root)
+}
+
+/// Whether a replacement keeps the old object, and leaves the properties as they are that no two objects share.
+fn collides_with_retained(case: &Case<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
+    let unique = match &case.capabilities.lookup {
+        LookupRule::ByNativeId(path) => std::slice::from_ref(path),
+        LookupRule::ByUnique(paths) => paths,
+        LookupRule::Token | LookupRule::None => return false,
+    };
+    let stays = |path: &Path| {
+        object.sent.at(path).is_some()
+            && !patch.iter().any(|change| change.path.contains(path) || path.contains(&change.path))
+    };
+    case.replacement_policy(object) == DeletionPolicy::Retain
+        && case.certainty() == Certainty::Certain
+        && !unique.is_empty()
+        && unique.iter().all(stays)
+        // Another create-only value may be a parent, within which alone the name is unique.
+        && !patch.iter().any(|change| change.immutable)
 }
 
 impl<'a> Draft<'_, 'a> {
@@ -43,6 +66,16 @@ impl<'a> Draft<'_, 'a> {
             | Verdict::Replace { patch, .. }
             | Verdict::Undetermined { patch, .. } => patch,
         };
+        if is_requested(&case.resource().handling) && collides_with_retained(case, object, &patch) {
+            let resource = case.resource();
+            let text = format!(
+                "Cannot replace `{}`: its old object is retained, and the new one would have the same name",
+                resource.label
+            );
+            let error = Diagnostic::error(DiagnosticCode::ProtectedResource, resource.path.clone(), text);
+            let hint = "give it another name, or first lift `retain` in an apply of its own";
+            self.found.push(error.at(declaration_place(self.world, resource)).hint(hint));
+        }
         let why = format!("`{}` {why}", case.resource().label);
         self.replace(
             case,
