@@ -444,7 +444,8 @@ impl Engine {
 }
 
 pub(crate) fn owner_search(shared: &Shared, plan: Arc<Plan>, actor: ActorId, asker: Asker) -> OwnerSearch {
-    OwnerSearch::new(observer(shared), Arc::clone(&shared.hooks), plan, actor, asker)
+    let observer = Observer { is_locating: true, ..observer(shared) };
+    OwnerSearch::new(observer, Arc::clone(&shared.hooks), plan, actor, asker)
 }
 
 fn observer(shared: &Shared) -> Observer {
@@ -455,6 +456,7 @@ fn observer(shared: &Shared) -> Observer {
         clock: Arc::clone(&shared.clock),
         key: shared.key.clone(),
         fresh: None,
+        is_locating: false,
     }
 }
 

@@ -13,8 +13,8 @@ use crate::slots::open_row_slots;
 use crate::targets::{Config, ConfigCache, TargetLocation, target_row};
 use crate::{Clock, ObserveRequest, Registry};
 use formwork_core_model::{
-    ActorId, Failure, InstanceKey, NativeId, Object, Observation, Plan, ProjectId, Row, RowId, SecretSlots,
-    StackId, Step, Stored, TargetRev, TypeCapabilities, WireCode, same,
+    ActorId, Failure, InstanceKey, NativeId, Object, Observation, OperationErrorCode, Plan, ProjectId, Row,
+    RowId, SecretSlots, StackId, Step, Stored, TargetRev, TypeCapabilities, WireCode, same,
 };
 use formwork_plugin::{CallContext, ReadRequest, ResourcePlugin};
 use formwork_store_core::Store;
@@ -38,6 +38,9 @@ pub(crate) struct Observer {
     pub(crate) key: InstanceKey,
     /// Collects the private bytes that reads return, and supplies them for objects that have none stored.
     pub(crate) fresh: Option<Arc<FreshPrivate>>,
+    /// Whether a read only asks if an object is at a target. One that fails with `ALREADY_EXISTS` says that the object is
+    /// elsewhere, which then counts as gone.
+    pub(crate) is_locating: bool,
 }
 
 /// The time and rate limits for reading an object.
@@ -195,6 +198,9 @@ impl Observer {
                 self.present(row, object, shown, &config.redactor)
             }
             Ok((None, _)) => Observation::Gone { row: row.id.clone(), native_id: object.native_id.clone() },
+            Err(error) if self.is_locating && error.code() == Some(OperationErrorCode::AlreadyExists) => {
+                Observation::Gone { row: row.id.clone(), native_id: object.native_id.clone() }
+            }
             Err(error) => Observation::Failed {
                 row: row.id.clone(),
                 message: self.failure(row, config.secrets, &error).await.message,

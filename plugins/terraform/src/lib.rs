@@ -10,6 +10,7 @@ mod bridge;
 mod calls;
 mod containers;
 mod declared;
+mod directory;
 mod failure;
 pub mod generate;
 pub mod installed;

@@ -1,6 +1,8 @@
 //! An object as the provider knows it, its form as private bytes, and its native id.
 
+use crate::directory::Directory;
 use crate::failure::Failure;
+use crate::object_names::{FILENAME, names};
 use crate::schema::{IdentitySchema, TypeSchema};
 use crate::value::paths::Hidden;
 use crate::value::write_only::Sent;
@@ -11,6 +13,7 @@ use formwork_model::{ClientToken, Json, NativeId};
 use formwork_plugin::Private;
 use formwork_rules::{ID_SUFFIX_DIGITS, without_id_suffix};
 use serde::{Deserialize, Serialize};
+use std::path::Path;
 
 /// The version of the layout of [`Stored`].
 const FORMAT: u32 = 1;
@@ -64,6 +67,9 @@ pub(crate) struct Stored {
     pub(crate) identity: Json,
     pub(crate) identity_version: i64,
     pub(crate) notes: Notes,
+    /// The directory at which its path starts, if it is a file with a relative one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) directory: Option<Directory>,
 }
 
 impl Stored {
@@ -71,19 +77,35 @@ impl Stored {
         settings: &crate::installed::Settings,
         kind: &crate::kinds::Kind,
         object: &Object,
+        directory: &Path,
     ) -> Self {
+        let state = state_json::encode(&object.state, &kind.value_type);
+        let is_relative = names(&kind.name, &state)
+            .iter()
+            .flat_map(|name| &name.parts)
+            .any(|(attribute, value)| *attribute == FILENAME && !value.starts_with('/'));
         Self {
             format: FORMAT,
             address: settings.address.clone(),
             version: settings.version.clone(),
             hash: settings.hash.clone(),
             schema_version: kind.schema.version,
-            state: state_json::encode(&object.state, &kind.value_type),
+            state,
             private: BASE64_STANDARD.encode(&object.private),
             identity: identity_json(&kind.schema, &object.identity),
             identity_version: kind.schema.identity.as_ref().map_or(0, |identity| identity.version),
             notes: object.notes.clone(),
+            directory: is_relative.then(|| Directory::of(directory)),
         }
+    }
+
+    /// Rejects a directory from which the object's relative path does not lead to it.
+    pub(crate) fn check_directory(&self, directory: &Path) -> Result<(), Failure> {
+        let (Some(before), Some(path)) = (&self.directory, self.state[FILENAME].as_str()) else {
+            return Ok(());
+        };
+        let files = [(path.to_owned(), serde_json::json!({ FILENAME: path }))].into();
+        Directory::of(directory).check_since(before, &files)
     }
 
     pub(crate) fn parse(private: &Private) -> Result<Self, Failure> {

@@ -44,6 +44,7 @@ mod stages;
 mod start;
 pub(crate) mod takeover;
 pub(crate) mod target_replacement;
+mod working_directory;
 
 pub use assess::assessment::{AffectedStacks, REFUSAL_DIAGNOSTICS};
 pub(crate) use assess::assessment::{Assessment, Intent, RefusalKind};

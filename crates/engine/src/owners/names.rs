@@ -210,16 +210,29 @@ fn given_name(subject: &Subject, identity: &ObjectIdentity) -> Option<Name> {
         // Providers start in the directory of this process. For a stack that was applied elsewhere, a read corrects this.
         let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.into());
         for value in values.values_mut() {
-            *value = with_plain_path(format!("{}/{}", directory.display(), value.as_str()?).into());
+            *value = resolved_path(&format!("{}/{}", directory.display(), value.as_str()?));
         }
     } else if identity.global_id.is_some() {
         extent = Extent::Everywhere;
         for value in values.values_mut() {
-            *value = with_plain_path(value.take());
+            *value = match value.as_str() {
+                Some(path) if path.starts_with('/') => resolved_path(path),
+                _ => with_plain_path(value.take()),
+            };
         }
     }
     let key = format!("{} {} {}", namespace_of(&subject.type_name), identity.kind, canonical(&values.into()));
     Some(Name { key, extent })
+}
+
+/// The one spelling of an absolute path. Links are followed in the part of it that exists.
+fn resolved_path(path: &str) -> Json {
+    let path = std::path::Path::new(path);
+    let through =
+        |part: &std::path::Path| Some(part.canonicalize().ok()?.join(path.strip_prefix(part).ok()?));
+    let resolved = path.ancestors().find_map(through).unwrap_or_else(|| path.to_owned());
+    // Joining an empty rest leaves a slash.
+    with_plain_path(resolved.to_string_lossy().trim_end_matches('/').into())
 }
 
 fn derived_key(type_name: &TypeName, paths: &[Path], values: &str) -> String {
@@ -367,6 +380,19 @@ mod tests {
         let mut pinned = PinnedType::new(schema.into(), TypeCapabilities::of_plugin());
         pinned.abilities = TypeAbilities::default().with_plans();
         is_named_alike(&pinned, &stored_outline(&declared.into()), object)
+    }
+
+    #[test]
+    fn a_path_has_one_spelling_through_links_and_before_its_file_exists() {
+        let top = tempfile::tempdir().expect("a directory");
+        std::fs::create_dir(top.path().join("out")).expect("created");
+        std::os::unix::fs::symlink("out", top.path().join("link")).expect("linked");
+        let resolved = |path: &str| resolved_path(&format!("{}/{path}", top.path().display()));
+        let before = resolved("link/./a");
+        std::fs::write(top.path().join("out/a"), "").expect("written");
+        assert_eq!(before, resolved("out/a"));
+        assert_eq!(resolved("link/new/b"), resolved("out/new/b"));
+        assert_ne!(before, resolved("a"));
     }
 
     #[test]

@@ -161,32 +161,62 @@ impl OwnerSearch {
         declared: &'a DeclaredTargets,
     ) -> BoxFuture<'a, Result<Vec<Namesake>, StoreError>> {
         Box::pin(async move {
-            let mut targets = BTreeMap::new();
-            let mut by_namespace: BTreeMap<&str, Vec<Claim<'_>>> = BTreeMap::new();
-            for step in &self.plan.steps {
-                if step.when != Condition::Always || !may_take_over(&self.plan, step) {
-                    continue;
-                }
-                let Some(after) = &step.after else { continue };
-                let key = (&step.stack, &step.target.name);
-                let endpoint = declared.endpoints.get(&step.target.name);
-                let target = match (targets.get(&key), endpoint) {
-                    (Some(known), _) => Option::clone(known),
-                    (None, Some(endpoint)) => Some(Arc::new(endpoint.row.clone())),
-                    (None, None) => self.target_named(key.0, key.1, &self.plan.project).await?.map(Arc::new),
-                };
-                targets.insert(key, target.clone());
-                let subject =
-                    Subject { type_name: step.type_name.clone(), properties: planned_outline(after), target };
-                let side = Side { stack: &step.stack, subject, endpoint, may_connect: declared.may_connect };
-                by_namespace.entry(namespace_of(&step.type_name)).or_default().push(Claim { step, side });
-            }
             let mut found = Vec::new();
-            for (namespace, claims) in &by_namespace {
+            for (namespace, claims) in &self.claims(declared, |step| step.when == Condition::Always).await? {
                 found.extend(self.namesakes(namespace, claims).await?);
             }
             Ok(found)
         })
+    }
+
+    /// The first of the plan's creates whose object has a path that starts in the command's directory.
+    ///
+    /// # Errors
+    /// The store fails.
+    pub fn find_relative_create<'a>(
+        &'a self,
+        declared: &'a DeclaredTargets,
+    ) -> BoxFuture<'a, Result<Option<StepId>, StoreError>> {
+        Box::pin(async move {
+            for claims in self.claims(declared, |_| true).await?.values() {
+                let subjects: Vec<&Subject> = claims.iter().map(|claim| &claim.side.subject).collect();
+                for (claim, names) in claims.iter().zip(self.names_of(&subjects).await) {
+                    if names.iter().any(|name| name.extent == Extent::Directory) {
+                        return Ok(Some(claim.step.id));
+                    }
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    /// Some of the plan's creates, by namespace.
+    async fn claims<'a>(
+        &'a self,
+        declared: &'a DeclaredTargets,
+        is_wanted: fn(&Step) -> bool,
+    ) -> Result<BTreeMap<&'a str, Vec<Claim<'a>>>, StoreError> {
+        let mut targets = BTreeMap::new();
+        let mut by_namespace: BTreeMap<&str, Vec<Claim<'_>>> = BTreeMap::new();
+        for step in &self.plan.steps {
+            if !is_wanted(step) || !may_take_over(&self.plan, step) {
+                continue;
+            }
+            let Some(after) = &step.after else { continue };
+            let key = (&step.stack, &step.target.name);
+            let endpoint = declared.endpoints.get(&step.target.name);
+            let target = match (targets.get(&key), endpoint) {
+                (Some(known), _) => Option::clone(known),
+                (None, Some(endpoint)) => Some(Arc::new(endpoint.row.clone())),
+                (None, None) => self.target_named(key.0, key.1, &self.plan.project).await?.map(Arc::new),
+            };
+            targets.insert(key, target.clone());
+            let subject =
+                Subject { type_name: step.type_name.clone(), properties: planned_outline(after), target };
+            let side = Side { stack: &step.stack, subject, endpoint, may_connect: declared.may_connect };
+            by_namespace.entry(namespace_of(&step.type_name)).or_default().push(Claim { step, side });
+        }
+        Ok(by_namespace)
     }
 
     /// Whether the rows that [`find_namesakes`](Self::find_namesakes) has read include a group, whose objects it does not

@@ -129,7 +129,16 @@ impl Bridge {
             Arc::clone(&target).start(self.launch(target.directory.as_ref()), installed, withheld, limit)
         };
         let process = self.0.pool.get(target.key, start).await?;
-        Ok(Session { installed, kind, process, limit, secrets: target.secrets.clone(), warnings: Vec::new() })
+        let directory = self.directory(&target);
+        Ok(Session {
+            installed,
+            kind,
+            process,
+            directory,
+            limit,
+            secrets: target.secrets.clone(),
+            warnings: Vec::new(),
+        })
     }
 
     /// How to start the provider. `own` is a target's working directory.

@@ -7,7 +7,7 @@ use crate::naming::TypeKind;
 use crate::provider::orphans;
 use crate::receipts::{self, Outcome};
 use async_trait::async_trait;
-use formwork_model::{ClientToken, LookupRule, RetryRule, TypeCapabilities, TypeName};
+use formwork_model::{ClientToken, LookupRule, OperationErrorCode, RetryRule, TypeCapabilities, TypeName};
 use formwork_plugin::{
     CallContext, CallLimits, CancelRequest, Contents, ContentsRequest, CreateRequest, DataRequest,
     DataResult, DeleteRequest, IdentifyRequest, ImportRequest, Imported, ListRequest, ListResult,
@@ -143,14 +143,17 @@ impl ResourcePlugin for Bridge {
         private: Option<Private>,
     ) -> Answer<WithPrivate<ReadResult>> {
         let found = self.read_object(&request, private.as_ref()).await;
-        let ReadRequest { resource_type, native_id, .. } = request;
+        let ReadRequest { resource_type, native_id, target_config, .. } = request;
         Ok(match found {
             Ok(Some((properties, private))) => {
                 WithPrivate::new(ReadResult::present(resource_type, native_id, properties), Some(private))
             }
             Ok(None) => ReadResult::absent(resource_type, native_id).into(),
             Err(failure) => {
-                ReadResult::failure(resource_type, native_id, failure.code(), failure.to_string()).into()
+                // The host can then tell it from another file that has the same path.
+                let is_elsewhere = self.is_elsewhere(&target_config, private.as_ref());
+                let code = if is_elsewhere { OperationErrorCode::AlreadyExists } else { failure.code() };
+                ReadResult::failure(resource_type, native_id, code, failure.to_string()).into()
             }
         })
     }

@@ -52,6 +52,14 @@ impl Bridge {
         Ok(Some((with_takeover(properties, &fresh), session.private(&fresh))))
     }
 
+    /// Whether an object is a file whose relative path starts in another directory than that of the target.
+    pub(super) fn is_elsewhere(&self, target_config: &Secret<Json>, private: Option<&Private>) -> bool {
+        let (Ok(target), Some(Ok(stored))) = (self.target(target_config), private.map(Stored::parse)) else {
+            return false;
+        };
+        stored.check_directory(&self.directory(&target)).is_err()
+    }
+
     pub(super) async fn read_data_source(&self, request: &DataRequest) -> Result<DataResult, Failure> {
         let kind = self.kind(&request.resource_type)?;
         let declared = Declared::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;

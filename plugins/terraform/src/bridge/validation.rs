@@ -37,7 +37,8 @@ impl Bridge {
         let kind = self.kind(&request.resource_type)?;
         let declared = Declared::new(&kind, properties, &unknown, secret_paths)?;
         let (installed, process) = (Arc::clone(&self.0.installed), self.unconfigured().await?);
-        let mut session = Session { installed, kind, process, limit, secrets, warnings: Vec::new() };
+        let mut session =
+            Session { installed, kind, process, directory, limit, secrets, warnings: Vec::new() };
         // As in a plan, an unknown value inside a dynamic one is first taken for a string.
         if !unknown.is_empty()
             && session.kind.value_type.has_dynamic()

@@ -22,6 +22,7 @@ use answers::Answers;
 use formwork_model::{Json, NativeId, Path};
 use formwork_plugin::Private;
 use prost::Message;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +32,8 @@ pub(crate) struct Session {
     pub(crate) installed: Arc<Installed>,
     pub(crate) kind: Arc<Kind>,
     pub(crate) process: Arc<Process>,
+    /// The directory at which the provider's relative paths start.
+    pub(crate) directory: PathBuf,
     /// How long each call other than an apply may take.
     pub(crate) limit: Duration,
     pub(crate) secrets: Secrets,
@@ -98,7 +101,7 @@ impl Session {
 
     /// An object's private bytes, as text.
     pub(crate) fn stored(&self, object: &Object) -> String {
-        Stored::new(&self.installed.settings, &self.kind, object).to_text()
+        Stored::new(&self.installed.settings, &self.kind, object, &self.directory).to_text()
     }
 
     pub(crate) fn private(&self, object: &Object) -> Private {

@@ -47,6 +47,7 @@ impl Session {
             );
             return Err(Failure::rejected(message));
         }
+        stored.check_directory(&self.directory)?;
         if stored.schema_version > current {
             return Err(self.too_new(&stored, "state", stored.schema_version, current));
         }

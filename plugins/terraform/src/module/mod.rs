@@ -10,7 +10,6 @@ mod adoption;
 mod call;
 mod changes;
 pub mod description;
-mod directory;
 mod identity;
 mod idle;
 mod jobs;

@@ -2,7 +2,6 @@
 
 use super::call::{Call, text};
 use super::changes::{self, Change};
-use super::directory::Directory;
 use super::idle::{self, Activity};
 use super::jobs::Jobs;
 use super::journal::Journal;
@@ -12,6 +11,7 @@ use super::root::{Module, Parts, Root, working_directory};
 use super::stored::{Output, Stored};
 use super::workspace::{PLAN, Workspace};
 use crate::bridge::private_files;
+use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::provider::pool::lock;
 use crate::state_file::ProviderConfig;

@@ -1,11 +1,11 @@
 //! A call's private bytes: the module's state, and what Formwork needs beside it.
 
 use super::call::Call;
-use super::directory::Directory;
 use super::inner_address;
 use super::manifest::Manifest;
 use super::providers::Providers;
 use super::root::{IS_SECRET, VALUE};
+use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::schema::Block;
 use crate::secrets::Secrets;

@@ -1,7 +1,7 @@
 //! The small real providers: random, local, postgresql, and kubernetes for protocol 6.
 
 use super::support::{Rig, Row, context, message, paths};
-use formwork_model::{Path, Secret};
+use formwork_model::{OperationErrorCode, Path, Secret};
 use formwork_plugin::{EXISTED, ImportRequest, ImportSource, ResourcePlugin};
 use formwork_rig::{Cluster, forward_to};
 use formwork_store::testing::TestPostgres;
@@ -141,6 +141,29 @@ async fn a_file_lives_in_the_working_directory_and_its_secret_content_stays_hidd
     assert!(rig.read(&row).await.is_none());
     rig.delete(&row).await;
     assert!(!site.join("a.txt").exists());
+    rig.bridge.shut_down().await;
+}
+
+#[tokio::test]
+async fn a_relative_path_is_not_followed_from_another_directory() {
+    let Some(mut rig) = Rig::real("local", &[], json!({})).await else { return };
+    let declared = json!({"filename": "a.txt", "content": "same"});
+    let relative = rig.create(FILE, &declared).await;
+    let absolute =
+        rig.create(FILE, &json!({"filename": rig.home.path().join("b.txt"), "content": "b"})).await;
+    let sub = rig.home.path().join("sub");
+    std::fs::create_dir(&sub).expect("a directory");
+    std::fs::write(sub.join("a.txt"), "same").expect("a write");
+
+    rig.target = json!({"workingDirectory": "sub"});
+    let read = rig.try_read(&relative, true).await.result;
+    assert_eq!(read.error_code, Some(OperationErrorCode::AlreadyExists), "{read:?}");
+    let refused = rig.try_update(&relative, &declared).await.result;
+    assert!(message(&refused).contains("Run `formwork` in the first directory"), "{refused:?}");
+    assert!(rig.read(&absolute).await.is_some());
+
+    std::fs::rename(rig.home.path().join("a.txt"), sub.join("a.txt")).expect("moved");
+    assert!(rig.read(&relative).await.is_some());
     rig.bridge.shut_down().await;
 }
 

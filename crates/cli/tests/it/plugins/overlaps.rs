@@ -37,9 +37,11 @@ forma {
     life.run(0, "apply --yes --force=fourth");
 
     // The same holds for a file that the plan leaves alone.
-    let twin = r#"new file.File { label = "twin"; filename = "out/a"; content = "A" }; new formae.Stack"#;
+    let twin = r#"new file.File { label = "twin"; filename = "other/a"; content = "A" }; new formae.Stack"#;
     life.edit("new formae.Stack", twin);
     life.run(0, "apply --yes");
+    std::fs::remove_dir_all(directory.join("other")).expect("the directory");
+    std::os::unix::fs::symlink("out", directory.join("other")).expect("a link");
     life.edit(twin, "new formae.Stack");
     assert!(life.run(1, "apply --yes").contains("`fourth` is gone"));
 }
@@ -58,7 +60,12 @@ forma {
 }
 "#;
     let Some(life) = Life::with(&["local"], forma) else { return };
-    life.run(0, "apply --yes");
+    life.run(0, "plan --plan-out a.plan");
+    let sub = life.0.directory().join("sub");
+    std::fs::create_dir(&sub).expect("a directory");
+    let ran = life.0.command("apply --yes --plan ../a.plan").current_dir(sub).output().expect("it runs");
+    assert!(String::from_utf8_lossy(&ran.stderr).contains("`key` has a relative path"), "{ran:?}");
+    life.run(0, "apply --yes --plan a.plan");
     life.edit("plain.File", "sensitive.File");
     life.apply("forgotten, because the new `key` has the same object");
 

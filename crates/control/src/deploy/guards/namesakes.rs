@@ -6,9 +6,11 @@
 
 use crate::ControlError;
 use crate::deploy::locate::scopes::declared_target;
+use crate::deploy::working_directory::WorkingDirectory;
 use crate::deploy::{Assessment, GuardContext, HIDDEN_RESOURCE, PreparedPlan};
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Row, Step, TARGET_TYPE, TargetName,
+    WireCode,
 };
 use formwork_engine::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
 use formwork_rules::shell_word;
@@ -18,7 +20,8 @@ use std::sync::Arc;
 const ACTOR: &str = "agent:plan";
 
 /// # Errors
-/// `VALIDATION_FAILED`, with a diagnostic for each such create.
+/// `VALIDATION_FAILED`, with a diagnostic for each such create. `PLAN_OUTDATED` if a saved plan would create a file in
+/// another directory than it was made for.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -30,6 +33,16 @@ pub(super) async fn check(
     let search =
         assessor.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), clearance.reach().await?);
     let mut declared = declared_targets(prepared);
+    if let Some(planned_in) = &prepared.notes.planned_in
+        && WorkingDirectory::current().as_ref() != Some(planned_in)
+        && let Some(step) = search.find_relative_create(&declared).await?.and_then(|step| plan.step(step))
+    {
+        let message = format!(
+            "`{}` has a relative path, and the plan was made in {planned_in}. Apply it there, or plan again.",
+            step.label
+        );
+        return Err(ControlError::new(WireCode::PlanOutdated, message));
+    }
     let mut namesakes = search.find_namesakes(&declared).await?;
     // A new target is asked where it leads only if that decides something.
     let is_open = namesakes.iter().any(|namesake| !namesake.is_certain);

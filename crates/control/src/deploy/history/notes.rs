@@ -1,6 +1,7 @@
 //! The facts about a plan's source that the history keeps, and the plan itself does not have.
 
 use super::leaves;
+use crate::deploy::working_directory::WorkingDirectory;
 use crate::{ClientReport, Principal};
 use formwork_core_model::{Json, OperationId, Path, Place, Plan, RowId, SourceMap, Step, StepId};
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,9 @@ pub(crate) struct Notes {
     pub(crate) lines: BTreeMap<StepId, BTreeMap<String, Line>>,
     /// The report of the client that made a saved plan.
     pub(crate) planned_from: Option<ClientReport>,
+    /// The directory in which a saved plan was made. Earlier releases did not record it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) planned_in: Option<WorkingDirectory>,
     pub(crate) rollback_to: Option<OperationId>,
     /// The write-only secrets of each row that an earlier template lacks, and that its deploy keeps.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -60,6 +64,10 @@ impl Notes {
 
     /// The notes of a plan that is saved, and may be applied from another checkout.
     pub(crate) fn saved(&self, p: &Principal) -> Self {
-        Self { planned_from: Some(p.via.report.as_deref().cloned().unwrap_or_default()), ..self.clone() }
+        Self {
+            planned_from: Some(p.via.report.as_deref().cloned().unwrap_or_default()),
+            planned_in: WorkingDirectory::current(),
+            ..self.clone()
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! The directory at which a call's relative paths start. From another one its files would seem to be gone, and a destroy
-//! would forget them.
+//! The directory at which the relative paths of a file or a module's call start. From another one the files would seem to
+//! be gone, and a destroy would forget them, or delete others.
 
 use crate::failure::Failure;
 use formwork_model::Json;
@@ -14,7 +14,7 @@ const PROJECT_FILE: &str = "formwork.json";
 
 /// A directory, and its place in a project or repository, which is the same in every clone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Directory {
+pub(crate) struct Directory {
     path: String,
     /// The root that it is in.
     root: Option<String>,
@@ -23,7 +23,7 @@ pub(super) struct Directory {
 }
 
 impl Directory {
-    pub(super) fn of(path: &Path) -> Self {
+    pub(crate) fn of(path: &Path) -> Self {
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let with = |name: &str| path.ancestors().find(|it| it.join(name).exists());
         let root = with(PROJECT_FILE).or_else(|| with("PklProject")).or_else(|| with(".git"));
@@ -47,7 +47,7 @@ impl Directory {
 
     /// Rejects this directory if a file of these objects is still where the `before` one has it, and the path now leads
     /// elsewhere.
-    pub(super) fn check_since(&self, before: &Self, objects: &BTreeMap<String, Json>) -> Result<(), Failure> {
+    pub(crate) fn check_since(&self, before: &Self, objects: &BTreeMap<String, Json>) -> Result<(), Failure> {
         let (old, new) = (self.counterpart(before), Path::new(&self.path));
         for (address, attributes) in objects {
             for path in PATHS.iter().filter_map(|name| attributes[name].as_str()).filter(|it| !it.is_empty())
@@ -57,7 +57,7 @@ impl Directory {
                     return Err(Failure::rejected(format!(
                         "the relative path of `{address}` starts in `{}`, but would now start in `{}`. Run `formwork` in the \
                          first directory, or set the target's `workingDirectory` to it. To change directories, move the \
-                         module's files first",
+                         files first",
                         old.display(),
                         new.display()
                     )));
