@@ -223,6 +223,7 @@ impl FormaPlanner {
         self.stacks.cover_policies(p, project, PolicyEdits::of(&request.forma, request.mode)).await?;
         kept.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
         let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
+        safeguards::add_stack_flags(&whole.forma, &mut stacks);
         self.demand_stacks(p, project, request, &stacks).await?;
         kept.extend(request.origin().check(
             request.mode,

@@ -69,6 +69,18 @@ pub(super) fn inherit(
     warnings
 }
 
+/// Lets the stacks of an apply with `--only` gain the flags of the `whole` forma. Lifting one takes a wider apply.
+pub(super) fn add_stack_flags(whole: &Forma, stacks: &mut [NamedStack]) {
+    if whole.selection.only.is_empty() {
+        return;
+    }
+    for stack in stacks {
+        if let Some(declared) = whole.stacks.iter().find(|declared| *declared.label == *stack.label) {
+            stack.added_flags = declared.safeguards.added_to(Safeguards::default());
+        }
+    }
+}
+
 /// Extends the flags that a stack [gains](StackDoc::gained_flags) to the resources that a reconcile removes or excludes.
 ///
 /// # Errors

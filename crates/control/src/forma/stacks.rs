@@ -166,6 +166,8 @@ pub(crate) struct NamedStack {
     pub(crate) record: Option<StackRecord>,
     /// For a stack that a rename creates, the record that it starts from.
     pub(super) inherited: Option<StackDoc>,
+    /// The flags that the forma sets to true for it, if `--only` leaves out its declaration.
+    pub(super) added_flags: Safeguards,
 }
 
 impl NamedStack {
@@ -293,7 +295,13 @@ impl FormaStacks {
     ) -> Result<NamedStack, ControlError> {
         let id = stack_id(project, label);
         let record = StackDoc::load(&*self.reader, id.as_str()).await?.map(StackRecord::from);
-        Ok(NamedStack { label: label.to_owned(), id, record, inherited: None })
+        Ok(NamedStack {
+            label: label.to_owned(),
+            id,
+            record,
+            inherited: None,
+            added_flags: Safeguards::default(),
+        })
     }
 
     pub(super) async fn stacks_labelled(
@@ -323,10 +331,11 @@ impl FormaStacks {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         let forma = &*request.forma;
         let mode = request.mode;
-        for stack @ NamedStack { label, id, record, inherited } in known {
+        for stack @ NamedStack { label, id, record, inherited, added_flags } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = stack.doc().or(inherited.as_ref()).cloned();
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
+            after.safeguards = added_flags.or(after.safeguards);
             let declared_outputs = super::outputs::declared(forma, label);
             after.outputs.extend(declared_outputs.clone());
             after.outputs.extend(self.sealed_outputs(forma, (label, id), before.as_ref()));

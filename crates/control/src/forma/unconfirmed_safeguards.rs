@@ -1,7 +1,7 @@
 //! The flags of a stack that some of its resources may still lack.
 //!
-//! A stack's flags are stored when its operation begins, and each resource gets them in its own step. After a patch or a
-//! failed apply, a row without them therefore proves nothing. Until a reconcile of the whole stack has succeeded, they count
+//! A stack's flags are stored when its operation begins, and each resource gets them in its own step. After a partial
+//! or failed apply, a row without them therefore proves nothing. Until a reconcile of the whole stack has succeeded, they count
 //! for every row that is removed.
 
 use super::stacks::StackDoc;

@@ -423,6 +423,14 @@ async fn a_flag_that_a_patch_gives_a_stack_covers_the_resources_that_it_leaves_o
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_flag_that_a_stack_gains_with_only_covers_its_other_resources() {
+    let world = world().await;
+    world.applied(shop("a=a b=b")).await;
+    world.applied(with(flagged(shop("a=a b=b"), "Protect"), "/Selection", json!({ "Only": ["a"] }))).await;
+    assert_protected(&world.destroyed(DestroySelector::Found("label:b".to_owned())).await.unwrap_err());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_flag_that_a_failed_apply_gives_a_stack_covers_the_resources_that_it_did_not_reach() {
     for flag in ["Protect", "Retain"] {
         let world = world().await;
