@@ -38,7 +38,7 @@ pub struct PendingUndo {
 }
 
 impl Operation {
-    /// Forbids all deletes and replacements, except for the undos of these steps. Call this between
+    /// Forbids all deletes, replacements and imports, except for the undos of these steps. Call this between
     /// [`replay`](Self::replay) and [`resume`](Self::resume).
     pub fn withhold_deletes(&mut self, confirmed_undos: BTreeSet<StepId>) {
         self.withholding = Some(Withholding { confirmed_undos, has_parked: false, has_kept: false });
@@ -76,7 +76,8 @@ impl Operation {
         }
         let Some(step) = self.step(key.step) else { return false };
         match step.action {
-            Action::Delete { .. } | Action::Cleanup { .. } => true,
+            // If the source has dropped an import since, the next plan would delete the imported object.
+            Action::Delete { .. } | Action::Cleanup { .. } | Action::Adopt { .. } => true,
             Action::Forget => self.plan.kind == OperationKind::Delete,
             // The create of a replacement that has begun destroys nothing more.
             Action::Replace => {
@@ -186,8 +187,8 @@ impl Operation {
         let is_unfinished =
             self.withholding.as_ref()?.has_parked || !failures.is_empty() || !self.facts.leaks.is_empty();
         let is_cause = is_unfinished && failures.iter().all(|step| self.is_withheld(Key::forward(*step)));
-        let message = "The operation was interrupted. Its remaining deletes and replacements were not started, \
-                       and are left to the next plan.";
+        let message = "The operation was interrupted. Its remaining deletes, replacements and imports were not \
+                       started, and are left to the next plan.";
         is_cause.then(|| Failure::new(WireCode::Canceled, message))
     }
 

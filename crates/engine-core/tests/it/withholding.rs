@@ -2,8 +2,8 @@
 
 use crate::support::{Provider, Reply, Run, World};
 use formwork_core_model::{
-    Action, Entry, IntentKind, LookupRule, OnFailure, OperationErrorCode, OperationStatus, Patch, PatchOp,
-    Path, Planned, StepId, Stored,
+    Action, Entry, IntentKind, LookupRule, OnFailure, OperationErrorCode, OperationStatus, Outcome, Patch,
+    PatchOp, Path, Planned, StepId, Stored,
 };
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -112,6 +112,23 @@ fn an_update_that_may_remove_a_part_is_not_started() {
         let run = resumed(&world, &original, 1, &Provider::of(&world), &[]);
         assert_eq!(calls(&run) == ["update a"], is_started, "{after}");
     }
+}
+
+#[test]
+fn an_import_that_has_not_been_recorded_is_left_to_the_next_plan() {
+    let mut world = World::new();
+    world.adopt("old", "old-0", &json!({"size": 1}), json!({"size": 2}));
+    let mut provider = Provider::default();
+    provider.objects.insert("old-0".to_owned(), json!({"size": 1}));
+    let original = world.run(provider.clone());
+    assert_eq!(original.status(), (OperationStatus::Succeeded, None));
+
+    let run = resumed(&world, &original, 1, &provider, &[]);
+    let has_object =
+        |entry: &Entry| matches!(entry, Entry::Settled { outcome: Outcome::Recorded { .. }, .. });
+    assert!(!run.journal.iter().any(|entry| has_object(&entry.entry)));
+    assert_eq!(calls(&run), Vec::<&str>::new());
+    assert_left_to_next_plan(&run);
 }
 
 #[test]
