@@ -113,6 +113,7 @@ fn adopted(ending: &Ending<'_>) -> impl Iterator<Item = ObjectWrite> {
 fn close(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &Ending<'_>) {
     doc.error = ending.failure.cloned();
     doc.former_ids.update(ending);
+    doc.interrupted_renames.update(id, ending, true);
     match (pending.kind, ending.status) {
         (OperationKind::Delete, OperationStatus::Succeeded) => {
             doc.status = FormationStatus::Deleted;

@@ -333,6 +333,7 @@ impl Driver {
             rows: &rows,
             status,
             failure,
+            was_resumed: self.start_mode != StartMode::Start,
             at: self.shared.clock.now(),
         };
         self.shared.hooks.finishing(&ending).await

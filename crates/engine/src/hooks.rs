@@ -46,6 +46,8 @@ pub struct Ending<'a> {
     pub status: OperationStatus,
     /// Why it failed.
     pub failure: Option<&'a Failure>,
+    /// Whether it was rebuilt from its journal, as after its process has died.
+    pub was_resumed: bool,
     /// The time at which it finishes.
     pub at: Timestamp,
 }

@@ -29,6 +29,7 @@ pub(crate) mod history;
 pub(crate) mod host;
 pub(crate) mod import;
 pub(crate) mod interrupted;
+pub(crate) mod interrupted_renames;
 pub(crate) mod kept_safeguards;
 pub(crate) mod kept_secrecy;
 pub(crate) mod kept_write_only;

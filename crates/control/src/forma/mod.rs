@@ -18,6 +18,7 @@ mod exclusion;
 pub(crate) mod expiry;
 mod failed_outputs;
 mod forced;
+mod former_rows;
 pub(crate) mod from_rows;
 pub(crate) mod guests;
 mod import_secrets;

@@ -238,10 +238,7 @@ impl FormaPlanner {
         kept.extend(super::stack_alias::check_origins(request, &renames)?);
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
         kept.extend(self.exclude(&request.forma.selection, &mut input).await?);
-        self.load(p, &mut input).await?;
-        if self.add_rolled_back_labels(&whole.forma, &mut input).await? {
-            self.load(p, &mut input).await?;
-        }
+        self.load_with_former_rows(p, &whole.forma, &stacks, &mut input).await?;
         safeguards::extend_gained(request, &stacks, &mut input)?;
         let replacements = still_replaced(replacements, &input.desired);
         kept.extend(safeguards::inherit(request, &stacks, &mut input));

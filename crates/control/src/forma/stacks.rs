@@ -6,6 +6,7 @@ use super::guests::GuestVersion;
 use super::settings::SettingChange;
 use crate::access::stacks::stack_request;
 use crate::damaged::reported;
+use crate::deploy::interrupted_renames::InterruptedRenames;
 use crate::query::Query;
 use crate::{ApplyForma, ControlError, EnvironmentName, Principal, access};
 use formwork_core_model::{
@@ -65,6 +66,8 @@ pub(crate) struct StackDoc {
     /// The stack that it was before its last rename.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) renamed_from: Option<FormerStack>,
+    #[serde(default, skip_serializing_if = "InterruptedRenames::is_empty")]
+    pub(super) interrupted_renames: InterruptedRenames,
     /// The safeguards inherited by resources that other formae add to the stack.
     #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
     pub(crate) safeguards: Safeguards,
@@ -116,6 +119,7 @@ impl StackDoc {
             unconfirmed_outputs: before.unconfirmed_outputs,
             unconfirmed_safeguards: before.unconfirmed_safeguards,
             renamed_from: before.renamed_from,
+            interrupted_renames: before.interrupted_renames,
             lookups: before.lookups,
             safeguards: match mode {
                 Mode::Reconcile => stack.safeguards,
@@ -420,7 +424,7 @@ pub(crate) async fn emptied(
     Ok(Some(ObjectWrite::Delete { id: stack.to_string() }))
 }
 
-/// The write that confirms the outputs and flags of a stack, given as its record, as far as the ending operation does.
+/// The write that confirms the outputs, flags and renames of a stack, given as its record, as far as the ending operation does.
 pub(crate) async fn confirmed(
     reader: &dyn Reader,
     stack: StoredObject,
@@ -431,7 +435,8 @@ pub(crate) async fn confirmed(
     let has_outputs = super::unconfirmed_outputs::confirm(&mut record.doc, ending);
     let has_flags =
         super::unconfirmed_safeguards::confirm(reader, &record.id, &mut record.doc, ending).await?;
-    if !has_outputs && !has_flags {
+    let has_renames = super::former_rows::record(&record.id, &mut record.doc, ending);
+    if !has_outputs && !has_flags && !has_renames {
         return Ok(None);
     }
     let change = super::policies::rewrite(reader, &ending.plan.project, &record).await?;

@@ -9,6 +9,7 @@ use super::saved::SavePlan;
 use super::{FormationRecords, Formations};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
+use crate::deploy::interrupted_renames::find_aliases;
 use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::kept_secrecy::keep_secrecy;
 use crate::deploy::later_secrets::Moment;
@@ -312,6 +313,34 @@ impl Formations {
         })
     }
 
+    /// Leads the resources that are declared under a former id or name to their rows.
+    async fn add_former_aliases(
+        &self,
+        record: &FormationRecord,
+        desired: &mut Desired,
+        rows: &[Row],
+    ) -> Result<(), ControlError> {
+        record.doc.former_ids.add_aliases(desired, rows);
+        let request = PlanRequest {
+            kind: OperationKind::Update,
+            desired,
+            rows,
+            known: &BTreeMap::new(),
+            going: &BTreeSet::new(),
+            moves: &MoveFacts::default(),
+            observations: &BTreeMap::new(),
+            imports: &BTreeMap::new(),
+            catalog: &*self.catalog,
+            hints: self.catalog.hints(),
+            key: &self.key,
+            incomplete: true,
+        };
+        let recorded = [&record.doc.interrupted_renames];
+        let aliases = find_aliases(&*self.reader, &request, &recorded, &|_| false).await?;
+        aliases.add_to(desired);
+        Ok(())
+    }
+
     /// Keeps an earlier template from lifting a safeguard.
     async fn keep_safeguards(
         &self,
@@ -396,7 +425,7 @@ impl Formations {
             return Err(ControlError::invalid_template(&found));
         }
         if let Some(record) = plan_input.existing {
-            record.doc.former_ids.add_aliases(&mut desired, &rows);
+            self.add_former_aliases(record, &mut desired, &rows).await?;
         }
         self.keep_safeguards(plan_input, checked.template.raw(), &mut desired, &rows).await?;
         self.demand_configured(&desired, &rows)?;

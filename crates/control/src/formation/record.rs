@@ -5,6 +5,7 @@ use super::declared_properties::DeclaredProperties;
 use super::former_ids::FormerIds;
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
+use crate::deploy::interrupted_renames::InterruptedRenames;
 use crate::{ControlError, EnvironmentName};
 use formwork_core_model::{
     Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, RowId, Sealed, StackId, WireCode,
@@ -78,6 +79,8 @@ pub(crate) struct FormationDoc {
     pub(crate) revision: u64,
     #[serde(default, skip_serializing_if = "FormerIds::is_empty")]
     pub(crate) former_ids: FormerIds,
+    #[serde(default, skip_serializing_if = "InterruptedRenames::is_empty")]
+    pub(crate) interrupted_renames: InterruptedRenames,
     #[serde(default, skip_serializing_if = "DeclaredProperties::is_empty")]
     pub(crate) declared_properties: DeclaredProperties,
     /// The environment that it belongs to.
@@ -159,6 +162,7 @@ impl FormationDoc {
             error: None,
             revision: 0,
             former_ids: FormerIds::default(),
+            interrupted_renames: InterruptedRenames::default(),
             declared_properties: DeclaredProperties::default(),
             environment: None,
             pending: Some(pending),

@@ -10,6 +10,7 @@ mod damaged_records;
 mod effects;
 mod emptied_stacks;
 mod hints;
+mod interrupted_renames;
 mod later_secrets;
 mod lifecycle;
 mod locks;

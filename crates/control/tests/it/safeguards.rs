@@ -60,10 +60,15 @@ fn review(request: &ReviewRequest) -> Option<Review> {
     })
 }
 
-async fn world() -> World {
+pub(crate) async fn world() -> World {
     let clock = Arc::new(Paused(tokio::time::Instant::now()));
     let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
     let provider = ScriptedPlugin::new("SQL", Cloud { review: Some(review), ..Cloud::default() });
+    let (control, admin, project) = open("tables", store, clock, plugins(&provider)).await;
+    World { control, admin, project, provider }
+}
+
+pub(crate) fn plugins(provider: &Arc<ScriptedPlugin>) -> PluginTypes {
     let properties = KEYS.map(|name| {
         let mut property = PropertySchema::new(Kind::Any, "");
         property.hint.write_only = name == "password";
@@ -78,18 +83,16 @@ async fn world() -> World {
     };
     let mut hints = PluginHints::default();
     hints.add_loss_consent(TABLE.into(), "mayLose");
-    let plugins = PluginTypes {
+    PluginTypes {
         catalog: Some(Arc::new(Table(Arc::new(schema), capabilities))),
         hints: Arc::new(hints),
         served: vec![(provider.clone(), vec![TABLE.into()])],
         ..PluginTypes::default()
-    };
-    let (control, admin, project) = open("tables", store, clock, plugins).await;
-    World { control, admin, project, provider }
+    }
 }
 
 /// The stack `shop` with tables, each written as `label=name`.
-fn shop(tables: &str) -> Json {
+pub(crate) fn shop(tables: &str) -> Json {
     let resource = |(label, name): (&str, &str)| {
         let properties = json!({ "name": name, "columns": 1, "comment": "declared" });
         json!({ "Label": label, "Type": TABLE, "Stack": "shop", "Target": "here", "Properties": properties })
@@ -122,7 +125,7 @@ fn template(mut resources: Json) -> TemplateInput {
 }
 
 /// A table of a template.
-fn table(properties: Json) -> Json {
+pub(crate) fn table(properties: Json) -> Json {
     let mut table = json!({ "type": TABLE, "target": "here" });
     table["properties"] = properties;
     table
@@ -161,16 +164,16 @@ impl World {
     }
 
     /// Makes the next call of this kind for a resource fail.
-    fn refuse_next(&self, call: Operation, label: &str) {
+    pub(crate) fn refuse_next(&self, call: Operation, label: &str) {
         self.provider.next(call, label, How::Refuse(OperationErrorCode::InvalidRequest, "no".into()));
     }
 
-    async fn ended(&self, operation: &OperationId) -> OperationStatus {
+    pub(crate) async fn ended(&self, operation: &OperationId) -> OperationStatus {
         self.control.operations().wait(operation).await.unwrap();
         self.control.operations().record(&self.admin, operation).await.unwrap().status
     }
 
-    async fn formation(&self, resources: Json) -> StackId {
+    pub(crate) async fn formation(&self, resources: Json) -> StackId {
         let request = CreateFormation {
             project_id: None,
             name: "shop".to_owned(),
@@ -193,7 +196,7 @@ impl World {
         .await
     }
 
-    async fn deployed(&self, formation: &StackId, resources: Json) -> OperationStatus {
+    pub(crate) async fn deployed(&self, formation: &StackId, resources: Json) -> OperationStatus {
         let request = UpdateFormation { template: Some(template(resources)), ..UpdateFormation::default() };
         self.updated(formation, request).await
     }
@@ -205,7 +208,7 @@ impl World {
     }
 
     /// A property of each table, in the order of their creation.
-    fn tables(&self, property: &str) -> Json {
+    pub(crate) fn tables(&self, property: &str) -> Json {
         self.cloud().objects.values().map(|table| table[property].clone()).collect()
     }
 
