@@ -13,8 +13,10 @@ use crate::read_back::ReadBack;
 use crate::secrets::computed::{compute, traces_slot};
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::{EmptySlot, fill, without_secrets};
+use crate::secrets::moved::follow_moved;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::KnownSecrets;
+use crate::secrets::respelled::{SpellingRead, marked_places};
 use crate::secrets::to_digests::{Secrecy, SecretPlaces};
 use crate::slots::{RowSlotsError, open_row_slots};
 use crate::targets::{Config, ConfigCache, TargetLocation};
@@ -297,6 +299,22 @@ impl Calls {
                     .await;
                 *properties = shown.map(|shown| shown.concealed(secrecy));
             }
+            // A plugin with private bytes has the secrets in those, so its reads do not lack them.
+            (Answer::Success { native_id, properties: Some(properties) }, Some(read_back))
+                if read_back.secrets.are_in(properties) && !plugin.abilities(&type_name).keeps_private() =>
+            {
+                if let Some(native_id) = native_id.clone().or(known_id) {
+                    let request = ReadRequest {
+                        resource_type: type_name,
+                        native_id,
+                        target_config,
+                        redact_sensitive: true,
+                        prior_properties: None,
+                    };
+                    let read = SpellingRead { calls: self, plugin: &*plugin, context, request, secrecy };
+                    Box::pin(read.after_write(properties, &read_back.secrets)).await;
+                }
+            }
             // These answers may lead to a poll or a retry, which the type's limits govern.
             (Answer::InProgress { .. } | Answer::Failure { .. } | Answer::Lost { unsent: false, .. }, _) => {
                 self.limits.fetch(&*plugin, &type_name).await;
@@ -312,7 +330,7 @@ impl Calls {
         &self,
         read: ReadCall,
         location: &TargetLocation,
-        places: SecretPlaces,
+        mut places: SecretPlaces,
         owner: Option<Box<OwningRow>>,
     ) -> ReadAnswer {
         let plugin = match self.plugin(&read.type_name) {
@@ -345,7 +363,12 @@ impl Calls {
         };
         let (row, label) = owner.as_ref().map(|owner| (owner.row.clone(), owner.label.clone())).unzip();
         let context = CallContext { step: Some(read.step), row, label, ..self.context(read.deadline) };
-        let (raw, refreshed) = self.read_raw(&*plugin, &context, request, private).await;
+        let (raw, refreshed) = self.read_raw(&*plugin, &context, request.clone(), private).await;
+        if let (Some(echo), RawResponse::Answer(Ok(ReadResult { resource_properties: Some(live), .. }))) =
+            (&read.prior, &raw)
+        {
+            follow_moved(echo, live, &self.key, &mut places);
+        }
         if matches!(&raw, RawResponse::Answer(Ok(it)) if it.error_code.is_some_and(OperationErrorCode::may_pass))
         {
             self.limits.fetch(&*plugin, &read.type_name).await;
@@ -370,7 +393,16 @@ impl Calls {
         let redactor = self.secrets.of_step(Some(read.step));
         let declared = self.declared(read.step);
         let secrecy = Secrecy { places: &places, redactor: &redactor, declared, key: &self.key };
-        answer::read(raw, &secrecy, &config.redactor, rules)
+        let mut answer = answer::read(raw, &secrecy, &config.redactor, rules);
+        if let (ReadAnswer::Present { properties, .. }, Some(step)) = (&mut answer, self.plan.step(read.step))
+        {
+            let marked = read.prior.as_ref().map(|echo| marked_places(step, echo)).unwrap_or_default();
+            if !marked.is_empty() && !plugin.abilities(&read.type_name).keeps_private() {
+                let again = SpellingRead { calls: self, plugin: &*plugin, context, request, secrecy };
+                Box::pin(again.before_record(properties, &marked)).await;
+            }
+        }
+        answer
     }
 
     pub(crate) async fn read_raw(

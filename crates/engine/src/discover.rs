@@ -9,11 +9,12 @@ use crate::observe::Observer;
 use crate::rate::Share;
 use crate::reads::{Listing, PAGE_SIZE, PARALLEL, QueryClient};
 use crate::secrets::inject::without_secrets;
+use crate::secrets::moved::DigestsByKeys;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use crate::targets::Config;
 use formwork_core_model::{
-    ActorId, Catalog, Failure, Json, NativeId, Observation, Parent, Path, ProjectId, Row, Stored, Timestamp,
-    TypeName, TypeRules, WireCode,
+    ActorId, Catalog, Digest, Failure, InstanceKey, Json, NativeId, Observation, Parent, Path, ProjectId,
+    Row, Stored, Timestamp, TypeName, TypeRules, WireCode, as_text,
 };
 use formwork_plugin::{CallContext, ListRequest, ReadRequest, ResourcePlugin};
 use futures_util::StreamExt as _;
@@ -27,6 +28,9 @@ const MAX_OBJECTS: usize = 100_000;
 const LISTING_MILLIS: u64 = 30 * 60 * 1000;
 /// The number of failed reads after which the rest of a type is skipped.
 const MAX_FAILED_READS: usize = 32;
+
+/// The minimum length of a value that is recognised as a secret, in bytes. Shorter ones are equal by coincidence.
+const MIN_RECOGNISED_BYTES: usize = 6;
 
 /// The target and types to scan for unmanaged objects.
 #[derive(Clone)]
@@ -51,19 +55,43 @@ pub struct DiscoverRequest {
     pub secret_paths: FormerSecrets,
 }
 
-/// The paths of the secrets of objects that are not managed any longer.
+/// The secrets of objects that are not managed any longer, or not under the id that they have.
 #[derive(Clone, Debug, Default)]
-pub struct FormerSecrets(BTreeMap<(TypeName, String), BTreeSet<Path>>);
+pub struct FormerSecrets {
+    paths: BTreeMap<(TypeName, String), BTreeSet<Path>>,
+    /// An object that is renamed outside has another id, so only its values tell.
+    digests: BTreeMap<TypeName, DigestsByKeys>,
+}
 
 impl FormerSecrets {
     /// Adds the paths of an object's secrets.
     pub fn add(&mut self, type_name: &TypeName, native_id: &NativeId, paths: Vec<Path>) {
-        self.0.entry(Self::key(type_name, native_id)).or_default().extend(paths);
+        self.paths.entry(Self::key(type_name, native_id)).or_default().extend(paths);
     }
 
     /// The paths of an object's secrets.
     pub fn of(&self, type_name: &TypeName, native_id: &NativeId) -> impl Iterator<Item = &Path> {
-        self.0.get(&Self::key(type_name, native_id)).into_iter().flatten()
+        self.paths.get(&Self::key(type_name, native_id)).into_iter().flatten()
+    }
+
+    /// Adds the digests of an object's secrets, with their paths.
+    pub fn add_digests(&mut self, type_name: &TypeName, digests: &[(Path, Digest)]) {
+        for (path, digest) in digests {
+            self.digests.entry(type_name.clone()).or_default().add(path, *digest);
+        }
+    }
+
+    /// The values of an object that another one of its type has as secrets, under the same keys.
+    pub fn recognise<'v>(
+        &self,
+        type_name: &TypeName,
+        properties: &'v Json,
+        key: &InstanceKey,
+    ) -> Vec<(Path, &'v Json)> {
+        let Some(digests) = self.digests.get(type_name) else { return Vec::new() };
+        let mut found = digests.find(properties, key);
+        found.retain(|(_, value)| as_text(value).len() >= MIN_RECOGNISED_BYTES);
+        found
     }
 
     /// The suffix of an id belongs to one create or import, so a list does not have it.
@@ -284,12 +312,21 @@ impl Search<'_> {
             let mut places: SecretPlaces =
                 formwork_planner::secret_paths(rules, &Path::root(), &one.properties).into_iter().collect();
             places.extend(self.request.secret_paths.of(type_name, &one.native_id).cloned());
-            let secrecy = Secrecy {
-                places: &places,
-                redactor: &self.config.redactor,
-                declared: None,
-                key: &self.observer.key,
-            };
+            let mut redactor = Arc::clone(&self.config.redactor);
+            for (path, value) in
+                self.request.secret_paths.recognise(type_name, &one.properties, &self.observer.key)
+            {
+                // The object may repeat the secret in other properties, or have checksums of it.
+                Arc::make_mut(&mut redactor).add(value);
+                for content in self.observer.registry.hints().contents(type_name) {
+                    if content.spelling_paths().contains(&path) {
+                        places.extend(content.checksum_paths());
+                    }
+                }
+                places.insert(path);
+            }
+            let secrecy =
+                Secrecy { places: &places, redactor: &redactor, declared: None, key: &self.observer.key };
             let properties = conceal(one.properties.clone(), &[], secrecy);
             // Labels are visible to everyone, so the label query must not see secrets.
             let label = self

@@ -141,7 +141,8 @@ impl Driver {
             trace,
             key: shared.key.clone(),
             plan: Arc::clone(&plan),
-            secrets: KnownSecrets::new(&slots, Recogniser::of(operation.rows(), &shared.key)),
+            secrets: KnownSecrets::new(&slots, Recogniser::of(operation.rows(), &shared.key))
+                .with_public(&plan),
             private: PendingPrivate::from_slots(&plan, &slots, |step| operation.row_for(&step.row)),
             targets: ConfigCache::default(),
             places: PlaceChecks::default(),

@@ -80,3 +80,4 @@ pub use review::ReviewPlan;
 pub use scope::Endpoint;
 pub use scope_record::{ScopeRecord, Standing};
 pub use secrets::find_by_digest::Recogniser;
+pub use secrets::quoted_parts::PartRedactor;

@@ -7,6 +7,7 @@ use crate::rate::{Rates, Share};
 use crate::reads::{PARALLEL, QueryClient, TimeLimit};
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::without_secrets;
+use crate::secrets::moved::follow_moved;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_places, with_contents};
 use crate::slots::open_row_slots;
@@ -220,10 +221,12 @@ impl Observer {
         if object.sent.as_plain().is_none() && !self.registry.has_complete_reads(&object.type_name) {
             shown.add_unread_secrets(&object.sent, &object.echo);
         }
+        let mut places = secret_places(row, self.registry.hints());
+        follow_moved(&object.echo, &shown.properties, &self.key, &mut places);
         Observation::Present {
             row: row.id.clone(),
             native_id: object.native_id.clone(),
-            properties: shown.concealed(self.secrecy(&secret_places(row, self.registry.hints()), redactor)),
+            properties: shown.concealed(self.secrecy(&places, redactor)),
             at: self.clock.now(),
         }
     }

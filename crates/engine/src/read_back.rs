@@ -6,6 +6,7 @@ use crate::calls::Calls;
 use crate::rate::Share;
 use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
+use crate::secrets::respelled::WrittenSecrets;
 use formwork_core_model::{IntentKind, Json, NativeId, Plan, Row, Secret, Stored, TypeName};
 use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
 use std::time::Duration;
@@ -20,6 +21,8 @@ pub(crate) struct ReadBack {
     native_id: Option<NativeId>,
     /// The properties that an update sent. A create has no prior state.
     prior: Option<Stored>,
+    /// The secrets for whose sake a response with properties is followed by a read too.
+    pub(crate) secrets: WrittenSecrets,
     settle_millis: u64,
     timeout_millis: u64,
 }
@@ -34,6 +37,7 @@ impl ReadBack {
             type_name: intent.type_name.clone(),
             native_id: intent.native_id.clone(),
             prior: (intent.kind == IntentKind::Update).then(|| intent.sent.clone()),
+            secrets: WrittenSecrets::of(row),
             settle_millis: capabilities.settle_millis,
             timeout_millis: capabilities.timeout_millis,
         })

@@ -136,7 +136,8 @@ impl Observer {
             request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect();
         let providers = self.providers(&request.plan.project, request.actor);
         let configs = self.configs(&providers, &samples, &targets, &SecretSlots::new()).await;
-        let redactor = OperationRedactor::new(request.secrets);
+        let declarations = subjects.iter().filter_map(|subject| subject.step.after.as_ref());
+        let redactor = OperationRedactor::new(request.secrets).with_public(declarations);
 
         let mut reviews = BTreeMap::new();
         // After a failure, skip the other reviews for that type and target, or each would wait for its deadline.

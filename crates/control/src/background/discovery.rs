@@ -8,7 +8,7 @@ use crate::access::stacks::stack_request;
 use crate::access::{Authoriser, ProjectRecords};
 use crate::damaged::reported;
 use crate::deploy::locate::scopes::Scopes;
-use crate::deploy::{Effect, Effects, Pipeline, Purpose};
+use crate::deploy::{Effect, Effects, Pipeline, Purpose, former_secrets};
 use crate::forma::reaped::ReapedTargets;
 use crate::forma::unmanaged::{UnmanagedDoc, records, withhold_content};
 use crate::services::Services;
@@ -250,13 +250,18 @@ impl Discovery {
         let mut labels: BTreeMap<_, _> =
             found.map(|doc| ((doc.type_name, doc.native_id), doc.label)).collect();
         let mut managed = BTreeSet::new();
-        for row in self.pipeline.locator.rows_at(project, target).await? {
+        let rows = self.pipeline.locator.rows_of(project).await?;
+        let is_there = |row: &&Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
+        for row in rows.iter().filter(is_there) {
             for (type_name, native_id) in row.objects() {
                 let object = (type_name.clone(), native_id.clone());
                 labels.insert(object.clone(), row.label.to_string());
                 managed.insert(object);
             }
         }
+        // After the rows: an object that they lack has its record by then.
+        let mut secret_paths = former_secrets::load(&*self.reader, project).await?;
+        former_secrets::add_managed(&mut secret_paths, &rows, self.catalog.hints());
         Ok(DiscoverRequest {
             project: project.clone(),
             actor: p.actor.clone(),
@@ -266,8 +271,7 @@ impl Discovery {
             catalog: self.catalog.clone(),
             managed,
             labels,
-            // After the rows: an object that they lack has its record by then.
-            secret_paths: crate::deploy::former_secrets::load(&*self.reader, project).await?,
+            secret_paths,
         })
     }
 

@@ -1,12 +1,12 @@
 //! The secrets of objects that leave the state and stay at their providers.
 //!
 //! Only a row knows that a value in an ordinary property is secret. Its paths are kept when the row gives up the object, so
-//! that discovery goes on concealing them.
+//! that discovery goes on concealing them. Its digests are kept too, for the case that the object gets another id.
 
 use crate::ControlError;
 use formwork_core_model::{
-    Action, DeletionPolicy, NativeId, Object, Path, Plan, PlannedLeaf, PluginHints, ProjectId, Row, RowId,
-    Segment, Step, TargetRev, TypeName, Undo, secret_paths_of, sha256_hex,
+    Action, DeletionPolicy, Digest, NativeId, Object, Path, Plan, PlannedLeaf, PluginHints, ProjectId, Row,
+    RowId, Segment, Step, TargetRev, TypeName, Undo, secret_paths_of, sha256_hex,
 };
 use formwork_engine::FormerSecrets;
 use formwork_store_core::{DomainError, DomainTx, ListQuery, ObjectWrite, Reader, Record};
@@ -22,6 +22,8 @@ struct FormerSecretsDoc {
     type_name: TypeName,
     native_id: NativeId,
     paths: Vec<Path>,
+    #[serde(default)]
+    digests: Vec<(Path, Digest)>,
 }
 
 impl Record for FormerSecretsDoc {
@@ -48,8 +50,34 @@ pub(crate) async fn load(reader: &dyn Reader, project: &ProjectId) -> Result<For
     for record in reader.objects(&query(project)).await?.items {
         let doc = FormerSecretsDoc::from_document(&record.id, &record.doc)?;
         all.add(&doc.type_name, &doc.native_id, doc.paths);
+        all.add_digests(&doc.type_name, &doc.digests);
     }
     Ok(all)
+}
+
+/// Adds the digests of the secrets of managed objects, which discovery finds as unmanaged once they are renamed outside.
+pub(crate) fn add_managed(all: &mut FormerSecrets, rows: &[Row], hints: &PluginHints) {
+    for object in rows.iter().flat_map(|row| row.deposed.iter().chain(&row.current)) {
+        all.add_digests(&object.type_name, &secret_digests(object, hints));
+    }
+}
+
+/// The digests of an object's secrets, with their paths. A read may have a content in any of its spellings.
+fn secret_digests(object: &Object, hints: &PluginHints) -> Vec<(Path, Digest)> {
+    let mut digests = BTreeSet::new();
+    for properties in [&object.sent, &object.echo] {
+        properties.for_each_leaf(&mut |path, leaf| {
+            let Some(digest) = leaf.digest() else { return };
+            digests.insert((path.clone(), digest));
+            for content in hints.contents(&object.type_name) {
+                let spellings = content.spelling_paths();
+                if spellings.contains(path) {
+                    digests.extend(spellings.into_iter().map(|spelling| (spelling, digest)));
+                }
+            }
+        });
+    }
+    digests.into_iter().collect()
 }
 
 /// Deletes the records of a project.
@@ -81,6 +109,7 @@ pub(super) fn writes(plan: &Plan, rows: &[Row], hints: &PluginHints) -> Vec<Obje
             type_name: object.type_name.clone(),
             native_id: object.native_id.clone(),
             paths: secret_paths(object, hints),
+            digests: secret_digests(object, hints),
         };
         writes.extend(doc.replacing(id, &plan.project));
     }
@@ -89,8 +118,12 @@ pub(super) fn writes(plan: &Plan, rows: &[Row], hints: &PluginHints) -> Vec<Obje
         let paths = declared_secret_paths(plan, step, hints);
         if !paths.is_empty() {
             let id = release_id(&record_id(plan, &step.target, &step.type_name, native_id));
-            let doc =
-                FormerSecretsDoc { type_name: step.type_name.clone(), native_id: native_id.clone(), paths };
+            let doc = FormerSecretsDoc {
+                type_name: step.type_name.clone(),
+                native_id: native_id.clone(),
+                paths,
+                digests: Vec::new(),
+            };
             writes.extend(doc.replacing(id, &plan.project));
         }
     }

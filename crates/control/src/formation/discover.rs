@@ -45,6 +45,7 @@ impl Formations {
                 let paths = former_secrets::secret_paths(object, self.catalog.hints());
                 secret_paths.add(&object.type_name, &object.native_id, paths);
             }
+            former_secrets::add_managed(&mut secret_paths, &rows, self.catalog.hints());
             let mut all = Discoveries::default();
             for target in
                 rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE && row.current.is_some())

@@ -32,6 +32,7 @@ mod rules;
 mod safeguards;
 mod saved_plans;
 mod secrecy;
+mod secret_forms;
 mod shared_targets;
 mod state;
 mod unread;

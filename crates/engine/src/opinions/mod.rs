@@ -90,7 +90,7 @@ impl Observer {
         if question.object.is_some() {
             known.extend(opener.sent_secrets(row).await?);
         }
-        let redactor = OperationRedactor::new(&known);
+        let redactor = OperationRedactor::new(&known).with_public([&question.properties.planned]);
         // An object that is being adopted has no row, even if its label had one before.
         let adopts = question.object.is_some() && opener.row(row).is_some_and(|it| it.current.is_none());
         let context = CallContext {

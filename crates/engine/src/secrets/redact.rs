@@ -2,7 +2,8 @@
 //! stores reject, and limits the size.
 
 use crate::secrets::find_by_digest::Recogniser;
-use formwork_core_model::{Json, SecretSlots, StepId};
+use crate::secrets::quoted_parts::PartRedactor;
+use formwork_core_model::{Json, Plan, Planned, SecretSlots, StepId};
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_secret::Redactor;
 use std::borrow::Cow;
@@ -20,6 +21,8 @@ pub(crate) struct OperationRedactor {
     redactor: Redactor,
     /// The secrets of targets, which `redactor` has too.
     of_targets: Redactor,
+    /// Finds the parts of the secrets, in messages only: a property that shares a word with a secret is not one.
+    parts: PartRedactor,
     /// An upper bound on the length of any encoding of a secret, in bytes.
     longest_secret: usize,
     /// The secrets of earlier operations, of which only digests are known.
@@ -39,7 +42,16 @@ impl OperationRedactor {
     /// Adds the strings of a secret.
     pub(crate) fn add(&mut self, secret: &Json) {
         self.redactor.add_json(secret);
+        self.parts.add(secret);
         self.longest_secret = self.longest_secret.max(MAX_ENCODING_FACTOR * longest_text(secret));
+    }
+
+    /// Keeps the public names of these declarations readable in messages, even if they are parts of secrets.
+    pub(crate) fn with_public<'a>(mut self, declarations: impl IntoIterator<Item = &'a Planned>) -> Self {
+        for declared in declarations {
+            self.parts.add_public(declared);
+        }
+        self
     }
 
     /// Whether a string contains a secret.
@@ -67,6 +79,7 @@ impl OperationRedactor {
             Some(earlier) => Cow::Owned(earlier.redact(&redacted).into_owned()),
             None => redacted,
         };
+        let redacted = self.parts.redact(&redacted);
         // Truncation may have split a secret, whose first part would then not have been redacted.
         let split = if searched.len() < text.len() { self.longest_secret } else { 0 };
         let kept = truncate(&redacted, MAX_MESSAGE_BYTES.min(redacted.len().saturating_sub(split)));
@@ -106,6 +119,13 @@ impl KnownSecrets {
     pub(crate) fn new(slots: &SecretSlots, earlier: Option<Recogniser>) -> Self {
         let redactor = OperationRedactor { earlier: earlier.map(Arc::new), ..OperationRedactor::new(slots) };
         Self { common: Mutex::new(Arc::new(redactor)), learned: Mutex::default() }
+    }
+
+    /// Keeps the public names of a plan readable in messages.
+    pub(crate) fn with_public(self, plan: &Plan) -> Self {
+        let declarations = plan.steps.iter().filter_map(|step| step.after.as_ref());
+        let redactor = OperationRedactor::clone(&self.common()).with_public(declarations);
+        Self { common: Mutex::new(Arc::new(redactor)), ..self }
     }
 
     /// The redactor for the responses to a step's calls.

@@ -223,6 +223,22 @@ async fn oid_of(session: &Session, id: &Id) -> Result<Option<u32>, Failure> {
     rows.first().map(|row| Ok(row.try_get(0)?)).transpose()
 }
 
+/// The declared properties with a body and the arguments' defaults. Prior properties lack those that are secret. They are
+/// taken from what was found, so that the other texts keep their spelling.
+fn completed(declared: &Json, found: &Json) -> Json {
+    let mut completed = declared.clone();
+    if completed["body"].is_null() {
+        completed["body"] = found["body"].clone();
+    }
+    let arguments = completed.get_mut("arguments").and_then(Json::as_array_mut).into_iter().flatten();
+    for (argument, found) in arguments.zip(found["arguments"].as_array().into_iter().flatten()) {
+        if argument.is_object() && argument.get("default").is_none() && found["default"].is_string() {
+            argument["default"] = found["default"].clone();
+        }
+    }
+    completed
+}
+
 #[async_trait]
 impl Kind for Function {
     fn name(&self) -> &'static str {
@@ -273,6 +289,7 @@ impl Kind for Function {
         if spelled.iter().all(|name| declared.get(name).is_none_or(|text| found.get(name) == Some(text))) {
             return Ok(());
         }
+        let declared = &completed(declared, found);
         let definition = Definition::read(session, declared).await?;
         session.run("SET LOCAL check_function_bodies TO off").await?;
         let sql = format!("CREATE {}", definition.create("pg_temp.formwork_shadow")?);

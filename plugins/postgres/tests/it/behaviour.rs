@@ -46,6 +46,30 @@ async fn a_table_is_shown_as_it_was_declared() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn texts_keep_their_spelling_beside_a_secret_that_the_prior_properties_lack() {
+    let Some(fixture) = Fixture::new().await else { return };
+    let mut declared = table(&fixture, json!([{ "name": "a", "type": "varchar(20)", "default": "'x'" }]));
+    declared["checks"] = json!([{ "name": "c", "expression": "a <> 'secret'" }]);
+    declared["indexes"] = json!([{ "name": "i", "keys": [{ "expression": "a||'secret'" }] }]);
+    let (id, made) = fixture.made(TABLE, declared).await;
+    let mut prior = made.clone();
+    prior["checks"] = json!([{ "name": "c" }]);
+    prior["indexes"][0]["keys"] = json!([{}]);
+    assert_eq!(fixture.seen(TABLE, &id, Some(&prior)).await["columns"], made["columns"]);
+
+    let declared = json!({
+        "database": fixture.database, "schema": "app", "name": "f", "language": "sql", "body": "select 1",
+        "returns": "int", "arguments": [{ "type": "int", "default": "1+1" }],
+    });
+    let (id, mut prior) = fixture.made(FUNCTION, declared).await;
+    prior["arguments"] = json!([{ "type": "int" }]);
+    prior.as_object_mut().unwrap().remove("body");
+    let seen = fixture.seen(FUNCTION, &id, Some(&prior)).await;
+    assert_eq!(seen["arguments"], json!([{ "type": "int", "default": "(1 + 1)" }]));
+    assert_eq!(seen["returns"], "int");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_change_from_outside_is_seen() {
     let Some(fixture) = Fixture::new().await else { return };
     let declared = table(&fixture, json!([{ "name": "a", "type": "int4", "default": "1+1" }]));

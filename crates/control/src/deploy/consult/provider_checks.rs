@@ -7,6 +7,7 @@ use formwork_core_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
     ResourceDesired, Schema, Secret, Segment, SourceMap, WireCode,
 };
+use formwork_engine::PartRedactor;
 use formwork_handler::Known;
 use formwork_plugin::{PluginError, PropertyProblem, ResourcePlugin, ValidateRequest};
 use formwork_secret::Redactor;
@@ -118,7 +119,7 @@ struct Validation<'r> {
     schema: Arc<Schema>,
     /// The paths omitted from the request because their values are not known yet.
     left_out: Vec<Path>,
-    redactor: Redactor,
+    redactor: MessageRedactor,
 }
 
 impl<'r> Validation<'r> {
@@ -187,7 +188,7 @@ impl<'r> Validation<'r> {
 pub(in crate::deploy) fn failed(
     error: PluginError,
     resource: &ResourceDesired,
-    redactor: &Redactor,
+    redactor: &MessageRedactor,
 ) -> ControlError {
     let message = display_message(&error.to_string(), redactor);
     let (code, mut meta) = match error {
@@ -200,21 +201,35 @@ pub(in crate::deploy) fn failed(
     ControlError::new(code, message).with_meta(meta)
 }
 
+/// Removes a declaration's secrets, and the parts of them, from a message.
+#[derive(Default)]
+pub(in crate::deploy) struct MessageRedactor {
+    whole: Redactor,
+    parts: PartRedactor,
+}
+
+impl MessageRedactor {
+    fn add(&mut self, secret: &Json) {
+        self.whole.add_json(secret);
+        self.parts.add(secret);
+    }
+}
+
 /// Redacts and truncates a handler's message.
-pub(super) fn display_message(text: &str, redactor: &Redactor) -> String {
-    let redacted = redactor.redact(text);
+pub(super) fn display_message(text: &str, redactor: &MessageRedactor) -> String {
+    let redacted = redactor.parts.redact(&redactor.whole.redact(text));
     match redacted.char_indices().nth(MAX_MESSAGE_CHARS) {
         Some((cut, _)) => format!("{}…", &redacted[..cut]),
-        None => redacted.into_owned(),
+        None => redacted,
     }
 }
 
 /// A redactor for a declaration's secrets and opaque properties, and their paths.
-pub(super) fn secrets_of(properties: &Expr, schema: &Schema) -> (Redactor, Vec<Path>) {
-    let (mut redactor, mut paths) = (Redactor::new(), Vec::new());
+pub(super) fn secrets_of(properties: &Expr, schema: &Schema) -> (MessageRedactor, Vec<Path>) {
+    let (mut redactor, mut paths) = (MessageRedactor::default(), Vec::new());
     properties.for_each_leaf(&mut |path, leaf| {
         if let ExprLeaf::Secret(secret) = leaf {
-            redactor.add_json(secret.expose());
+            redactor.add(secret.expose());
             paths.push(path.clone());
         }
     });
@@ -223,9 +238,16 @@ pub(super) fn secrets_of(properties: &Expr, schema: &Schema) -> (Redactor, Vec<P
         let path = Path::of([name]);
         if let Some(Expr::Plain(value)) = properties.at(&path) {
             let value: Secret<Json> = Secret::new(value);
-            redactor.add_json(value.expose());
+            redactor.add(value.expose());
             paths.push(path);
         }
+    }
+    if !paths.is_empty() {
+        let mut public = properties.clone();
+        for path in &paths {
+            public.replace_plain(path, |value| ExprLeaf::Secret(Secret::new(value)));
+        }
+        redactor.parts.add_public(&public);
     }
     (redactor, paths)
 }

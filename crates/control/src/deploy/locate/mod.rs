@@ -56,6 +56,15 @@ impl Locator {
         Ok(rows)
     }
 
+    /// The rows of the stacks that share a project's targets.
+    pub(crate) async fn rows_of(&self, project: &ProjectId) -> Result<Vec<Row>, ControlError> {
+        let mut rows = Vec::new();
+        for stack in self.conventions.stacks_sharing_targets(&*self.reader, project).await? {
+            rows.extend(self.reader.rows(&stack).await?);
+        }
+        Ok(rows)
+    }
+
     /// The rows of all stacks that manage an object.
     pub(crate) async fn owners(
         &self,

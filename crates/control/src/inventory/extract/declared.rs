@@ -46,7 +46,9 @@ impl Extractor {
             .importer
             .import_in_place(p, project, asked, &self.reader.rows(&stack).await?)
             .await?;
-        let former = former_secrets::load(&*self.reader, project).await?;
+        let rows = self.pipeline.locator.rows_of(project).await?;
+        let mut former = former_secrets::load(&*self.reader, project).await?;
+        former_secrets::add_managed(&mut former, &rows, self.catalog.hints());
         let mut by_target = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
         for (position, resource) in std::mem::take(&mut material.resources).into_iter().enumerate() {
             let report = |loss, message: &str| resource.report(String::new(), loss, message);
@@ -62,6 +64,11 @@ impl Extractor {
                         let paths = paths
                             .filter(|path| declaration.is_some_and(|declared| path.get(declared).is_some()));
                         found.answer.secret_paths.extend(paths.cloned());
+                    }
+                    if let Some(declaration) = &found.answer.declaration {
+                        let recognised =
+                            former.recognise(&resource.type_name, declaration.expose(), &self.key);
+                        found.answer.secret_paths.extend(recognised.into_iter().map(|(path, _)| path));
                     }
                     material.reports.extend(found.answer.warnings.iter().map(|it| report(Loss::Differs, it)));
                     let (resources, objects) = by_target.entry(resource.target.clone()).or_default();

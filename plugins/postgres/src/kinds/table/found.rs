@@ -88,6 +88,7 @@ pub(super) async fn respell(session: &Session, found: &mut Json, declared: &Json
     if !differs(found, declared) {
         return Ok(());
     }
+    let declared = &completed(declared, found);
     let properties: Properties = read(declared)?;
     session.names_in(&properties.schema).await?;
     let types = properties.types(session).await?;
@@ -106,6 +107,30 @@ pub(super) async fn respell(session: &Session, found: &mut Json, declared: &Json
         }
     }
     Ok(())
+}
+
+/// The declared properties with the texts that a table cannot be made without. Prior properties lack those that are secret.
+/// They are taken from what was found, so that the other texts keep their spelling.
+fn completed(declared: &Json, found: &Json) -> Json {
+    let mut completed = declared.clone();
+    if completed["columns"].is_null() {
+        completed["columns"] = found["columns"].clone();
+    }
+    for (list, field) in [("columns", "type"), ("checks", "expression"), ("indexes", "keys")] {
+        for wanted in completed.get_mut(list).and_then(Json::as_array_mut).into_iter().flatten() {
+            let Some(element) = named(found, list, wanted) else { continue };
+            if wanted[field].is_null() {
+                wanted[field] = element[field].clone();
+            }
+            let keys = wanted.get_mut("keys").and_then(Json::as_array_mut).into_iter().flatten();
+            for (key, found_key) in keys.zip(elements(element, "keys")) {
+                if key["name"].is_null() && key["expression"].is_null() {
+                    key.clone_from(found_key);
+                }
+            }
+        }
+    }
+    completed
 }
 
 /// Where texts are that PostgreSQL spells in its own way.
