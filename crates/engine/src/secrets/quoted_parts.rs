@@ -62,7 +62,7 @@ impl PartRedactor {
         let mut redacted = String::new();
         let mut copied = 0;
         for shared in shared_ranges(text, secrets) {
-            let part = tidied(text, shared);
+            let part = tidied(text, &shared);
             if !self.is_confidential(text, &part, secrets) {
                 continue;
             }
@@ -173,7 +173,7 @@ fn shared_ranges(text: &str, secrets: &[String]) -> Vec<Range<usize>> {
 }
 
 /// A shared range without the spaces and quotes around it, and without the ends of words that only begin or end alike.
-fn tidied(text: &str, shared: Range<usize>) -> Range<usize> {
+fn tidied(text: &str, shared: &Range<usize>) -> Range<usize> {
     let Some(mut start) = shared.clone().find(|&at| text.is_char_boundary(at)) else { return 0..0 };
     let mut end = (start..=shared.end).rfind(|&at| text.is_char_boundary(at)).unwrap_or(start);
     let is_chance = |piece: &str| piece.len() < LONG_WORD_BYTES && piece.chars().all(char::is_alphabetic);
