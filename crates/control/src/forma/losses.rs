@@ -1,12 +1,16 @@
 //! The steps of a plan that can lose data, and the steps that may have caused them.
 
-use crate::PlanChange;
+use crate::{PlanChange, ShownAction};
 use formwork_core_model::{Action, Plan, RowRef, Step, TARGET_TYPE};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The steps of the changes that can lose data.
+/// The steps of the changes that can lose data. A plugin tells that of an update, such as one that drops a column, by a
+/// warning.
 pub(super) fn destroying_steps<'p>(plan: &'p Plan, changes: &[PlanChange]) -> Vec<&'p Step> {
-    let destroying = changes.iter().filter(|change| change.details.destroys());
+    let destroying = changes.iter().filter(|change| {
+        let details = &change.details;
+        details.destroys() || details.shown_action == ShownAction::Update && !details.warnings.is_empty()
+    });
     destroying.flat_map(|change| &change.details.steps).filter_map(|id| plan.step(*id)).collect()
 }
 

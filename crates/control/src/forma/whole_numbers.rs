@@ -227,6 +227,10 @@ fn loss_error(plan: &Plan, step: &Step, suspects: &[&WholeNumber<'_>]) -> Diagno
         let query = shell_word(&format!("stack:\"{stack}\" label:\"{label}\""));
         let other_way = format!("To delete it, run `formwork destroy --query {query}` first");
         diagnostic(&format!("`{label}` would be removed"), suspects, &other_way)
+    } else if step.action == Action::Update {
+        let other_way =
+            "To make the change, first take the part with the number out of the source, and apply that";
+        diagnostic(&format!("`{label}` may lose data"), suspects, other_way)
     } else {
         let other_way =
             format!("To replace it, pass `--replace {}`", shell_word(&format!("{stack}/{label}")));

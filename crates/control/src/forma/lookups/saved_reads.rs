@@ -120,7 +120,7 @@ impl Formae {
         for (read, first) in differing {
             if has_changed(&read.values, &first, &self.present_answer(p, project, read).await?) {
                 let message = format!(
-                    "The plan deletes or replaces, and was made with an answer of `{}` that has changed since. Plan again.",
+                    "The plan can lose data, and was made with an answer of `{}` that has changed since. Plan again.",
                     read.type_name
                 );
                 return Err(ControlError::new(WireCode::PlanOutdated, message));
