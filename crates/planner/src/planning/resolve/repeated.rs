@@ -7,7 +7,11 @@ use super::foreseen::property;
 use super::{RefValue, Resolver, descend};
 use crate::change::View;
 use crate::planning::request_index::Referent;
-use formwork_core_model::{Action, Json, Path, Ref, Stored, StoredLeaf};
+use formwork_core_model::{Action, Json, Path, Ref, Segment, Stored, StoredLeaf};
+use formwork_rules::{is_in_id, without_id_suffix};
+
+/// The properties that name an object even if its id is generated, as that of a database instance is.
+const NAME_KEYS: [&str; 2] = ["identifier", "name"];
 
 impl Resolver<'_, '_> {
     /// Whether a resource's new object gets the referenced value that its old one returned.
@@ -45,13 +49,20 @@ impl Resolver<'_, '_> {
             return None;
         }
         let step = self.steps.get(self.planned_outcomes[node as usize]?.step.index())?;
-        let value = step.after.as_ref()?.at(&property(reference)?)?.into_plain()?;
-        let old_id = self.world.object_of(node).map_or("", |(object, _)| object.native_id.as_str());
-        let is_name = value.as_str().is_some_and(|text| old_id.contains(text));
+        let path = property(reference)?;
+        let value = step.after.as_ref()?.at(&path)?.into_plain()?;
         match step.action {
             Action::Create => Some(value),
-            Action::Replace if !is_name => Some(value),
+            Action::Replace if !self.is_name(node, &path, &value) => Some(value),
             _ => None,
         }
+    }
+
+    /// Whether other objects may address a resource's old object by this value of a property.
+    fn is_name(&self, node: u32, path: &Path, value: &Json) -> bool {
+        let id = self.world.object_of(node).map_or("", |(object, _)| object.native_id.as_str());
+        let id = without_id_suffix(id).unwrap_or(id);
+        matches!(path.segments(), [Segment::Key(key)] if NAME_KEYS.contains(&&**key))
+            || value.as_str().is_some_and(|text| is_in_id(text, id))
     }
 }
