@@ -204,7 +204,6 @@ impl<'a> Resolver<'_, 'a> {
             .required(reference, path)
             .or_else(|| self.null_output(reference))
             .or_else(|| self.as_sent(reference, path))
-            .or_else(|| self.as_repeated(reference, path))
         {
             RefValue::Value(value) if path.segments().len() + depth(&value) > INPUT_DEPTH => {
                 self.found.push(self.too_deep(reference, path));
@@ -310,7 +309,11 @@ impl<'a> Resolver<'_, 'a> {
                             Some(name) => return select(name, reference.json.as_ref()),
                             None => self.is_declared_fixed(node, &reference.path),
                         },
-                        Identity::MayChange | Identity::Changes => self.is_repeated(node, reference),
+                        Identity::MayChange | Identity::Changes => match self.repeated_value(node, reference)
+                        {
+                            Some(value) => return select(value, reference.json.as_ref()),
+                            None => false,
+                        },
                     };
                     (self.world.object_of(node), planned_outcome.identity, planned_outcome.settled || fixed)
                 }

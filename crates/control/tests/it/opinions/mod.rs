@@ -209,6 +209,10 @@ async fn a_copy_of_an_unchanged_argument_outlives_its_source() {
 
     scene.provider.cloud().objects.retain(|_, object| object["name"] != "parent");
     assert_eq!(scene.changes(&declared("south")).await, ["create a"]);
+
+    let copying = |label: &str, name: &str| json!({ label: { "name": name, "value": "copied" }, "copy": { "zone": to(label, "value") } });
+    let scene = Scene::with(&copying("a", "first")).await;
+    assert_eq!(scene.changes(&copying("b", "second")).await, ["create b", "delete a"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,45 +1,38 @@
 //! Resolves a reference to a declared value that the creation of a new object repeats.
 //!
-//! A provider that plans returns the values that it was given. So a resource that only copies such a value need not
-//! follow its source, and must not be replaced with it.
+//! A provider that plans returns the values that it was given, unless it normalises them. So a resource that only
+//! copies such a value need not follow its source, and must not be replaced with it.
 
 use super::foreseen::property;
-use super::{RefValue, Resolver, descend};
+use super::{Resolver, descend};
 use crate::change::View;
-use crate::planning::request_index::Referent;
-use formwork_core_model::{Action, Json, Path, Ref, Segment, Stored, StoredLeaf};
+use formwork_core_model::{Action, Json, Path, Ref, Segment, digest_of};
 use formwork_rules::{is_in_id, without_id_suffix};
 
 /// The properties that name an object even if its id is generated, as that of a database instance is.
 const NAME_KEYS: [&str; 2] = ["identifier", "name"];
 
 impl Resolver<'_, '_> {
-    /// Whether a resource's new object gets the referenced value that its old one returned.
-    pub(super) fn is_repeated(&self, node: u32, reference: &Ref) -> bool {
-        let answered = || {
-            let (_, answered) = self.world.object_of(node)?;
-            match descend(View::of(answered), property(reference)?.segments())? {
-                View::Json(value) => Some(value),
-                _ => None,
-            }
-        };
-        self.declared_value(node, reference).is_some_and(|value| answered() == Some(&value))
+    /// The referenced value of a resource's new object, if it is declared and the provider has returned it before.
+    pub(super) fn repeated_value(&self, node: u32, reference: &Ref) -> Option<Json> {
+        let value = self.declared_value(node, reference)?;
+        (self.was_returned(node, reference, &value) || self.was_copied(&value)).then_some(value)
     }
 
-    /// The value that was last sent at a path, if the referenced resource declares just that. This needs no old object,
-    /// so it also holds after a change of that resource's type.
-    pub(super) fn as_repeated(&self, reference: &Ref, path: &Path) -> RefValue {
-        let Referent::Node(node) = self.world.find(self.stack, &reference.to) else {
-            return RefValue::Unknown;
-        };
-        let Some(Stored::Leaf(StoredLeaf::Resolved { sent, .. })) = self.previous_at(path) else {
-            return RefValue::Unknown;
-        };
-        if reference.json.is_none() && self.declared_value(node, reference).as_ref() == Some(&sent) {
-            RefValue::Value(sent)
-        } else {
-            RefValue::Unknown
-        }
+    /// Whether the referenced resource's old object has a value.
+    fn was_returned(&self, node: u32, reference: &Ref, value: &Json) -> bool {
+        let old = self.world.object_of(node).zip(property(reference));
+        let old = old.and_then(|((_, answered), path)| descend(View::of(answered), path.segments()));
+        matches!(old, Some(View::Json(old)) if old == value)
+    }
+
+    /// Whether the referring object has a value. This needs no old object, so it also holds for a new label or type.
+    fn was_copied(&self, value: &Json) -> bool {
+        let Some(previous) = self.previous else { return false };
+        let digest = digest_of(self.world.request.key, value);
+        let mut is_concealed = false;
+        previous.for_each_leaf(&mut |_, leaf| is_concealed |= leaf.digest() == Some(digest));
+        is_concealed || occurs_in(value, &previous.comparable())
     }
 
     /// The referenced value as its resource's step sends it. `None` for the name of a replaced object, since an object
@@ -65,4 +58,15 @@ impl Resolver<'_, '_> {
         matches!(path.segments(), [Segment::Key(key)] if NAME_KEYS.contains(&&**key))
             || value.as_str().is_some_and(|text| is_in_id(text, id))
     }
+}
+
+/// Whether a value is a part of a document, or of one of its strings.
+fn occurs_in(value: &Json, document: &Json) -> bool {
+    value == document
+        || match document {
+            Json::String(text) => value.as_str().is_some_and(|value| is_in_id(value, text)),
+            Json::Array(items) => items.iter().any(|item| occurs_in(value, item)),
+            Json::Object(members) => members.values().any(|member| occurs_in(value, member)),
+            _ => false,
+        }
 }
