@@ -142,7 +142,7 @@ impl Driver {
             key: shared.key.clone(),
             plan: Arc::clone(&plan),
             secrets: KnownSecrets::new(&slots, Recogniser::of(operation.rows(), &shared.key))
-                .with_public(&plan),
+                .with_public(Arc::clone(&plan)),
             private: PendingPrivate::from_slots(&plan, &slots, |step| operation.row_for(&step.row)),
             targets: ConfigCache::default(),
             places: PlaceChecks::default(),

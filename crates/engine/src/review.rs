@@ -194,7 +194,10 @@ impl Observer {
             ..CallContext::observing(request.plan.project.clone(), request.actor.clone(), deadline)
         };
         let call = plugin.review_change(&context, subject.request(config.for_plugin(&*plugin), request));
-        let redacted = |text: &str| redactor.text(&config.redactor.text(text));
+        let redacted = |text: &str| {
+            let of_target = OperationRedactor::clone(&config.redactor).with_public(&subject.step.after);
+            redactor.text(&of_target.text(text))
+        };
         let mut review = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {
             RawResponse::Answer(answer) => answer.map_err(|error| redacted(&error.to_string()))?,
             RawResponse::Deadline => return Err(format!("no response within {} s", TIMEOUT_MILLIS / 1000)),

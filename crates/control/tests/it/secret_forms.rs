@@ -26,6 +26,14 @@ fn set_value(world: &World, value: &Json) {
     world.cloud().objects.insert(NativeId::from("a0"), object(value));
 }
 
+async fn failure_of(world: &World, declared: Json) -> String {
+    let applied = world.control.formae().apply(&world.admin, world.request(declared)).await.unwrap();
+    let operation = applied.operation.unwrap();
+    world.control.operations().wait(&operation).await.unwrap();
+    let record = world.control.operations().record(&world.admin, &operation).await.unwrap();
+    record.failure.unwrap().message
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_failure_does_not_quote_a_part_of_a_secret() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
@@ -33,12 +41,19 @@ async fn a_failure_does_not_quote_a_part_of_a_secret() {
         How::Refuse(OperationErrorCode::InvalidRequest, format!("bad password \"{TOKEN}\" for nothing"));
     world.provider.next(Operation::Create, "a0", refusal);
     let declared = with_value(secret(&format!("db://host/nothing?password={TOKEN}")));
-    let applied = world.control.formae().apply(&world.admin, world.request(declared)).await.unwrap();
-    let operation = applied.operation.unwrap();
-    world.control.operations().wait(&operation).await.unwrap();
-    let record = world.control.operations().record(&world.admin, &operation).await.unwrap();
-    let message = record.failure.unwrap().message;
+    let message = failure_of(&world, declared).await;
     assert!(message.contains("bad password \"(secret)\" for nothing"), "{message}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_declared_name_stays_readable_although_a_secret_of_the_target_has_it() {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    let refusal = How::Refuse(OperationErrorCode::InvalidRequest, format!("{TOKEN} may not use orders_eu"));
+    world.provider.next(Operation::Create, "a0", refusal);
+    let mut declared = with_value("orders_eu".into());
+    declared["Targets"][0]["Config"]["Token"] = secret(&format!("db://app:{TOKEN}@host/orders_eu"));
+    let message = failure_of(&world, declared).await;
+    assert!(message.contains("(secret) may not use orders_eu"), "{message}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -23,6 +23,8 @@ pub(crate) struct OperationRedactor {
     of_targets: Redactor,
     /// Finds the parts of the secrets, in messages only: a property that shares a word with a secret is not one.
     parts: PartRedactor,
+    /// The operation's plan, whose public names stay readable.
+    plan: Option<Arc<Plan>>,
     /// An upper bound on the length of any encoding of a secret, in bytes.
     longest_secret: usize,
     /// The secrets of earlier operations, of which only digests are known.
@@ -79,12 +81,26 @@ impl OperationRedactor {
             Some(earlier) => Cow::Owned(earlier.redact(&redacted).into_owned()),
             None => redacted,
         };
-        let redacted = self.parts.redact(&redacted);
+        let redacted = self.without_parts(&redacted);
         // Truncation may have split a secret, whose first part would then not have been redacted.
         let split = if searched.len() < text.len() { self.longest_secret } else { 0 };
         let kept = truncate(&redacted, MAX_MESSAGE_BYTES.min(redacted.len().saturating_sub(split)));
         let rest = if kept.len() < redacted.len() { "…" } else { "" };
         format!("{}{rest}", kept.replace('\0', "\u{FFFD}"))
+    }
+
+    fn without_parts(&self, text: &str) -> String {
+        let redacted = self.parts.redact(text);
+        // Collecting a plan's names takes time, and few messages need them.
+        if redacted == text {
+            return redacted;
+        }
+        let Some(plan) = &self.plan else { return redacted };
+        let mut parts = self.parts.clone();
+        for declared in plan.steps.iter().filter_map(|step| step.after.as_ref()) {
+            parts.add_public(declared);
+        }
+        parts.redact(text)
     }
 
     /// Redacts a JSON value; `None` if it is too large to store.
@@ -122,9 +138,8 @@ impl KnownSecrets {
     }
 
     /// Keeps the public names of a plan readable in messages.
-    pub(crate) fn with_public(self, plan: &Plan) -> Self {
-        let declarations = plan.steps.iter().filter_map(|step| step.after.as_ref());
-        let redactor = OperationRedactor::clone(&self.common()).with_public(declarations);
+    pub(crate) fn with_public(self, plan: Arc<Plan>) -> Self {
+        let redactor = OperationRedactor { plan: Some(plan), ..OperationRedactor::clone(&self.common()) };
         Self { common: Mutex::new(Arc::new(redactor)), ..self }
     }
 

@@ -14,7 +14,9 @@ use formwork_core_model::{Action, Path, PlannedLeaf, Row, Step, Stored, StoredLe
 use formwork_planner::with_values;
 use formwork_plugin::{CallContext, ReadRequest, ResourcePlugin};
 use std::collections::BTreeMap;
-use std::time::Duration;
+
+/// The time for the read after a write, in milliseconds. It is short, because the write is not recorded until it ends.
+const TIMEOUT_MILLIS: u64 = 20_000;
 
 /// The secrets of a write whose spelling a read may change.
 #[derive(Default)]
@@ -61,17 +63,20 @@ pub(crate) struct SpellingRead<'a> {
 impl SpellingRead<'_> {
     /// Respells the response to a write. If the read fails, the response stays as it is.
     pub(crate) async fn after_write(mut self, response: &mut Stored, secrets: &WrittenSecrets) {
-        let Some(pinned) = self.calls.plan.types.get(&self.request.resource_type) else { return };
+        let pinned = self.calls.plan.types.get(&self.request.resource_type);
+        // A read before the settle time may be stale, and the write's record must not wait that long.
+        if pinned.is_none_or(|pinned| pinned.capabilities.settle_millis > 0) {
+            return;
+        }
         self.request.prior_properties = Some(without_secrets(response));
         let client = QueryClient {
             plugin: self.plugin,
             rates: &self.calls.rates,
             clock: &*self.calls.clock,
             context: CallContext { token: None, fence: None, ..self.context },
-            time_limit: TimeLimit::PerCall(pinned.capabilities.timeout_millis),
+            time_limit: TimeLimit::Overall(self.calls.clock.now().plus(TIMEOUT_MILLIS)),
             share: Share::Whole,
         };
-        tokio::time::sleep(Duration::from_millis(pinned.capabilities.settle_millis)).await;
         let Ok(Some(shown)) = client.read(&self.request).await else { return };
         let mut spellings = other_spellings(response, &shown.concealed(self.secrecy), &secrets.places);
         spellings.retain(|(path, spelling)| secrets.replaced.get(path) != Some(spelling));
