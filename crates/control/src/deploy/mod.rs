@@ -69,6 +69,7 @@ pub(crate) use effects::{
     forgotten_keeper, forgotten_reach, stored_reach,
 };
 pub(crate) use guards::modules::{ModuleDecisions, check_declared_protection};
+pub(crate) use locate::displacement::TargetConsent;
 pub(crate) use locate::place_records::scope_records;
 pub(crate) use locate::places::{Arrivals, Places};
 pub(crate) use observe::lookups::LookupPlace;

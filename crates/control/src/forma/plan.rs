@@ -289,8 +289,9 @@ impl FormaPlanner {
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
         let prepared = self.pipeline.assessor.prepare(planning, rows).await?;
         self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
-        let prepared =
+        let mut prepared =
             PreparedPlan { observed, records, known_places: relocations.places, adopt_unchanged, ..prepared };
+        prepared.target_consent = target_consent(whole);
         Ok((
             prepared,
             ApplyChecks { planner: self, request: whole, narrowed, scope: named, forced, warnings: kept },
@@ -470,6 +471,11 @@ impl FormaPlanner {
         self.stacks.suggest_stacks(p, project, labels, &mut error.diagnostics).await?;
         Err(error)
     }
+}
+
+fn target_consent(request: &ApplyForma) -> crate::deploy::TargetConsent {
+    let declared = request.forma.targets.iter().map(|target| target.label.to_string()).collect();
+    crate::deploy::TargetConsent { declared, takes_over: request.options.take_over }
 }
 
 /// Whether `desired` declares this target.

@@ -15,7 +15,7 @@ use crate::deploy::confirmations::{LatestConfirmations, PartsByStack};
 use crate::deploy::history::Notes;
 use crate::deploy::{
     Arrivals, AssessRequest, Effects, FrontEndWarnings, Intent, PreparedPlan, Preview, Purpose, SavedAt,
-    StoredSettings,
+    StoredSettings, TargetConsent,
 };
 use crate::{
     AppliedForma, ApplyForma, ControlError, DestroyForma, PlanChange, PlannedForma, Principal, RequestOptions,
@@ -92,6 +92,8 @@ struct SealedPart {
     /// The places that it was made for, where they were not the recorded ones.
     #[serde(default)]
     places: Arrivals,
+    #[serde(default)]
+    target_consent: TargetConsent,
     /// The strings that can be shown in part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     partial_texts: Vec<formwork_planner::PartialText>,
@@ -186,6 +188,7 @@ impl Formae {
             owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
             origin: Some(request.origin()),
             places: places.arrivals(),
+            target_consent: prepared.target_consent,
             partial_texts: prepared.partial_texts,
             effects: p.effects(),
             notes: prepared.notes,
@@ -324,7 +327,7 @@ impl Formae {
                 records,
                 notes: rest.notes,
                 known_places: rest.places.into(),
-                was_saved_with_takeover: rest.origin.as_ref().is_some_and(Origin::may_take_over),
+                target_consent: rest.target_consent,
                 ..PreparedPlan::new(public.plan.into(), public.plan_hash, rows)
             };
             let request = AssessRequest {

@@ -92,7 +92,13 @@ async fn a_new_scope_is_accepted_by_each_environment_and_a_new_user_needs_no_con
     assert_displaced(world.destroy_in("prod", false).await, "a-prod/a-prod0");
     let applied = world.control.formae().apply(&world.admin, world.request_in("prod", "second")).await;
     assert_displaced(applied, "a-prod/a-prod0");
-    world.take_over("prod", "second").await;
+    // A forma need not declare the target to accept its place.
+    let mut declared = as_user("prod", "second");
+    declared["Targets"] = json!([]);
+    let mut request = world.request(declared);
+    request.options = world.request_in("prod", "second").options;
+    request.options.take_over = true;
+    world.control.formae().apply(&world.admin, request).await.unwrap();
     world.destroy_in("prod", false).await.unwrap();
 }
 

@@ -2,7 +2,7 @@
 
 use crate::ControlError;
 use crate::deploy::history::Notes;
-use crate::deploy::{Assessor, Places, ResourceKey, StackConventions};
+use crate::deploy::{Assessor, Places, ResourceKey, StackConventions, TargetConsent};
 use crate::state_edit::StateEdit;
 use formwork_core_model::{
     Action, Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret,
@@ -41,8 +41,8 @@ pub(crate) struct PreparedPlan {
     pub(crate) is_unattended: bool,
     /// Whether the decisions about unknown outcomes are given only when it is applied, as for a plan file.
     pub(crate) takes_decisions_later: bool,
-    /// Whether it comes from a plan file that was made with `--take-over`.
-    pub(crate) was_saved_with_takeover: bool,
+    /// The places that its request accepts for resources which a target has left behind.
+    pub(crate) target_consent: TargetConsent,
 }
 
 impl PreparedPlan {
@@ -63,7 +63,7 @@ impl PreparedPlan {
             state_edit: None,
             is_unattended: false,
             takes_decisions_later: false,
-            was_saved_with_takeover: false,
+            target_consent: TargetConsent::default(),
         }
     }
 

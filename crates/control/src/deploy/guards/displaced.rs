@@ -10,8 +10,8 @@ use crate::deploy::locate::places::{Finding, Places, Reason, known};
 use crate::deploy::locate::scopes::is_target_named;
 use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{
-    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Digest, ErrorCode, Json, Observation, OperationKind,
-    Path, Row, RowId, Step, canonical_bytes, is_target_stack, secret_paths_of,
+    Action, DeletionPolicy, Diagnostic, DiagnosticCode, Digest, ErrorCode, Json, Observation, Path, Row,
+    RowId, Step, canonical_bytes, is_target_stack, secret_paths_of,
 };
 use formwork_engine::{Endpoint, ScopeRecord, Share};
 use formwork_rules::{Law, shell_word};
@@ -81,8 +81,6 @@ impl Whereabouts {
 struct TargetChange<'a> {
     context: &'a GuardContext<'a>,
     target: &'a Row,
-    /// Whether the request is an apply that declares the target.
-    is_declared: bool,
     /// Whether all its objects were found at its new address.
     is_readdressed: bool,
     /// Whether its plugin tells where it leads, so that its settings do not matter.
@@ -126,9 +124,6 @@ impl<'a> TargetChange<'a> {
         Ok(Self {
             context,
             target,
-            is_declared: step.is_some()
-                && context.plan.kind != OperationKind::Delete
-                && !context.prepared.is_unattended,
             is_readdressed: arrival.is_some_and(|arrival| arrival.reason == Reason::Readdressed),
             has_scope,
             after: Whereabouts { scope: new_scope.or_else(|| scope.clone()), settings: new_settings, unset },
@@ -138,7 +133,7 @@ impl<'a> TargetChange<'a> {
 
     /// Refuses the steps on displaced resources, and takes those out of the record that the plan settles.
     async fn check(&self, record: &mut Displacements) -> Result<(), ControlError> {
-        let GuardContext { plan, prepared, options, .. } = *self.context;
+        let GuardContext { plan, prepared, .. } = *self.context;
         record.entries.retain(|entry| !self.is_readdressed && !self.before.is_at(&entry.from));
         for entry in &mut record.entries {
             for row in prepared.rows.iter().filter(|row| !has_object_at(row, self.target)) {
@@ -154,11 +149,7 @@ impl<'a> TargetChange<'a> {
                 !only_retains && step.row.existing().is_some_and(|row| entry.rows.contains(row))
             };
             let steps: Vec<&Step> = plan.steps.iter().filter(is_affected).collect();
-            // A source cannot say which scope it means, as the same settings may lead to another one.
-            let is_accepted = self.is_declared
-                && (options.take_over
-                    || prepared.was_saved_with_takeover
-                    || matches!(entry.from, FormerPlace::Settings(_)));
+            let is_accepted = prepared.target_consent.accepts(self.target.label.as_str(), &entry.from);
             let refused =
                 if entry.is_strict && !is_accepted { steps.clone() } else { self.missing(&steps).await };
             if !refused.is_empty() {

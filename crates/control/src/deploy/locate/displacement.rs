@@ -28,6 +28,22 @@ pub(in crate::deploy) enum FormerPlace {
     Settings(BTreeMap<String, Digest>),
 }
 
+/// The word of an apply on where its targets lead. Destroys, rollbacks and stack policies give none.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct TargetConsent {
+    /// The labels of the targets whose settings its source declares.
+    pub(crate) declared: BTreeSet<String>,
+    /// Whether it has `--take-over`.
+    pub(crate) takes_over: bool,
+}
+
+impl TargetConsent {
+    /// Whether it accepts that a target has left a place. Settings cannot say which scope they mean.
+    pub(in crate::deploy) fn accepts(&self, target: &str, from: &FormerPlace) -> bool {
+        self.takes_over || matches!(from, FormerPlace::Settings(_)) && self.declared.contains(target)
+    }
+}
+
 /// The displacements of one target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::deploy) struct Displacements {
