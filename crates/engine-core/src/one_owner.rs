@@ -45,6 +45,14 @@ impl OtherOwner {
     /// Why the object of a step is neither deleted nor forgotten, and what to do about it.
     pub fn doubt(&self, step: &Step) -> (String, String) {
         let Step { label, target, .. } = step;
+        if step.row.existing() == Some(&self.row) {
+            let message =
+                format!("Cannot tell the old object of `{label}` from its new one: they have the same id");
+            let hint = format!(
+                "apply once with `{label}` retained, which forgets the old one. If that is another object, delete it by hand"
+            );
+            return (message, hint);
+        }
         let message = format!(
             "Cannot tell whether `{label}` and {} are one object: they have the same id, and the target `{}` may \
              lead to the same place as the other one",

@@ -21,11 +21,11 @@ use crate::targets::ConfigCache;
 pub(crate) use bystanders::Bystanders;
 use evidence::{Likeness, are_alike, compare_records, is_specific, mark, provider_id};
 use formwork_core_model::{
-    ActorId, Failure, Json, NativeId, Object, Observation, PinnedType, Plan, Row, RowId, StepId, TypeName,
-    Undo, WireCode, same,
+    ActorId, Failure, Json, NativeId, Object, Observation, Path, PinnedType, Plan, Row, RowId, StepId,
+    TypeName, Undo, WireCode, same,
 };
 use formwork_engine_core::{OtherOwner, namespace_of, object_for_step};
-use formwork_plugin::CallContext;
+use formwork_plugin::{CallContext, EXISTED};
 use formwork_rules::{Backoff, without_id_suffix};
 use formwork_store_core::{OwnedObject, StoreError, StoredObject};
 use futures_util::future::BoxFuture;
@@ -219,6 +219,11 @@ impl OwnerSearch {
         if self.indexed.contains(&object.type_name) && !self.plan.is_group(&object.type_name) {
             owners.extend(Box::pin(self.owners_of_other_types(doomed)).await?);
         }
+        if owners.is_empty()
+            && let Some(successor) = doubtful_successor(doomed)
+        {
+            owners.push(self.other_owner(doomed.held, successor, None, false));
+        }
         Ok(owners)
     }
 
@@ -405,6 +410,26 @@ impl OwnerSearch {
     fn index(&self) -> MutexGuard<'_, Index> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The current object of a deposed one's row, if it has the same id and a delete might reach it.
+fn doubtful_successor<'a>(doomed: &Doomed<'a>) -> Option<Held<'a>> {
+    let Held { row, object: old } = doomed.held;
+    let new =
+        row.current.as_ref().filter(|new| doomed.held.is_deposed() && new.native_id == old.native_id)?;
+    let is_doubtful = if new.type_name == old.type_name {
+        // The row has one slot of private bytes for both, and that holds the new object's.
+        doomed.pinned.abilities.keeps_private()
+    } else {
+        // A plugin's create takes over no object without saying so. But two versions of an API may serve one kind, and a
+        // handler, which has no target, promises nothing.
+        let [old_kind, new_kind] = [old, new].map(|object| object.type_name.as_str().rsplit("::").next());
+        new.target.name == old.target.name
+            && (old_kind == new_kind
+                || new.target.name.as_str().is_empty()
+                || new.echo.at(&Path::of([EXISTED])).is_some())
+    };
+    is_doubtful.then_some(Held { row, object: new })
 }
 
 /// Whether an id that two objects share may be the same for all of their type. A type that is read by its id has no

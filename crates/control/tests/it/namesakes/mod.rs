@@ -368,6 +368,21 @@ async fn a_new_type_with_the_same_native_id_leaves_no_object_behind() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_old_object_that_may_be_the_new_one_is_reported_and_stays() {
+    let scene = Scene::new().await;
+    let World { control, admin, .. } = &scene.world;
+    let formation = scene.create_formation(template(NAMED[0], "y")).await;
+    let request =
+        || UpdateFormation { template: Some(template(NAMED[2], "y")), ..UpdateFormation::default() };
+    let deploy = control.formations().update(admin, &formation, request()).await.unwrap();
+    let failure = scene.failure(&deploy.operation).await;
+    assert!(failure.contains("could not be deleted"), "{failure}");
+    assert_eq!(scene.disk.files().values.len(), 3);
+    let refused = refusal(control.formations().update(admin, &formation, request()).await.map(drop));
+    assert!(refused.contains("apply once with `Key` retained"), "{refused}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn objects_whose_id_is_no_identity_are_each_deleted() {
     let scene = Scene::new().await;
     let timers = [(TIMER, "a", "wait", "1"), (TIMER, "b", "wait", "1")];

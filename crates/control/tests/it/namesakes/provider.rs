@@ -21,8 +21,8 @@ pub(super) const PRIVATE: &str = "DISK::Private::File";
 /// A type whose objects the plugin does not identify.
 pub(super) const UNLISTED: &str = "DISK::Unlisted::File";
 
-/// Two types of different objects, whose native ids are their names.
-pub(super) const NAMED: [&str; 2] = ["DISK::Named::Queue", "DISK::Named::Topic"];
+/// Types whose native ids are their names. The last may be another version of the first.
+pub(super) const NAMED: [&str; 3] = ["DISK::Named::Queue", "DISK::Named::Topic", "DISK::Next::Queue"];
 /// A type whose objects all have one `id`.
 pub(super) const TIMER: &str = "DISK::Clock::Timer";
 
@@ -232,6 +232,6 @@ impl Catalog for Types {
     }
 
     fn names(&self) -> Vec<TypeName> {
-        [PLAIN, PRIVATE, UNLISTED, NAMED[0], NAMED[1], TIMER].map(TypeName::from).into()
+        [PLAIN, PRIVATE, UNLISTED, NAMED[0], NAMED[1], NAMED[2], TIMER].map(TypeName::from).into()
     }
 }
