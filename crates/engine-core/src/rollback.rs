@@ -283,8 +283,7 @@ impl Operation {
         let reported = self.out.events.len();
         self.settle(now, key, Outcome::Forgotten);
         if let Some(event) = self.out.events.get_mut(reported) {
-            event.note =
-                Some(format!("{} the object existed before this operation, or may have", Event::SHARED));
+            event.note = Some(format!("{} the object existed before this operation", Event::SHARED));
         }
         true
     }

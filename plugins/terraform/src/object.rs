@@ -50,6 +50,9 @@ pub(crate) struct Notes {
     /// The step whose create found the object there already.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) taken_over_in: Option<String>,
+    /// The step whose create could not find out whether it was.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) maybe_taken_over_in: Option<String>,
 }
 
 /// The content of private bytes.

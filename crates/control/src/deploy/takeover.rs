@@ -1,10 +1,11 @@
 //! Objects that existed before a create took them over. Going back to an earlier state must not delete them.
 
 use crate::catalog::TypeCatalog;
-use formwork_core_model::{Catalog as _, Json, Object, Path, Planned, TypeName};
+use formwork_core_model::{Catalog as _, Json, Object, Path, Planned, Row, RowId, TypeName};
 use formwork_engine_core::namespace_of;
 use formwork_planner::{ObjectName, with_plain_path};
 use formwork_plugin::EXISTED;
+use std::collections::BTreeSet;
 
 /// The reason not to roll back such an object, as the end of a sentence.
 pub(crate) const TAKEN_OVER: &str =
@@ -14,6 +15,8 @@ pub(crate) const TAKEN_OVER: &str =
 /// of its type. That one is recognised by its name, and going back to it loses nothing.
 pub(crate) struct Takeover<'a> {
     object: &'a Object,
+    /// Whether its plugin has found it before the create, and not only been unable to look.
+    is_certain: bool,
     /// The properties that name it: those in its id, or else the required ones.
     paths: Vec<Path>,
 }
@@ -21,19 +24,31 @@ pub(crate) struct Takeover<'a> {
 impl<'a> Takeover<'a> {
     /// `None` if the object's create has made it.
     pub(crate) fn of(object: &'a Object, catalog: &TypeCatalog) -> Option<Self> {
-        if object.echo.at(&Path::of([EXISTED]))?.comparable() != true {
+        let existed = object.echo.at(&Path::of([EXISTED]))?.comparable();
+        if existed == false {
             return None;
         }
+        let is_certain = existed == true;
         let Some(rules) = catalog.get(&object.type_name) else {
-            return Some(Self { object, paths: Vec::new() });
+            return Some(Self { object, is_certain, paths: Vec::new() });
         };
         let paths = if let Some(name) = ObjectName::of(&*rules, object) {
             name.paths
         } else {
-            let required = rules.schema().properties.iter().filter(|(_, property)| property.hint.required);
+            let required = rules
+                .schema()
+                .properties
+                .iter()
+                .filter(|(_, property)| property.hint.required || property.hint.required_on_create);
             required.map(|(name, _)| Path::of([name])).collect()
         };
-        Some(Self { object, paths })
+        Some(Self { object, is_certain, paths })
+    }
+
+    /// Whether it is only in doubt, and its row refers to a new resource that goes too. A grant to a new role is no older
+    /// than that role.
+    pub(crate) fn goes_with(&self, row: &Row, new_rows: &BTreeSet<RowId>) -> bool {
+        !self.is_certain && row.references.iter().any(|id| new_rows.contains(id))
     }
 
     /// Whether an earlier record is of this object.

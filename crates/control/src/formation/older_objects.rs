@@ -5,9 +5,11 @@ use crate::catalog::TypeCatalog;
 use crate::deploy::history::{EarlierRows, Subject, read_entry};
 use crate::deploy::takeover::{TAKEN_OVER, Takeover};
 use formwork_core_model::{
-    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Object, Path, Plan, Row, Step,
+    Action, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, Object, Path, Plan, Row, RowId,
+    Step, TARGET_TYPE,
 };
 use formwork_store_core::Reader;
+use std::collections::BTreeSet;
 
 /// The number of history entries that one query reads.
 const BATCH: usize = 100;
@@ -20,11 +22,18 @@ pub(super) async fn check_none_deleted(
     plan: &Plan,
     rows: &[Row],
 ) -> Result<(), ControlError> {
+    let removals = plan.steps.iter().filter(|step| step.action == Action::Delete { replacing: false });
+    // A template's targets say nothing about the age of their objects.
+    let removals = removals.filter(|step| step.type_name.as_str() != TARGET_TYPE);
+    let new_rows: BTreeSet<RowId> = removals.filter_map(|step| step.row.existing().cloned()).collect();
     let mut refusals = Vec::new();
     for step in plan.steps.iter().filter(|step| deletes_current_object(step)) {
         let Some(row) = rows.iter().find(|row| step.row.existing() == Some(&row.id)) else { continue };
         let Some(object) = &row.current else { continue };
-        if loses_takeover(plan, object, catalog) {
+        let is_lost = |takeover: Takeover<'_>| {
+            !takeover.goes_with(row, &new_rows) && !is_written_again(plan, object, &takeover)
+        };
+        if Takeover::of(object, catalog).is_some_and(is_lost) {
             refusals.push(refusal(row, TAKEN_OVER));
         } else if step.action == (Action::Delete { replacing: false }) && was_imported(reader, row).await? {
             refusals.push(refusal(
@@ -49,9 +58,8 @@ fn deletes_current_object(step: &Step) -> bool {
         }
 }
 
-fn loses_takeover(plan: &Plan, object: &Object, catalog: &TypeCatalog) -> bool {
-    let Some(takeover) = Takeover::of(object, catalog) else { return false };
-    !plan.steps.iter().any(|step| {
+fn is_written_again(plan: &Plan, object: &Object, takeover: &Takeover<'_>) -> bool {
+    plan.steps.iter().any(|step| {
         matches!(step.action, Action::Create | Action::Replace)
             && step.target.name == object.target.name
             && step.after.as_ref().is_some_and(|after| takeover.is_declared_as(&step.type_name, after))

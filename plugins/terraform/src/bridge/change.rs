@@ -69,22 +69,25 @@ impl Bridge {
         let _turn = self.0.jobs.turn_for(&session.kind.name, identity.as_ref()).await;
         let probe = Probe::of(&session.kind.name);
         let relies_on_identity = identity.is_some() && probe.is_some_and(Probe::yields_to_identity);
-        let existed = match probe {
+        let exists = match probe {
             Some(probe) if !relies_on_identity => {
-                self.may_exist(probe, &session, &planned, &request.target_config).await
+                self.exists(probe, &session, &planned, &request.target_config).await
             }
-            _ => false,
+            _ => Some(false),
         };
+        let existed = exists == Some(true);
         let start = Start { absent: identity, existed, hidden: declared.notes(&planned.object.state).hidden };
         let (start, answer) = job.apply(&mut session, &nothing, &planned, start).await?;
         let unique = job.token.to_string();
         let (message, is_answered) = match answer {
             Ok(Applied { mut object, errors }) if !object.state.is_null() => {
-                // A lookup that has failed does not show that there was no object.
-                let may_have_existed = start.existed || relies_on_identity && start.absent.is_none();
-                let taken_over_in = if may_have_existed { job.step.clone() } else { None };
+                let taken_over_in = if start.existed { job.step.clone() } else { None };
                 let (token, sent) = (Some(job.token), object.notes.sent.clone());
                 object.notes = Notes { sent, token, taken_over_in, ..declared.notes(&object.state) };
+                // A lookup that has failed does not show that there was no object.
+                if !start.existed && (exists.is_none() || relies_on_identity && start.absent.is_none()) {
+                    object.notes.maybe_taken_over_in.clone_from(&job.step);
+                }
                 let native_id = session.native_id(&object, &unique);
                 return Ok(if errors.is_empty() {
                     succeeded(&session, Operation::Create, native_id, &object)
@@ -139,8 +142,14 @@ impl Bridge {
             )));
         }
         if same(&prior.state, &planned.object.state) {
-            let Notes { sent, write_only, taken_over_in, .. } = prior.notes;
-            prior.notes = Notes { sent, write_only, taken_over_in, ..declared.notes(&prior.state) };
+            let Notes { sent, write_only, taken_over_in, maybe_taken_over_in, .. } = prior.notes;
+            prior.notes = Notes {
+                sent,
+                write_only,
+                taken_over_in,
+                maybe_taken_over_in,
+                ..declared.notes(&prior.state)
+            };
             return Ok(succeeded(&session, Operation::Update, native_id, &prior));
         }
         let Applied { mut object, errors } =
@@ -152,8 +161,9 @@ impl Bridge {
             };
         if errors.is_empty() && !object.state.is_null() {
             let (token, sent) = (Some(job.token), object.notes.sent.clone());
-            let taken_over_in = prior.notes.taken_over_in;
-            object.notes = Notes { sent, token, taken_over_in, ..declared.notes(&object.state) };
+            let Notes { taken_over_in, maybe_taken_over_in, .. } = prior.notes;
+            object.notes =
+                Notes { sent, token, taken_over_in, maybe_taken_over_in, ..declared.notes(&object.state) };
             return Ok(succeeded(&session, Operation::Update, native_id, &object));
         }
         let message = if errors.is_empty() {
@@ -183,6 +193,12 @@ impl Bridge {
         if job.step.is_some() && job.step == prior.notes.taken_over_in {
             let message = "the object existed before its create, so it was not deleted".to_owned();
             return Ok(failed(Operation::Delete, Code::AlreadyExists, message));
+        }
+        // It stays in the state, with the objects that it needs, so that a destroy can still delete them all.
+        if job.step.is_some() && job.step == prior.notes.maybe_taken_over_in {
+            return Err(Failure::rejected(
+                "kept, because it may have existed before this operation. Destroy it, or run `formwork state rm`",
+            ));
         }
         let planned = if self.0.installed.index.capabilities.plan_destroy {
             session.plan(&prior, Value::Null).await?

@@ -82,41 +82,44 @@ impl Probe {
 }
 
 impl Bridge {
-    /// Whether the object of a planned create exists, or may. A call that fails does not show that there is none.
-    pub(super) async fn may_exist(
+    /// Whether the object of a planned create exists; `None` if that cannot be found out.
+    pub(super) async fn exists(
         &self,
         probe: Probe,
         session: &Session,
         planned: &Planned,
         target_config: &Secret<Json>,
-    ) -> bool {
+    ) -> Option<bool> {
         // A session of its own, so that the probe's warnings are not shown.
         let mut session = session.clone();
         match probe {
-            Probe::File => self.may_be_file(planned, target_config),
-            Probe::Read => !matches!(session.read(&declared_object(planned, None)).await, Ok(None)),
-            Probe::Privileges => match session.read(&declared_object(planned, Some(PRIVILEGES))).await {
-                Ok(found) => found.is_some_and(|object| !object.state.get(PRIVILEGES).is_zero()),
-                Err(_) => true,
-            },
+            Probe::File => self.is_file(planned, target_config),
+            Probe::Read => Some(session.read(&declared_object(planned, None)).await.ok()?.is_some()),
+            Probe::Privileges => {
+                let found = session.read(&declared_object(planned, Some(PRIVILEGES))).await.ok()?;
+                Some(found.is_some_and(|object| !object.state.get(PRIVILEGES).is_zero()))
+            }
             Probe::DataSource(argument) => {
-                self.is_found_by_data_source(&session.kind.name, argument, planned, target_config).await
+                Some(self.is_found_by_data_source(&session.kind.name, argument, planned, target_config).await)
             }
             Probe::Import(attributes, separator) => match import_id(planned, attributes, separator) {
-                Some(id) => !matches!(session.import(ImportKey::Id(id)).await, Ok(None)),
+                Some(id) => Some(session.import(ImportKey::Id(id)).await.ok()?.is_some()),
                 // The provider generates the name.
-                None => false,
+                None => Some(false),
             },
-            Probe::Impossible => true,
+            Probe::Impossible => None,
         }
     }
 
-    fn may_be_file(&self, planned: &Planned, target_config: &Secret<Json>) -> bool {
-        let Some(filename) = planned.config.get(FILENAME).as_str() else { return true };
-        let Ok(target) = self.target(target_config) else { return true };
+    fn is_file(&self, planned: &Planned, target_config: &Secret<Json>) -> Option<bool> {
+        let filename = planned.config.get(FILENAME).as_str()?;
+        let target = self.target(target_config).ok()?;
         match self.directory(&target).join(filename).symlink_metadata() {
-            Ok(_) => true,
-            Err(error) => !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
+            Ok(_) => Some(true),
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                Some(false)
+            }
+            Err(_) => None,
         }
     }
 
@@ -170,6 +173,8 @@ fn import_id(planned: &Planned, attributes: &[&str], separator: &str) -> Option<
 pub(super) fn with_takeover(mut properties: Json, object: &Object) -> Json {
     if object.notes.taken_over_in.is_some() {
         properties[EXISTED] = true.into();
+    } else if object.notes.maybe_taken_over_in.is_some() {
+        properties[EXISTED] = "unknown".into();
     }
     properties
 }

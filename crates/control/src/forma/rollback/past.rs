@@ -6,7 +6,9 @@ use crate::catalog::TypeCatalog;
 use crate::deploy::history::{EarlierRows, Subject, read_entry};
 use crate::deploy::takeover::{TAKEN_OVER, Takeover};
 use crate::forma::stacks::NamedStack;
-use formwork_core_model::{InstanceKey, Object, OperationId, ProjectId, Row, RowId, Stored, WireCode};
+use formwork_core_model::{
+    Catalog as _, InstanceKey, Object, OperationId, ProjectId, Row, RowId, Stored, WireCode,
+};
 use formwork_store_core::{HistoryKey, Reader};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -105,10 +107,24 @@ pub(super) async fn undone(
 pub(super) fn keep_taken_over(all: &mut [Undone], catalog: &TypeCatalog) {
     let earlier: Vec<Object> =
         all.iter().filter_map(|undone| undone.then.as_ref()?.current.clone()).collect();
+    let is_created = |object: &Object| {
+        Takeover::of(object, catalog).is_none()
+            && catalog.get(&object.type_name).is_some_and(|rules| !rules.abilities().data_source)
+    };
+    let new_rows: BTreeSet<RowId> = (all.iter())
+        .filter(|undone| undone.then.is_none() && undone.obstacle.is_none())
+        .map(Undone::row)
+        .filter(|row| row.current.as_ref().is_some_and(is_created))
+        .map(|row| row.id.clone())
+        .collect();
     for undone in all.iter_mut().filter(|undone| undone.obstacle.is_none()) {
-        let object = undone.now.as_ref().and_then(|row| row.current.as_ref());
-        let Some(takeover) = object.and_then(|object| Takeover::of(object, catalog)) else { continue };
-        if !earlier.iter().any(|object| takeover.is_recorded_as(object)) {
+        let Some(row) = &undone.now else { continue };
+        let Some(takeover) = row.current.as_ref().and_then(|object| Takeover::of(object, catalog)) else {
+            continue;
+        };
+        if !takeover.goes_with(row, &new_rows)
+            && !earlier.iter().any(|object| takeover.is_recorded_as(object))
+        {
             undone.obstacle = Some(TAKEN_OVER.to_owned());
         }
     }
