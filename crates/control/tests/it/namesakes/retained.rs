@@ -39,7 +39,7 @@ async fn no_create_without_a_safeguard_takes_a_retained_object() {
     scene.world.apply(dev(&[KEPT])).await.unwrap();
     // A flag that is only declared counts too.
     refusal(scene.world.apply(retaining(edits[4])).await);
-    scene.world.apply(dev(edits[0])).await.unwrap();
+    scene.world.apply(dev(edits[2])).await.unwrap();
     assert_eq!(scene.values(), json!({ "one/x": "live", "two/y": "new" }));
 }
 
