@@ -289,18 +289,22 @@ impl Engine {
     /// collected in `fresh`.
     pub fn observe_at<'a>(
         &'a self,
-        mut request: ObserveRequest,
+        request: ObserveRequest,
         endpoint: &'a Endpoint,
         fresh: Option<Arc<crate::FreshPrivate>>,
     ) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
-        Box::pin(async move {
-            let target = TargetRev { name: endpoint.row.label.as_str().into(), revision: 0 };
-            for object in request.rows.iter_mut().filter_map(|row| row.current.as_mut()) {
-                object.target = target.clone();
-            }
-            request.targets = vec![endpoint.row.clone()];
-            Observer { fresh, ..self.observer() }.observe(request, &endpoint.secrets).await
-        })
+        Box::pin(read_at(Observer { fresh, ..self.observer() }, request, endpoint))
+    }
+
+    /// [`observe_at`](Self::observe_at), to find out whether the objects are at `endpoint` too. One that its plugin knows
+    /// to be elsewhere is gone.
+    pub fn locate_at<'a>(
+        &'a self,
+        request: ObserveRequest,
+        endpoint: &'a Endpoint,
+        fresh: Option<Arc<crate::FreshPrivate>>,
+    ) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
+        Box::pin(read_at(Observer { fresh, is_locating: true, ..self.observer() }, request, endpoint))
     }
 
     /// The value of a reference to a row's secret, from the ledger or else from its provider.
@@ -441,6 +445,19 @@ impl Engine {
     fn observer(&self) -> Observer {
         observer(&self.shared)
     }
+}
+
+async fn read_at(
+    observer: Observer,
+    mut request: ObserveRequest,
+    endpoint: &Endpoint,
+) -> BTreeMap<RowId, Observation> {
+    let target = TargetRev { name: endpoint.row.label.as_str().into(), revision: 0 };
+    for object in request.rows.iter_mut().filter_map(|row| row.current.as_mut()) {
+        object.target = target.clone();
+    }
+    request.targets = vec![endpoint.row.clone()];
+    observer.observe(request, &endpoint.secrets).await
 }
 
 pub(crate) fn owner_search(shared: &Shared, plan: Arc<Plan>, actor: ActorId, asker: Asker) -> OwnerSearch {

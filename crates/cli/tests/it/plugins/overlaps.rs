@@ -127,3 +127,27 @@ forma {
     let schemas = r"SELECT string_agg(nspname::text, ' ') FROM pg_namespace WHERE nspname LIKE 's\_%'";
     assert_eq!(server.ask("overlap_db", schemas), "s_old");
 }
+
+#[test]
+fn a_file_with_a_relative_path_moves_to_a_target_in_another_directory() {
+    let forma = r#"
+import "@tflocal/file/file.pkl"
+import "@tflocal/tflocal.pkl"
+
+forma {
+  new formae.Stack { label = "s" }
+  new formae.Target { label = "a"; config = new tflocal.Config { workingDirectory = "a" } }
+  new formae.Target { label = "b"; config = new tflocal.Config { workingDirectory = "b" } }
+  new file.File { label = "key"; filename = "key"; content = "old"; target = new formae.TargetResolvable { label = "a" } }
+}
+"#;
+    let Some(life) = Life::with(&["local"], forma) else { return };
+    for name in ["a", "b"] {
+        std::fs::create_dir(life.0.directory().join(name)).expect("a directory");
+    }
+    life.run(0, "apply --yes");
+    life.edit(r#"{ label = "a" }"#, r#"{ label = "b" }"#);
+    life.edit(r#""old""#, r#""new""#);
+    life.run(0, "apply --yes");
+    assert_eq!([life.read("a/key"), life.read("b/key")], [None, Some("new".to_owned())]);
+}

@@ -411,7 +411,7 @@ impl RelocationCheck<'_> {
     async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
         let rows = rows.iter().map(|row| (*row).clone()).collect();
         let request = self.observer.locator.observing(self.principal, self.project, rows, &[], Share::Whole);
-        self.observer.engine.observe_at(request, endpoint, Some(Arc::clone(self.fresh))).await
+        self.observer.engine.locate_at(request, endpoint, Some(Arc::clone(self.fresh))).await
     }
 
     fn error(
