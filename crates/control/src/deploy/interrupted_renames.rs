@@ -57,6 +57,11 @@ impl InterruptedRenames {
         self.0.is_empty()
     }
 
+    /// The rows that an operation may have renamed; `None` if it was not interrupted, or all are confirmed.
+    pub(crate) fn rows_of(&self, operation: &OperationId) -> Option<&BTreeSet<RowId>> {
+        self.0.iter().find(|renames| renames.operation == *operation).map(|renames| &renames.rows)
+    }
+
     /// Adds the renames of an operation that has failed or was resumed. Any other confirms the rows that it has planned,
     /// if it applies a source. Returns whether anything has changed.
     pub(crate) fn update(&mut self, stack: &StackId, ending: &Ending<'_>, applies_source: bool) -> bool {

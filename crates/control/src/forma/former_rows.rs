@@ -7,7 +7,7 @@ use super::stacks::{NamedStack, StackDoc};
 use crate::ControlError;
 use crate::deploy::Clearance;
 use crate::deploy::interrupted_renames::find_aliases;
-use formwork_core_model::{Ownership, Row, StackId};
+use formwork_core_model::{Ownership, ProjectId, Row, StackId};
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, stack_id};
 
@@ -22,13 +22,7 @@ impl FormaPlanner {
     ) -> Result<(), ControlError> {
         self.load(p, input).await?;
         let project = &input.desired.project;
-        let is_declared = |row: &Row| {
-            forma.resources.iter().any(|resource| {
-                resource.label == row.label
-                    && resource.type_name == row.type_name
-                    && stack_id(project, &resource.stack) == row.stack
-            })
-        };
+        let is_declared = |row: &Row| declares(forma, project, row);
         let docs = stacks.iter().filter_map(|stack| stack.doc().or(stack.inherited.as_ref()));
         let recorded: Vec<_> = docs.map(|doc| &doc.interrupted_renames).collect();
         let aliases = find_aliases(&*self.reader, &input.request(self), &recorded, &is_declared).await?;
@@ -39,8 +33,17 @@ impl FormaPlanner {
         if self.add_rolled_back_labels(forma, input).await? {
             self.load(p, input).await?;
         }
-        Ok(())
+        self.check_none_moved_away(p, forma, input).await
     }
+}
+
+/// Whether a forma has a resource with a row's stack, type and label.
+pub(super) fn declares(forma: &Forma, project: &ProjectId, row: &Row) -> bool {
+    forma.resources.iter().any(|resource| {
+        resource.label == row.label
+            && resource.type_name == row.type_name
+            && stack_id(project, &resource.stack) == row.stack
+    })
 }
 
 /// Updates the interrupted renames of a stack when an operation ends. Returns whether `doc` has changed.

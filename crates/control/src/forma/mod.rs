@@ -27,6 +27,7 @@ mod left_behind;
 pub(crate) mod lookups;
 mod losses;
 mod misspelt_stacks;
+mod moved_away;
 mod moves;
 mod notes;
 mod origin;

@@ -130,6 +130,20 @@ async fn a_failed_move_to_another_stack_is_taken_back() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_failed_move_to_a_stack_that_the_source_has_dropped_is_taken_back_only_by_an_alias() {
+    let world = world().await;
+    world.apply(shop("a=x")).await.unwrap();
+    let stacks = json!([{ "Label": "shop" }, { "Label": "store" }]);
+    let moved = with(with(shop("b=y"), "/Stacks", stacks), "/Resources/0/Stack", "store".into());
+    world.fails_beside(aliased(moved, "shop/a")).await;
+    let refused = world.apply(shop("a=x")).await.unwrap_err();
+    assert_eq!(refused.diagnostics[0].precise_code, Some(ErrorCode::AmbiguousRename));
+    assert!(!world.plans_delete(shop("c=x")).await);
+    world.apply(aliased(shop("a=x"), "store/b")).await.unwrap();
+    world.assert_kept_as("x");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_revert_is_refused_if_another_object_has_got_the_old_name() {
     let world = world().await;
     world.apply(shop("a=x")).await.unwrap();
