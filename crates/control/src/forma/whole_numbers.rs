@@ -19,6 +19,11 @@ use formwork_rules::shell_word;
 use formwork_store_core::HistoryKey;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// How many of a stack's latest operations are searched for one with variables.
+const MAX_OPERATIONS: usize = 50;
+/// The fewest differing characters that count as a digest.
+const MIN_DIGEST: usize = 4;
+
 /// A variable of the type `Number` with a whole value.
 pub(super) struct WholeNumber<'f> {
     flag: &'f str,
@@ -43,7 +48,7 @@ impl<'f> WholeNumber<'f> {
         format!("{}.0", self.value)
     }
 
-    /// Whether it may have turned an old text into a new one. `recorded` is its value in the stack's last operation.
+    /// Whether it may have turned an old text into a new one. `recorded` is its value in the stack's last apply.
     fn may_explain(&self, old: &str, new: &str, recorded: Option<&Json>) -> bool {
         let with_point = self.with_point();
         let has_lost_point = old.len() > new.len() && without_points(old) == without_points(new);
@@ -52,8 +57,8 @@ impl<'f> WholeNumber<'f> {
         }
         let recorded = recorded.and_then(Json::as_number).map(ToString::to_string);
         if recorded.as_ref() == Some(&with_point) {
-            // It has certainly changed, and a function such as a hash can hide how.
-            return has_digit(old) && has_digit(new);
+            // It has certainly changed, and a function can hide how.
+            return has_lost_point || looks_computed(old, new);
         }
         // The text may have the result of a calculation.
         has_lost_point && recorded.is_none()
@@ -137,18 +142,21 @@ impl FormaStacks {
         Ok(refusal(errors))
     }
 
-    /// The variables of a stack's last operation, as far as the history has them.
+    /// The variables of a stack's last operation that had any. A state edit or a destroy has none.
     async fn last_variables(
         &self,
         project: &ProjectId,
         stack: &str,
     ) -> Result<BTreeMap<String, Json>, ControlError> {
-        let Some(last) = self.reader.history(&HistoryKey::of_stack(project, stack), None, 1).await?.pop()
-        else {
-            return Ok(BTreeMap::new());
-        };
-        let entry = self.reader.history_of(&last.operation?.id, &Subject::About(project).key()).await?;
-        Ok(entry.map(read_entry::<Provenance>).transpose()?.unwrap_or_default().variables)
+        for found in self.reader.history(&HistoryKey::of_stack(project, stack), None, MAX_OPERATIONS).await? {
+            let operation = found.operation?;
+            let entry = self.reader.history_of(&operation.id, &Subject::About(project).key()).await?;
+            let variables = entry.map(read_entry::<Provenance>).transpose()?.unwrap_or_default().variables;
+            if !variables.is_empty() {
+                return Ok(variables);
+            }
+        }
+        Ok(BTreeMap::new())
     }
 }
 
@@ -180,6 +188,25 @@ fn add_changed_texts(step: &Step, row: &Row, creates: &Creates<'_>, texts: &mut 
     if let Some(after) = &step.after {
         add_differences(&object.sent.masked(), &after.masked(), texts);
     }
+}
+
+/// Whether two texts differ as two digests do, or by a `0` whose point was replaced, as in `db-3-0`.
+fn looks_computed(old: &str, new: &str) -> bool {
+    let mut old = old.as_bytes();
+    let mut new = new.as_bytes();
+    while !old.is_empty() && old.first() == new.first() {
+        old = &old[1..];
+        new = &new[1..];
+    }
+    while !old.is_empty() && old.last() == new.last() {
+        old = &old[..old.len() - 1];
+        new = &new[..new.len() - 1];
+    }
+    if new.is_empty() {
+        return old.iter().filter(|byte| byte.is_ascii_alphanumeric()).eq(b"0");
+    }
+    let is_digest = |part: &[u8]| part.len() >= MIN_DIGEST && part.iter().all(u8::is_ascii_hexdigit);
+    old.len() == new.len() && is_digest(old) && is_digest(new)
 }
 
 fn has_digit(text: &str) -> bool {
@@ -267,7 +294,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_number_explains_a_lost_point_and_any_digits_once_it_has_certainly_changed() {
+    fn a_number_explains_a_lost_point_and_a_digest_once_it_has_certainly_changed() {
         let number = WholeNumber { flag: "n", value: 3 };
         for (old, new, recorded, expected) in [
             ("db-3.0", "db-3", None, true),
@@ -280,6 +307,8 @@ mod tests {
             ("db-3", "db-3.0", None, false),
             ("a416ea84", "4e074085", Some(json!(3.0)), true),
             ("a416ea84", "4e074085", None, false),
+            ("db-3-0-a", "db-3-a", Some(json!(3.0)), true),
+            ("app-v1.txt", "app-v2.txt", Some(json!(3.0)), false),
             ("orders", "sales", Some(json!(3.0)), false),
         ] {
             assert_eq!(number.may_explain(old, new, recorded.as_ref()), expected, "{old} to {new}");

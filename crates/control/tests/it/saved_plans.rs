@@ -110,10 +110,10 @@ async fn an_apply_without_changes_outdates_the_plans_that_do_more_than_create() 
     let world = World::with(Cloud::default(), forma("a", 2)).await;
     let mut expiring = forma("a", 2);
     expiring["Stacks"][0]["Policies"] = json!([{ "Type": "ttl", "TTLSeconds": 60, "OnDependents": "abort" }]);
-    let mut rotated = forma("a", 2);
-    rotated["Targets"][0]["Config"]["Token"] = "another".into();
+    let mut hidden_target = forma("a", 2);
+    hidden_target["Targets"][0]["Discoverable"] = false.into();
     let mut stale = Vec::new();
-    for edited in [forma("a", 1), valued(2, NEW), expiring, rotated] {
+    for edited in [forma("a", 1), valued(2, NEW), expiring, hidden_target] {
         stale.push(save(&world, edited).await);
     }
     let what = DestroySelector::Stack("a".to_owned());

@@ -1,7 +1,7 @@
 //! The reads of data sources that a saved plan repeats before it deletes or replaces anything.
 //!
 //! They are its forma's lookups, and the declared data sources whose values can reach a replacement. Which attributes of a
-//! lookup the forma has used is not known, so all count.
+//! lookup the forma has used is not known, so nearly all count.
 
 use super::LookUp;
 use super::answers::has_changed;
@@ -34,9 +34,16 @@ pub(in crate::forma) struct SavedRead {
 }
 
 impl SavedRead {
+    /// The part of an answer that is compared.
     fn counted(&self, mut values: Json) -> Json {
-        if let (Some(attributes), Some(members)) = (&self.attributes, values.as_object_mut()) {
+        let Some(members) = values.as_object_mut() else { return values };
+        if let Some(attributes) = &self.attributes {
             members.retain(|name, _| attributes.contains(name));
+        }
+        // A source without arguments names the caller, or the target's place, which has a check of its own. A plan is often
+        // applied under another role than it was made with.
+        if self.arguments.as_object().is_none_or(|arguments| arguments.values().all(Json::is_null)) {
+            members.retain(|_, value| !value.is_string() && !value.is_null());
         }
         values
     }
@@ -68,14 +75,15 @@ impl Formae {
             if lookup.kind != LookupKind::Data {
                 continue;
             }
-            let read = SavedRead {
+            let mut read = SavedRead {
                 type_name: lookup.name.clone(),
                 target: question.expose()["target"].clone(),
                 arguments: question.expose()["arguments"].clone(),
                 take_over,
                 attributes: None,
-                values: lookup.values.clone(),
+                values: Json::Null,
             };
+            read.values = read.counted(lookup.values.clone());
             self.present_answer(p, &plan.project, &read).await?;
             reads.push(read);
         }

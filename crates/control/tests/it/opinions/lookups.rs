@@ -287,3 +287,16 @@ async fn a_plan_does_not_save_a_read_that_its_author_may_not_make() {
     let refused = scene.control.formae().seal_plan(&planner, &request).await.unwrap_err();
     assert_eq!(refused.code, WireCode::Forbidden);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_saved_delete_runs_although_a_source_without_arguments_names_another_caller() {
+    let scene = Scene::with(&json!({ "a": {}, "b": {} })).await;
+    let mut removal = forma(&json!({ "a": {} }));
+    removal["Lookups"] = json!([scene.look_up(data("here".into(), json!({}))).await.unwrap()]);
+    removal["LookupQuestions"] = json!([{ "target": "here", "arguments": {} }]);
+    let request = World::reconciling(wire::from_json(removal, &scene.project).unwrap());
+    let (_, text) = scene.control.formae().seal_plan(&scene.admin, &request).await.unwrap();
+    "of another role".clone_into(&mut scene.provider.cloud().region);
+    scene.apply_saved(&text, false).await.unwrap();
+    assert_eq!(scene.writes(), ["delete b"]);
+}
