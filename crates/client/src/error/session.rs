@@ -94,9 +94,10 @@ impl SessionError {
                     .to_owned(),
             ),
             Self::ForeignOperation { operation, environment, .. } => Some(format!(
-                "in that project and with its credentials, repeat the command or run `formwork cancel {operation}{}`; to end \
-                 it from here and leave its objects as they are, run `formwork cancel {operation} --force --yes`",
-                environment.as_ref().map(|name| format!(" --environment {name}")).unwrap_or_default()
+                "in that project and with its credentials, repeat the command or run `{}cancel {operation}`; to end it \
+                 from here and leave its objects as they are, run `formwork cancel {operation} --force --yes`",
+                // The CLI adds its own environment to a command whose name follows `formwork`.
+                environment.as_ref().map(|name| format!("formwork --environment {name} ")).unwrap_or_default()
             )),
             Self::UnconfirmedRollback { operation } => Some(format!(
                 "to delete the objects, run `formwork cancel {operation} --yes`; to keep them, run `formwork cancel \

@@ -105,12 +105,22 @@ fn a_killed_destroy_goes_on_only_in_a_confirmed_destroy() {
 fn a_killed_saved_plan_is_resumed_where_it_ran_but_not_in_another_environment() {
     let world = with_project(World::with_short_deadlines());
     run(&world, "apply net.pkl --environment prod --plan-out net.plan").ok();
-    kill_during(&world, never_arrives(Operation::Create), "apply --plan net.plan --yes");
+    let job = tempfile::tempdir().expect("a directory");
+    std::fs::copy(world.home.path().join("net.plan"), job.path().join("net.plan")).expect("copied");
+    let apply_in_job = || {
+        let mut apply = command(&world, "apply --plan net.plan --yes");
+        apply.current_dir(job.path());
+        apply
+    };
+    let mut child = stalled(&world, never_arrives(Operation::Create), apply_in_job());
+    child.kill().expect("it runs");
+    drop(finish(child));
+    release(&world);
 
     let other = run(&world, "create-memory --name m --environment dev").ok();
-    assert!(other.stderr.contains("is not resumed here"), "{}", other.stderr);
+    assert!(other.stderr.contains("run `formwork --environment prod cancel op_"), "{}", other.stderr);
     assert_eq!(world.names("a"), ["one"]);
-    run(&world, "create-memory --name n").ok();
+    finish(apply_in_job().spawn().expect("it starts")).exits(3);
     assert_eq!(world.names("a"), ["one", "two"]);
 }
 
