@@ -1,6 +1,6 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
 
-use super::formation::{path, taking_over};
+use super::formation::{path, taking_over, warn_of_kept_secrets};
 use super::request::{Body, json_flag, required_template, template};
 use super::template_values::formation_parameters;
 use crate::args::{
@@ -58,6 +58,7 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
         .with("revision", arguments.revision)
         .with("unknown_outcomes", outcomes(&arguments.decisions)?)
         .build();
+    warn_of_kept_secrets(session, arguments, &body).await;
     let query = [DO_NOT_WAIT, taking_over(arguments.take_over)].concat();
     let replans = if arguments.plan_hash.is_some() { NEVER } else { OUTDATED };
     let begun =

@@ -3,14 +3,16 @@
 use super::basics::{borrowed, page_query, print_validation, show};
 use super::request::{Body, required_template, template};
 use super::template_values::formation_parameters;
-use crate::args::{FormationEvents, FormationId, ListFormations, PlanFormation, ValidateFormation};
+use crate::args::{
+    FormationEvents, FormationId, ListFormations, PlanFormation, UpdateFormation, ValidateFormation,
+};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json, plan};
 use formwork_api::view::{Plan, decode};
 use formwork_api::{Client, HttpMethod};
-use formwork_core_model::Severity;
+use formwork_core_model::{DiagnosticCode, Severity};
 use serde_json::Value;
 
 /// Validates a template. An invalid one prints a normal result rather than an error, but sets the exit code.
@@ -62,6 +64,26 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         return Ok(exit);
     }
     Ok(if arguments.detailed_exitcode && changed { Exit::Changes } else { Exit::Done })
+}
+
+/// Warns of the secrets that the revision in an `update` keeps. The response to a deploy has no warnings, so this plans it,
+/// without reads. The update itself reports any error.
+pub(super) async fn warn_of_kept_secrets(session: &Session, arguments: &UpdateFormation, update: &Value) {
+    let Some(revision) = arguments.revision else { return };
+    let body = Body::default()
+        .with("formation_id", Some(arguments.formation.get()))
+        .with("parameters", update.get("parameters").cloned())
+        .with("revision", Some(revision))
+        .with("observe", Some("off"))
+        .build();
+    let query = session.in_environment(taking_over(arguments.take_over));
+    let answer = session.client().request(HttpMethod::Post, "/formations/plan", &query, Some(&body)).await;
+    let Ok(answer) = answer else { return };
+    let Ok(mut planned) = decode::<Plan>(&answer.body.unwrap_or_default()) else { return };
+    planned
+        .warnings
+        .retain(|warning| warning.code.as_deref() == Some(DiagnosticCode::SecretUnavailable.as_str()));
+    error::print_details(&planned.warnings, Severity::Warning, None);
 }
 
 /// The JSON Schema of templates.

@@ -40,6 +40,11 @@ fn a_role_gets_only_the_changes_that_the_plan_shows() {
     assert_ne!(ask("rolpassword"), rotated);
     assert!(declare(json!({ "name": "sent" })).contains("password"));
     assert_eq!(ask("rolpassword"), "");
+
+    declare(json!({ "name": "sent", "password": "canary-three" }));
+    let back = home.run(&["update-formation", "site", "--revision", "4"]).ok().stderr;
+    assert!(back.contains("`Role.password` is not removed"), "{back}");
+    assert_ne!(ask("rolpassword"), "");
 }
 
 #[test]
