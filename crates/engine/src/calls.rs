@@ -377,14 +377,16 @@ impl Calls {
         if let Some((row, refreshed)) = context.row.as_ref().zip(refreshed).filter(|_| exists) {
             self.private.put(row, object, refreshed);
         }
-        let (sent, ignored) = owner.map(|owner| (owner.sent, owner.ignored)).unwrap_or_default();
+        let (sent, echo, ignored) =
+            owner.map(|owner| (owner.sent, owner.echo, owner.ignored)).unwrap_or_default();
         let marks_only_sent = plugin.abilities(&read.type_name).plans || ignored.is_some();
         let sent = sent.unwrap_or_else(Stored::empty_object);
-        let may_omit = sent.as_plain().is_none() && !self.registry.has_complete_reads(&read.type_name);
+        // The read after an unanswered update has other prior properties. Whether its secrets arrived is not known.
+        let may_omit = echo == read.prior && !self.registry.has_complete_reads(&read.type_name);
         let rules = MarkRules {
             sent: marks_only_sent.then_some(&sent),
             ignored: ignored.as_ref(),
-            written: may_omit.then_some(&sent).zip(read.prior.as_ref()),
+            written: may_omit.then_some(&sent).zip(echo.as_ref()),
             baseline: match self.plan.step(read.step).map(|step| &step.guard) {
                 Some(Guard::Unchanged { baseline, .. }) => baseline.as_deref(),
                 _ => None,

@@ -10,6 +10,8 @@ pub(crate) struct OwningRow {
     pub(crate) label: Label,
     /// The properties last sent for the object.
     pub(crate) sent: Option<Stored>,
+    /// The provider's response to them, if they have a secret.
+    pub(crate) echo: Option<Stored>,
     /// The paths that the step's guard leaves out.
     pub(crate) ignored: Option<IgnoredChanges>,
 }
@@ -22,6 +24,7 @@ impl OwningRow {
         };
         let (sent, ignored) =
             (object.map(|it| it.sent.clone()), step.and_then(|it| IgnoredChanges::of_guard(&it.guard)));
-        Self { row: row.id.clone(), label: row.label.clone(), sent, ignored }
+        let echo = object.filter(|object| object.sent.as_plain().is_none()).map(|object| object.echo.clone());
+        Self { row: row.id.clone(), label: row.label.clone(), sent, echo, ignored }
     }
 }

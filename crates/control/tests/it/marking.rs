@@ -215,3 +215,20 @@ async fn a_document_of_literals_is_not_replaced_even_if_its_plugin_does_not_retu
         assert!(world.plans_nothing(declared).await);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_unanswered_change_of_a_secret_that_reads_leave_out_is_sent_again() {
+    let world = world().await;
+    let declared = |token: &str| {
+        let mut declared = forma("a", 1);
+        declared["Resources"][0]["Properties"]["value"] = json!({ "user": "ada", "token": secret(token) });
+        declared
+    };
+    world.apply(declared("the old one")).await.unwrap();
+    world.cloud().objects.get_mut(&NativeId::from("a0")).unwrap()["value"] = json!({ "user": "ada" });
+    world.provider.next(Operation::Update, "a0", How::Hang);
+    let applied = world.control.formae().apply(&world.admin, world.request(declared(TOKEN))).await.unwrap();
+    world.control.operations().wait(&applied.operation.unwrap()).await.unwrap();
+    world.apply(declared(TOKEN)).await.unwrap();
+    assert_eq!(world.live("a0")["value"]["token"], TOKEN);
+}
