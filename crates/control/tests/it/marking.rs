@@ -98,6 +98,9 @@ async fn a_create_only_formula_follows_the_secrecy_of_its_operand_without_a_repl
         };
         for value in [TOKEN.into(), secret(TOKEN), TOKEN.into()] {
             let is_secret = Json::is_object(&value);
+            let planned =
+                world.control.formae().plan(&world.admin, &world.request(declared(value.clone()))).await;
+            assert!(planned.unwrap().changes.iter().all(|change| change.action != "replace"));
             world.apply(declared(value.clone())).await.unwrap();
             assert_eq!(world.provider.calls(Operation::Create), 2, "{term:?} {value}");
             assert_eq!(world.shown_state("a1").await["properties"]["uses"] == mask(), is_secret);

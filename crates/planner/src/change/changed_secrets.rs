@@ -120,13 +120,20 @@ fn add_returned(schema: &Schema, echo: &Stored, observed: &Stored, sent: &Stored
                 changes.insert(outer, true);
             }
             (Visibility::Returned, None | Some(Stored::Plain(Json::Null)))
-                if outer == *path && !omits_secret(observed, path) =>
+                if outer == *path && !omits_secret(observed, path) && !lies_in_secret(observed, path) =>
             {
                 changes.insert(outer, false);
             }
             _ => {}
         }
     });
+}
+
+/// Whether a value on the way to a path is secret as a whole, and so does not show its members.
+fn lies_in_secret(value: &Stored, path: &Path) -> bool {
+    let mut found = false;
+    value.for_each_leaf(&mut |outer, leaf| found |= leaf.digest().is_some() && outer.contains(path));
+    found
 }
 
 fn has_digest(value: Option<Stored>, wanted: &StoredLeaf) -> bool {

@@ -9,18 +9,21 @@ use crate::change::{
     with_values,
 };
 use formwork_core_model::{
-    Diagnostics, Object, Path, Planned, PlannedLeaf, SecretKeeping, Segment, Stored, StoredLeaf, same,
+    Diagnostics, Object, PatchOp, Path, Planned, PlannedLeaf, SecretKeeping, Segment, Stored, StoredLeaf,
+    same,
 };
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-/// The facts about a resource with newly secret values that the resources which refer to it need.
-#[derive(Default)]
+/// The facts about a resource whose values change their secrecy, for the resources that refer to it.
+#[derive(Clone, Default)]
 pub(crate) struct Marking {
     /// The paths that its declaration makes secret, and that its row has in the clear.
     pub(crate) paths: Vec<Path>,
-    /// The properties that keep their values.
-    pub(crate) unchanged: Vec<Arc<str>>,
+    /// The properties that keep their values, as they are declared.
+    pub(crate) unchanged: Vec<(Arc<str>, Planned)>,
+    /// The checksums that an update makes secret, each with the path of its content.
+    pub(crate) checksums: Vec<(Path, Path)>,
 }
 
 impl<'a> Draft<'_, 'a> {
@@ -74,7 +77,7 @@ impl<'a> Draft<'_, 'a> {
             sent = with_fixed_secrecy(case.schema, base, &declared, self.world.request.key)
                 .or(computed.map(|computed| computed.sent));
         }
-        self.note_marking(case, object, &declared);
+        self.note_marking(case, object, &declared, patch);
         let Some(sent) = sent else { return verdict };
         let object = Object { sent, ..object.clone() };
         match case.judge(&Subject { object: &object, ..*subject }, bag) {
@@ -83,20 +86,37 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    fn note_marking(&mut self, case: &Case<'_, 'a>, object: &Object, declared: &Planned) {
-        let paths = newly_secret(&object.sent, declared);
-        if paths.is_empty() {
+    fn note_marking(&mut self, case: &Case<'_, 'a>, object: &Object, declared: &Planned, patch: &[PatchOp]) {
+        if declared.as_plain().is_some() && object.sent.as_plain().is_some() {
             return;
         }
-        let sent = with_declared_secrecy(object, declared, self.world.request.key);
+        let request = self.world.request;
+        let paths = newly_secret(&object.sent, declared);
+        let sent = with_declared_secrecy(object, declared, request.key);
+        if paths.is_empty() && sent.comparable() == object.sent.comparable() {
+            return;
+        }
         let marking = self.consultation.marked.entry(case.index).or_default();
-        marking.paths.extend(paths);
         for (name, value) in declared.members().unwrap_or_default() {
             let both = value.comparable().zip(sent.child(&Segment::Key(Arc::clone(&name))));
             if both.is_some_and(|(value, sent)| same(&value, &sent.comparable())) {
-                marking.unchanged.push(name);
+                marking.unchanged.push((name, value));
             }
         }
+        // A create-only value is only recorded, and so is any that a provider plans. Their checksums stay as they are.
+        let is_updated = |path: &Path| {
+            let mut updates = patch.iter().filter(|change| !change.immutable && !case.node.abilities.plans);
+            paths.contains(path) && updates.any(|change| change.path == *path)
+        };
+        for content in request.hints.contents(&object.type_name) {
+            if let Some(spelling) = content.spelling_paths().into_iter().find(is_updated) {
+                marking.paths.extend(content.checksum_paths());
+                marking
+                    .checksums
+                    .extend(content.checksum_paths().into_iter().map(|sum| (sum, spelling.clone())));
+            }
+        }
+        marking.paths.extend(paths);
     }
 
     /// The object with the declared form of each create-only value that a reference, text or formula still yields; `None` if
@@ -111,9 +131,11 @@ impl<'a> Draft<'_, 'a> {
             return None;
         }
         // The values that this plan conceals are still at hand, so they are resolved as they are stored.
-        let unconcealed = self.consultation.marked.iter().map(|(node, marking)| {
-            (*node, Marking { paths: Vec::new(), unchanged: marking.unchanged.clone() })
-        });
+        let unconcealed = self
+            .consultation
+            .marked
+            .iter()
+            .map(|(node, marking)| (*node, Marking { paths: Vec::new(), ..marking.clone() }));
         let unconcealed: FxHashMap<u32, Marking> = unconcealed.collect();
         let previous = case.object().map(|object| &object.sent);
         let resolver = Resolver {

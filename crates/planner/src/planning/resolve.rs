@@ -337,7 +337,10 @@ impl<'a> Resolver<'_, 'a> {
             return RefValue::Secret(self.part(digest, reference));
         }
         match part {
-            Some(View::Digest(digest)) => match self.sent_in_plaintext(reference, object, digest) {
+            Some(View::Digest(digest)) => match self
+                .sent_in_plaintext(reference, object, digest)
+                .or_else(|| self.unmarked_value(referent, reference, digest))
+            {
                 Some(given) => select(given, reference.json.as_ref()),
                 None => RefValue::Secret(self.part(digest, reference)),
             },

@@ -6,7 +6,7 @@ use crate::change::{Ingredient, Recipe};
 use crate::opinion::overlap;
 use crate::planning::request_index::Referent;
 use formwork_core_model::{
-    Digest, Expr, ExprLeaf, Json, Object, Part, Path, Ref, Segment, Stored, StoredLeaf, digest_of,
+    Digest, Expr, ExprLeaf, Json, Object, Part, Path, Planned, Ref, RefPath, Stored, StoredLeaf, digest_of,
     omits_secret, same, secret_digest_at,
 };
 
@@ -17,11 +17,23 @@ impl Resolver<'_, '_> {
         let Some((path, (object, answered))) = property(reference).zip(self.world.object_of(node)) else {
             return false;
         };
+        let content = marking.checksums.iter().find(|(checksum, _)| *checksum == path);
+        let path = content.map_or(path, |(_, content)| content.clone());
         let [sent, answered] = [&object.sent, answered].map(|value| subtree(value, path.segments()));
-        matches!(path.segments().first(), Some(Segment::Key(name)) if marking.unchanged.contains(name))
+        marking.unchanged.iter().any(|(name, _)| Path::of([name]).contains(&path))
             && sent
                 .zip(answered)
                 .is_some_and(|(sent, answered)| same(&sent.comparable(), &answered.comparable()))
+    }
+
+    /// The plaintext of a referenced secret, if this plan makes it public.
+    pub(super) fn unmarked_value(&self, referent: Referent, reference: &Ref, digest: Digest) -> Option<Json> {
+        let (Referent::Node(node), RefPath::Property(path)) = (referent, &reference.path) else {
+            return None;
+        };
+        let unchanged = self.marked.get(&node)?.unchanged.iter().cloned().collect();
+        let value = Planned::object(unchanged).at(path)?.into_plain()?;
+        (digest_of(self.world.request.key, &value) == digest).then_some(value)
     }
 
     /// The digest that a referenced value will compare as, if this plan makes it secret, or a part of it.
