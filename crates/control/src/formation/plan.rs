@@ -12,7 +12,6 @@ use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::deploy::interrupted_renames::find_aliases;
 use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::kept_secrecy::keep_secrecy;
-use crate::deploy::later_secrets::Moment;
 use crate::deploy::{
     AssessRequest, Clearance, DeniedAction, Effect, Intent, PlanChange, PreparedPlan, Preview, Purpose,
     SavedAt, ShownPlan,
@@ -356,7 +355,7 @@ impl Formations {
         if let Some(record) = input.existing
             && input.template_source == TemplateSource::Revision
         {
-            deleted = self.secrets.earlier_rows(&record.id, Moment::BEGINNING).await?;
+            deleted = self.secrets.earlier_rows(&record.id).await?;
             let mut seen: BTreeSet<_> =
                 rows.iter().filter(|row| row.is_live()).map(|row| row.id.clone()).collect();
             deleted.retain(|row| seen.insert(row.id.clone()));

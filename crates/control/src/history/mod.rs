@@ -12,7 +12,7 @@ pub use filter::HistoryFilter;
 
 use crate::access::operations::may_see_values;
 use crate::deploy::history::{Subject, read_entry};
-use crate::deploy::later_secrets::SecretHistory;
+use crate::deploy::later_secrets::{Scan, SecretHistory};
 use crate::deploy::{Pipeline, StoredSettings};
 use crate::forma::FormaStacks;
 use crate::formation::FormationRecords;
@@ -110,7 +110,7 @@ impl History {
             }
             let mut plan =
                 self.reader.plan(id).await?.ok_or_else(|| ControlError::not_found("Plan", id.as_str()))?;
-            let secrets = self.secrets.conceal_plan(&record, &mut plan).await?;
+            let secrets = self.secrets.conceal_plan(&mut Scan::default(), &record, &mut plan).await?;
             let settings = self.reader.history_of(id, &Subject::Settings(&record.project).key()).await?;
             let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
             let mut changes = self.pipeline.describer.past_changes(&plan, &settings);

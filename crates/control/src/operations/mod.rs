@@ -105,7 +105,7 @@ impl Operations {
         Box::pin(async move {
             let record = self.record(p, id).await?;
             let mut events = self.reader.events(id, after, limit).await?;
-            if events.iter().any(|event| event.failure.is_some()) {
+            if events.iter().any(|event| event.failure.is_some() || event.note.is_some()) {
                 self.secrets.redact_failures(&mut [record], &mut events).await?;
             }
             Ok(events)

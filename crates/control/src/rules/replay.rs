@@ -2,6 +2,7 @@
 
 use super::{Rules, TEST, request};
 use crate::access::operations::{may_see_values, stacks_of};
+use crate::deploy::later_secrets::Scan;
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{Diagnostic, OperationId, OperationRecord, ProjectId, Severity, Timestamp};
 use futures_util::future::BoxFuture;
@@ -74,6 +75,7 @@ impl Rules {
             }
             let rule = self.pipeline.rules.load_rule(name, source).await?;
             let (mut replay, mut before, mut spent) = (Replay::default(), None, Duration::ZERO);
+            let mut scan = Scan::default();
             loop {
                 let batch = self.reader.latest_operations(&project, before, BATCH).await?;
                 let Some((last, _)) = batch.last() else { return Ok(replay) };
@@ -88,7 +90,7 @@ impl Rules {
                     match self.reader.plan(&record.id).await? {
                         Some(mut plan) => {
                             // A rule can quote any value in its message.
-                            self.secrets.conceal_plan(&record, &mut plan).await?;
+                            self.secrets.conceal_plan(&mut scan, &record, &mut plan).await?;
                             replay.add(&record, self.pipeline.rules.replay_rule((name, &*rule), &plan).await);
                         }
                         None => replay.skipped += 1,

@@ -90,14 +90,14 @@ fn template(resources: &[Json]) -> TemplateInput {
     TemplateInput::Json(json!({ "parameters": parameters, "resources": all }))
 }
 
-async fn create(world: &World, template: TemplateInput, on_failure: OnFailure) -> StackId {
+async fn create(world: &World, template: TemplateInput) -> StackId {
     let request = CreateFormation {
         project_id: None,
         name: "shop".to_owned(),
         template,
         metadata: None,
         parameters: None,
-        on_failure,
+        on_failure: OnFailure::Continue,
         options: RequestOptions::default(),
     };
     let created = world.control.formations().create(&world.admin, request).await.unwrap();
@@ -109,7 +109,7 @@ async fn create(world: &World, template: TemplateInput, on_failure: OnFailure) -
 async fn a_revision_neither_shows_nor_restores_a_literal_in_the_clear() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
     let valued = |value: Json| template(&[json!({ "name": "app", "value": value, "uses": "public" })]);
-    let formation = create(&world, valued(TOKEN.into()), OnFailure::Continue).await;
+    let formation = create(&world, valued(TOKEN.into())).await;
     let update = async |template, revision| {
         let request = UpdateFormation {
             template,
@@ -142,19 +142,26 @@ async fn a_revision_neither_shows_nor_restores_a_literal_in_the_clear() {
 async fn discovery_conceals_the_secret_of_an_import_that_a_rollback_released() {
     let world = World::with(Cloud::default(), forma("a", 0)).await;
     world.put("app", "before");
-    let app = json!({ "name": "app", "uses": { "param": "Key" } });
+    let app = json!({ "name": "app", "value": "before", "uses": { "param": "Key" } });
     let TemplateInput::Json(mut declared) =
         template(&[app, json!({ "name": "late", "uses": { "ref": "app" } })])
     else {
         panic!("it is JSON")
     };
     declared["resources"]["app"]["import"] = "app".into();
-    world.provider.next(
-        Operation::Create,
-        "late",
-        How::Refuse(OperationErrorCode::InvalidRequest, "no".into()),
-    );
-    create(&world, TemplateInput::Json(declared), OnFailure::RollBack).await;
+    let refusal = How::Refuse(OperationErrorCode::InvalidRequest, "no".into());
+    world.provider.next(Operation::Create, "late", refusal);
+    let formation = create(&world, template(&[])).await;
+    let request = UpdateFormation {
+        template: Some(TemplateInput::Json(declared)),
+        revision: None,
+        metadata: None,
+        parameters: None,
+        on_failure: OnFailure::RollBack,
+        options: RequestOptions::default(),
+    };
+    let updated = world.control.formations().update(&world.admin, &formation, request).await.unwrap();
+    world.control.operations().wait(&updated.operation).await.unwrap();
     assert_eq!(world.live("app")["uses"], "rotated at once");
     let found = world.control.discovery().discover(&world.admin, None, None).await.unwrap().found;
     assert_eq!(found.iter().map(|object| &object.properties["uses"]).collect::<Vec<_>>(), [&mask()]);

@@ -5,6 +5,7 @@
 
 mod about;
 mod earlier;
+mod new_secrets;
 mod notes;
 mod properties;
 mod variables;
@@ -12,6 +13,7 @@ mod variables;
 pub(crate) use about::person_of;
 pub use about::{Provenance, StartedIn};
 pub(crate) use earlier::EarlierRows;
+pub(crate) use new_secrets::NewSecrets;
 pub(crate) use notes::{Line, Notes};
 pub(crate) use properties::{Creation, PropertyEntry, leaves, member};
 pub(crate) use variables::{Literals, shown_variables};
@@ -34,6 +36,8 @@ pub(crate) enum Subject<'a> {
     Settings(&'a ProjectId),
     /// The [`EarlierRows`] of a stack.
     Earlier(&'a StackId),
+    /// The [`NewSecrets`] of a stack, if there are any.
+    Secrets(&'a StackId),
     /// A [`Creation`] of a row's object.
     Created(&'a RowId),
     /// An empty mark for any other change of a row.
@@ -48,6 +52,7 @@ impl Subject<'_> {
             Self::About(project) => HistoryKey::new("about", project.as_str(), ""),
             Self::Settings(project) => HistoryKey::new("settings", project.as_str(), ""),
             Self::Earlier(stack) => HistoryKey::new("earlier", stack.as_str(), ""),
+            Self::Secrets(stack) => HistoryKey::new("secrets", stack.as_str(), ""),
             Self::Created(row) => HistoryKey::new("created", row.as_str(), ""),
             Self::Changed(row) => HistoryKey::new("changed", row.as_str(), ""),
             Self::Property(row, path) => HistoryKey::new("property", row.as_str(), &path.pointer()),
@@ -101,6 +106,10 @@ impl Starter {
         let touched = touched(prepared, minted);
         for stack in &plan.stacks {
             entries.push(Subject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));
+            let secrets = NewSecrets::of(&stack.id, &touched);
+            if !secrets.digests.is_empty() {
+                entries.push(Subject::Secrets(&stack.id).entry(&secrets));
+            }
         }
         let recreated = super::assess::relabelled::recreated(prepared);
         for row in &touched {

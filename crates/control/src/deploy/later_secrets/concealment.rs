@@ -14,7 +14,7 @@ const SHORTEST_TRACED: usize = 6;
 const PLACEHOLDERS: [&str; 6] = ["no_echo", "$secret", "$unknown", "ref", "ref_attr", "param"];
 
 /// The facts about secrets in the states of some rows.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct SecretRows {
     paths: HashMap<RowId, BTreeSet<Path>>,
     /// The rows that have had each label, with their stacks.
@@ -72,6 +72,11 @@ impl LaterSecrets {
         rows.digests.dedup();
         let recogniser = Recogniser::new(rows.digests.clone(), key);
         Self { rows, recogniser, key: key.clone(), plaintexts: BTreeSet::new() }
+    }
+
+    /// Those of which only the digests are known.
+    pub(super) fn of_recogniser(recogniser: Recogniser, key: &InstanceKey) -> Self {
+        Self { recogniser, ..Self::new(SecretRows::default(), key) }
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -8,14 +8,17 @@ mod plans;
 
 pub(crate) use concealment::LaterSecrets;
 
-use super::history::{EarlierRows, Subject, read_entry};
+use super::history::{EarlierRows, NewSecrets, Subject, read_entry};
 use crate::services::Services;
 use crate::{ControlError, TypeCatalog};
 use formwork_core_model::{
-    Event, Failure, InstanceKey, OperationId, OperationRecord, Row, StackId, Timestamp, is_target_stack,
+    Event, Failure, InstanceKey, OperationId, OperationRecord, Row, RowId, StackId, Timestamp,
+    is_target_stack,
 };
-use formwork_store_core::Reader;
-use std::collections::{BTreeSet, HashSet, VecDeque};
+use formwork_engine::Recogniser;
+use formwork_store_core::{HistoryKey, Reader};
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 /// The number of entries that one query reads.
@@ -31,12 +34,27 @@ pub(crate) struct Moment<'a> {
 }
 
 impl<'a> Moment<'a> {
-    /// The time before all operations.
-    pub(crate) const BEGINNING: Self = Self { operation: None, at: Timestamp(0) };
-
     pub(crate) fn of(record: &'a OperationRecord) -> Self {
         Self { operation: Some(&record.id), at: record.started_at }
     }
+}
+
+/// The part of the history that a request has read. One that goes from newer records to older ones reads nothing twice.
+#[derive(Default)]
+pub(crate) struct Scan {
+    rows: concealment::SecretRows,
+    /// By stack, and by whether the values of its secrets are looked for.
+    stacks: HashMap<(StackId, bool), Progress>,
+    /// The rows that have left their stacks.
+    departed: HashSet<RowId>,
+}
+
+/// The part of one stack's history that was read.
+#[derive(Default)]
+struct Progress {
+    present: HashSet<RowId>,
+    /// The number of the oldest operation.
+    before: Option<u64>,
 }
 
 /// Finds the secrets that resources have had since some moment.
@@ -58,31 +76,35 @@ impl SecretHistory {
         stacks: &[StackId],
         moment: Moment<'_>,
     ) -> Result<LaterSecrets, ControlError> {
-        self.with_paths_of(stacks, &BTreeSet::new(), moment).await
+        self.with_paths_of(&mut Scan::default(), stacks, &BTreeSet::new(), moment).await
     }
 
     /// The same, with the paths of the secrets in `other` stacks. Their values are not looked for, because a reader could
     /// test guesses at them that way. Nor are those of targets, which all stacks share.
     async fn with_paths_of(
         &self,
+        scan: &mut Scan,
         stacks: &[StackId],
         other: &BTreeSet<StackId>,
         moment: Moment<'_>,
     ) -> Result<LaterSecrets, ControlError> {
-        let mut rows = concealment::SecretRows::default();
+        let Scan { rows, stacks: read, departed } = scan;
         let mut pending: VecDeque<StackId> = stacks.iter().chain(other).cloned().collect();
-        let mut read = HashSet::new();
-        let mut departed = HashSet::new();
+        let mut visited = HashSet::new();
         while let Some(stack) = pending.pop_front() {
-            if !read.insert(stack.clone()) {
+            if !visited.insert(stack.clone()) {
                 continue;
             }
             let is_own = stacks.contains(&stack) && !is_target_stack(&stack);
-            let present = self.reader.rows(&stack).await?;
-            let earlier = self.earlier_rows(&stack, moment).await?;
-            let staying: HashSet<_> = present.iter().map(|row| &row.id).collect();
-            for row in earlier.iter().filter(|row| is_own && !staying.contains(&row.id)) {
-                if departed.insert(row.id.clone()) {
+            let is_new = !read.contains_key(&(stack.clone(), is_own));
+            let present = if is_new { self.reader.rows(&stack).await? } else { Vec::new() };
+            let progress = read.entry((stack.clone(), is_own)).or_default();
+            progress.present.extend(present.iter().map(|row| row.id.clone()));
+            let entries: Vec<EarlierRows> =
+                self.entries(&Subject::Earlier(&stack).key(), moment, &mut progress.before).await?;
+            let earlier: Vec<Row> = entries.into_iter().flat_map(|entry| entry.rows).collect();
+            for row in &earlier {
+                if is_own && !progress.present.contains(&row.id) && departed.insert(row.id.clone()) {
                     pending.extend(self.reader.row(&row.id).await?.map(|moved| moved.stack));
                 }
             }
@@ -96,51 +118,84 @@ impl SecretHistory {
                 rows.add_public_values(row);
             }
         }
-        Ok(LaterSecrets::new(rows, &self.key))
+        Ok(LaterSecrets::new(rows.clone(), &self.key))
     }
 
-    /// The rows of a stack as each operation after a moment found them, the latest first.
-    pub(crate) async fn earlier_rows(
+    /// The rows of a stack as each of its operations found them, the latest first.
+    pub(crate) async fn earlier_rows(&self, stack: &StackId) -> Result<Vec<Row>, ControlError> {
+        let beginning = Moment { operation: None, at: Timestamp(0) };
+        let entries: Vec<EarlierRows> =
+            self.entries(&Subject::Earlier(stack).key(), beginning, &mut None).await?;
+        Ok(entries.into_iter().flat_map(|entry| entry.rows).collect())
+    }
+
+    /// The entries of the operations after a moment, the latest first. `before` is the number of the last one that was read.
+    async fn entries<T: DeserializeOwned>(
         &self,
-        stack: &StackId,
+        key: &HistoryKey,
         moment: Moment<'_>,
-    ) -> Result<Vec<Row>, ControlError> {
-        let key = Subject::Earlier(stack).key();
-        let mut rows = Vec::new();
-        let mut before = None;
+        before: &mut Option<u64>,
+    ) -> Result<Vec<T>, ControlError> {
+        let mut entries = Vec::new();
         loop {
-            let batch = self.reader.history(&key, before, BATCH).await?;
-            let Some(last) = batch.last() else { return Ok(rows) };
-            before = Some(last.number);
+            let batch = self.reader.history(key, *before, BATCH).await?;
+            if batch.is_empty() {
+                return Ok(entries);
+            }
             for entry in batch {
                 // The damaged record of another operation must not hide this one.
                 if entry
                     .operation
                     .is_ok_and(|record| Some(&record.id) == moment.operation || record.started_at < moment.at)
                 {
-                    return Ok(rows);
+                    return Ok(entries);
                 }
-                rows.extend(read_entry::<EarlierRows>(entry.body).unwrap_or_default().rows);
+                *before = Some(entry.number);
+                entries.extend(read_entry::<T>(entry.body).ok());
             }
         }
     }
 
-    /// Redacts the failures of finished operations, and of their events. A provider's message may quote a value.
+    /// Redacts the failures of finished operations, and their events. A provider's message may quote a value.
     pub(crate) async fn redact_failures(
         &self,
         records: &mut [OperationRecord],
         events: &mut [Event],
     ) -> Result<(), ControlError> {
         let has_failed_step = events.iter().any(|event| event.failure.is_some());
-        let has_failed = |record: &&OperationRecord| {
-            record.status.is_final() && (has_failed_step || record.failure.is_some())
-        };
-        let Some(oldest) = records.iter().filter(has_failed).min_by_key(|record| record.started_at) else {
+        let mut failed = Vec::new();
+        for record in &*records {
+            if record.status.is_final() && (has_failed_step || record.failure.is_some()) {
+                failed.push(record);
+            }
+        }
+        let Some(oldest) = failed.iter().min_by_key(|record| record.started_at) else { return Ok(()) };
+        let moment = Moment::of(oldest);
+        let stacks: BTreeSet<StackId> = failed.iter().flat_map(|record| record.stacks.clone()).collect();
+        let mut digests = Vec::new();
+        for stack in &stacks {
+            let entries: Vec<NewSecrets> =
+                self.entries(&Subject::Secrets(stack).key(), moment, &mut None).await?;
+            digests.extend(entries.into_iter().flat_map(|entry| entry.digests));
+        }
+        // Rows are read only for a message that quotes a later secret, which few do.
+        let recogniser = Recogniser::new(digests, &self.key);
+        let is_quoted = |text: &str| !recogniser.secrets_in(text).is_empty();
+        let has_quote =
+            |failure: Option<&Failure>| failure.is_some_and(|failure| is_quoted(&failure.message));
+        if !failed.iter().any(|record| has_quote(record.failure.as_ref()))
+            && !events.iter().any(|event| {
+                has_quote(event.failure.as_ref()) || event.note.as_deref().is_some_and(is_quoted)
+            })
+        {
             return Ok(());
-        };
-        let stacks: Vec<StackId> =
-            records.iter().filter(has_failed).flat_map(|record| record.stacks.clone()).collect();
-        let secrets = self.since(&stacks, Moment::of(oldest)).await?;
+        }
+        // A stack that cannot be read must not fail a list, so none of its values then counts as public.
+        let found = self.since(&Vec::from_iter(stacks), moment).await;
+        let secrets = found.unwrap_or_else(|_| LaterSecrets::of_recogniser(recogniser, &self.key));
+        for note in events.iter_mut().filter_map(|event| event.note.as_mut()) {
+            secrets.redact(note);
+        }
         let of_records = records.iter_mut().filter_map(|record| record.failure.as_mut());
         let of_events = events.iter_mut().filter_map(|event| event.failure.as_mut());
         for Failure { message, meta, .. } in of_records.chain(of_events) {

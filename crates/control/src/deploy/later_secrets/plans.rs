@@ -1,6 +1,6 @@
 //! Conceals the later secrets in the plan of a past operation.
 
-use super::{LaterSecrets, Moment, SecretHistory};
+use super::{LaterSecrets, Moment, Scan, SecretHistory};
 use crate::ControlError;
 use formwork_core_model::{
     BoundRef, InputLeaf, InputPart, Inputs, OperationRecord, Patch, Path, Plan, Planned, PlannedLeaf,
@@ -14,6 +14,7 @@ impl SecretHistory {
     /// Conceals the later secrets in an operation's plan, and returns them. The plan is then fit to be shown, not to be run.
     pub(crate) async fn conceal_plan(
         &self,
+        scan: &mut Scan,
         record: &OperationRecord,
         plan: &mut Arc<Plan>,
     ) -> Result<LaterSecrets, ControlError> {
@@ -24,7 +25,7 @@ impl SecretHistory {
         for row in foreign {
             other.extend(self.reader.row(row).await?.map(|row| row.stack));
         }
-        let mut secrets = self.with_paths_of(&record.stacks, &other, Moment::of(record)).await?;
+        let mut secrets = self.with_paths_of(scan, &record.stacks, &other, Moment::of(record)).await?;
         if secrets.is_empty() {
             return Ok(secrets);
         }

@@ -1,0 +1,36 @@
+//! The secrets that an operation brings into a stack. With them, an old message is checked without reading any row.
+
+use super::Touched;
+use formwork_core_model::{Digest, PlannedLeaf, StackId};
+use serde::{Deserialize, Serialize};
+
+/// The digests of the declared secrets that their rows did not have.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct NewSecrets {
+    pub(crate) digests: Vec<Digest>,
+}
+
+impl NewSecrets {
+    pub(super) fn of(stack: &StackId, touched: &[Touched<'_>]) -> Self {
+        let mut digests = Vec::new();
+        for Touched { row, steps, .. } in touched {
+            let mut known = Vec::new();
+            if let Some(object) = row.and_then(|row| row.current.as_ref()) {
+                object.sent.for_each_leaf(&mut |_, leaf| known.extend(leaf.digest()));
+            }
+            for declared in
+                steps.iter().filter(|step| step.stack == *stack).filter_map(|step| step.after.as_ref())
+            {
+                declared.for_each_leaf(&mut |_, leaf| {
+                    if let PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) = leaf
+                        && !known.contains(digest)
+                    {
+                        digests.push(*digest);
+                    }
+                });
+            }
+        }
+        Self { digests }
+    }
+}
