@@ -45,7 +45,8 @@ impl Aws {
         for key in elements(&self.at(place).s3(&format!("GET /{bucket}"))?, "Key") {
             let response = self.at(place).s3(&format!("GET /{bucket}/{key}"))?;
             let content = body(&response);
-            let agrees = response.to_lowercase().contains(&format!("x-amz-meta-value: {content}\r\n"));
+            let header = format!("x-amz-meta-value: {content}\r\n");
+            let agrees = response.to_lowercase().contains(&header.to_lowercase());
             let history = self.at(place).s3(&format!("GET /{bucket}?versions&prefix={key}"))?;
             let is_own = |entry: &&str| first(entry, "Key") == key;
             let mut grants = String::new();
