@@ -8,17 +8,12 @@ use crate::object::{ImportKey, Stored};
 use crate::state_file::{DELEGATED_KEY, PUBLIC_WORDS_KEY};
 use crate::value::Value;
 use crate::value::properties::{View, render};
-use formwork_model::module_call::is_state_only;
 use formwork_model::{Json, Secret};
-use formwork_plugin::{CallContext, ImportRequest, ImportSource, Imported};
+use formwork_plugin::{ImportRequest, ImportSource, Imported};
 use formwork_secret::hex;
 
 impl Bridge {
-    pub(super) async fn import_object(
-        &self,
-        context: &CallContext,
-        request: &ImportRequest,
-    ) -> Result<Option<Imported>, Failure> {
+    pub(super) async fn import_object(&self, request: &ImportRequest) -> Result<Option<Imported>, Failure> {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         let schema = &session.kind.schema;
         let (key, stored) = match &request.source {
@@ -42,11 +37,7 @@ impl Bridge {
         let Some(object) = found else { return Ok(None) };
         let native_id = match &request.source {
             ImportSource::Known { native_id, .. } => native_id.clone(),
-            source => {
-                // An object that exists only in a state belongs to the resource that imports it, however many look alike.
-                let importer = is_state_only(&session.kind.name).then_some(context);
-                session.native_id(&object, &self.fingerprint(source, importer)?)
-            }
+            source => session.native_id(&object, &self.fingerprint(source)?),
         };
         let properties = session.properties(&object, View::Redacted).json;
         let mut imported = Imported::new(native_id, properties, Some(session.private(&object)));
@@ -78,9 +69,8 @@ impl Bridge {
         Ok(Some(imported))
     }
 
-    /// A digest that is the same whenever one source is imported, by any resource or by that of `importer`. It is keyed,
-    /// since a state holds secrets, and so may an id.
-    fn fingerprint(&self, source: &ImportSource, importer: Option<&CallContext>) -> Result<String, Failure> {
+    /// A digest that is the same whenever one source is imported. It is keyed, since a state holds secrets, and so may an id.
+    fn fingerprint(&self, source: &ImportSource) -> Result<String, Failure> {
         let text = Secret::new(match source {
             ImportSource::Id(id) => id.clone(),
             ImportSource::Identity(identity) => identity.to_string(),
@@ -94,11 +84,6 @@ impl Bridge {
             _ => String::new(),
         });
         let receipts = self.receipts().map_err(|error| Failure::Unavailable(error.to_string()))?;
-        let mut parts: Vec<&[u8]> = vec![b"import", text.expose().as_bytes()];
-        if let Some(context) = importer {
-            parts.extend(context.stack.iter().map(|stack| stack.as_str().as_bytes()));
-            parts.extend(context.label.iter().map(|label| label.as_str().as_bytes()));
-        }
-        Ok(hex(&receipts.key.token(&parts)))
+        Ok(hex(&receipts.key.token(&[b"import", text.expose().as_bytes()])))
     }
 }

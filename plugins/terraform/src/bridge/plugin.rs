@@ -206,8 +206,8 @@ impl ResourcePlugin for Bridge {
         }
     }
 
-    async fn import(&self, context: &CallContext, request: ImportRequest) -> Answer<Option<Imported>> {
-        Ok(self.import_object(context, &request).await?)
+    async fn import(&self, _: &CallContext, request: ImportRequest) -> Answer<Option<Imported>> {
+        Ok(self.import_object(&request).await?)
     }
 
     async fn read_data(&self, _: &CallContext, request: DataRequest) -> Answer<DataResult> {

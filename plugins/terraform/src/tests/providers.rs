@@ -2,7 +2,7 @@
 
 use super::support::{Rig, Row, context, message, paths};
 use formwork_model::{OperationErrorCode, Path, Secret};
-use formwork_plugin::{EXISTED, ImportRequest, ImportSource, ResourcePlugin};
+use formwork_plugin::{EXISTED, ImportSource, ResourcePlugin};
 use formwork_rig::{Cluster, forward_to};
 use formwork_store::testing::TestPostgres;
 use serde_json::json;
@@ -83,22 +83,6 @@ async fn an_old_state_is_upgraded_and_a_newer_one_refused() {
     assert_eq!(rig.plan(&other_build, &json!({"length": 8})).await.changes, []);
     let error = rig.import(PASSWORD, instance(99)).await.expect_err("too new").to_string();
     assert!(error.contains("has schema version 99") && error.contains("provider upgrade"), "{error}");
-    rig.bridge.shut_down().await;
-}
-
-#[tokio::test]
-async fn each_resource_that_imports_a_state_only_object_gets_its_own() {
-    let Some(rig) = Rig::real("random", &[], json!({})).await else { return };
-    let import = async |label: &str| {
-        let mut context = context(0, 1);
-        context.label = Some(label.into());
-        let request =
-            ImportRequest::new(PASSWORD.into(), rig.config(), ImportSource::Id("hunter22".to_owned()));
-        rig.bridge.import(&context, request).await.expect("an answer").expect("an object").native_id
-    };
-    let first = import("first").await;
-    assert_eq!(first, import("first").await);
-    assert_ne!(first, import("second").await);
     rig.bridge.shut_down().await;
 }
 
