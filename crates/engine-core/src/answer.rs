@@ -47,7 +47,23 @@ impl Operation {
 
     fn class(&self, key: Key, answer: &Answer) -> Class {
         let Some(capabilities) = self.called_capabilities(key) else { return Class::Ambiguous };
-        classify(self.kind(key), self.follows_unknown(key), answer, capabilities)
+        let after_unknown = self.follows_unknown(key) && !self.names_replaced_object(key, answer);
+        classify(self.kind(key), after_unknown, answer, capabilities)
+    }
+
+    /// Whether a create with a token was rejected because of the object that it is to replace. No earlier attempt can then
+    /// have created anything.
+    fn names_replaced_object(&self, key: Key, answer: &Answer) -> bool {
+        let Answer::Failure { code: Code::AlreadyExists, native_id: Some(named), .. } = answer else {
+            return false;
+        };
+        let old = self.row_of(key.step).and_then(|row| row.current.as_ref());
+        self.intent(key).zip(old).is_some_and(|(intent, old)| {
+            intent.lookup == Lookup::Token
+                && old.native_id == *named
+                && old.type_name == intent.type_name
+                && old.target.name == intent.target.name
+        })
     }
 
     /// Whether the current attempt follows one whose outcome was unknown. For an earlier operation, only the
@@ -137,7 +153,8 @@ impl Operation {
 
     /// Whether a replacement failed with `ALREADY_EXISTS`, and the plan has a fallback step for that.
     fn has_collision_fallback(&self, key: Key, answer: &Answer) -> bool {
-        let in_doubt = self.facts.track(key).is_some_and(|track| track.in_doubt);
+        let in_doubt = self.facts.track(key).is_some_and(|track| track.in_doubt)
+            && !self.names_replaced_object(key, answer);
         let is_fallback = |step: &Step| step.when == Condition::Collided(key.step);
         code_of(answer) == Some(Code::AlreadyExists) && !in_doubt && self.plan.steps.iter().any(is_fallback)
     }

@@ -231,9 +231,18 @@ impl ResourcePlugin for KubernetesPlugin {
             calls::helm::settle(&session, &mut declared).await?;
             calls::preflight(&session, request.target_config.expose(), declared.identity.of, sent).await?;
             let live = calls::create(&session, context, &mut declared).await;
-            let live = live.map_err(|failure| failure.shown(&declared.secrets))?;
             let identity = &declared.identity;
-            Ok(self.waits.written(Operation::Create, (identity.native_id(), identity), sent, &live))
+            match live.map_err(|failure| failure.shown(&declared.secrets)) {
+                Ok(live) => {
+                    Ok(self.waits.written(Operation::Create, (identity.native_id(), identity), sent, &live))
+                }
+                // The id lets the engine recognise the object that the create was to replace.
+                Err(failure) if failure.cause == Cause::Exists => Ok(ProgressResult {
+                    native_id: Some(identity.native_id()),
+                    ..ProgressResult::failure(Operation::Create, failure.code(), failure.message)
+                }),
+                Err(failure) => Err(failure),
+            }
         };
         progress(Operation::Create, created.await)
     }

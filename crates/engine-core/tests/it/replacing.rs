@@ -176,6 +176,19 @@ fn a_new_object_that_exists_already_lets_the_old_one_go_first() {
 }
 
 #[test]
+fn a_repeated_create_that_meets_the_old_object_has_collided_too() {
+    let mut world = World::new();
+    create_first(&mut world);
+    let replies = [Reply::Lost, Reply::FailLeaving(Code::AlreadyExists, "a-0")];
+    let provider = Provider::of(&world).on("a", "create", &replies);
+    // Without a baseline the guard does not read the object, which the reply overwrites.
+    world.steps[1].guard = world.guard(&world.steps[1].row, false);
+    let run = world.run(provider);
+    assert_eq!(run.status(), (OperationStatus::Succeeded, None));
+    assert_eq!(run.provider.log, ["delete a-0", "create a-1"]);
+}
+
+#[test]
 fn a_new_object_that_can_be_made_comes_first_and_nothing_else_is_done() {
     let mut world = World::new();
     create_first(&mut world);

@@ -31,7 +31,7 @@ async fn a_create_takes_over_only_its_own_earlier_attempt(fixture: &Fixture) {
     for token in [Some(ClientToken([2; 32])), None] {
         let result = calls.create(&second, token).await.unwrap().result;
         assert_fails(&result, Code::AlreadyExists, "already exists");
-        assert_eq!(result.native_id, None, "the engine deletes what a failed create names");
+        assert_eq!(result.native_id, made.native_id);
     }
     assert_eq!(fixture.get("configmap/a")["data"], json!({"by": "1"}));
 }
