@@ -27,7 +27,7 @@ pub use play::Report;
 /// The providers of every sequence.
 const PROVIDERS: [&str; 3] = ["local", "random", "tls"];
 /// One seed in so many also uses the AWS provider, which takes ten times as long.
-const AWS_EVERY: u64 = 5;
+const AWS_EVERY: u64 = 10;
 
 /// The settings for sequences that share installed plugins.
 #[derive(Clone, Copy, Debug)]
