@@ -119,7 +119,11 @@ impl Writer {
                 resource.retyped = retyped;
                 let described = format!("manage the object of `{}` with another type", resource.label);
                 self.say(described);
-                self.run(Command::Apply);
+                if retyped && !backend.overwrites_on_create() {
+                    self.predict(Command::Apply, Expected::Refused(Refusal::NameTaken));
+                } else {
+                    self.run(Command::Apply);
+                }
             }
             return Some(());
         }

@@ -40,6 +40,11 @@ impl Backend {
         matches!(self, Self::Kubernetes | Self::Aws)
     }
 
+    /// Whether the create of an object that exists succeeds.
+    pub(crate) fn overwrites_on_create(self) -> bool {
+        self == Self::Aws
+    }
+
     /// Whether a new name keeps the object.
     pub(crate) fn renames_in_place(self, name: Name) -> bool {
         self == Self::Postgres && name.container().is_some()

@@ -62,13 +62,19 @@ pub(crate) enum Refusal {
     Outdated,
     /// It would change an object or a target of the other environment.
     OtherEnvironment,
+    /// It would create an object that exists, which its back end rejects.
+    NameTaken,
 }
 
 impl Refusal {
     /// The exit codes that report it. At the wrong place 3 is an error, because it suggests `--force`.
     pub(crate) fn exit_codes(self) -> &'static [i32] {
         match self {
-            Self::WrongPlace | Self::Contents | Self::Protected | Self::OtherEnvironment => &[1],
+            Self::WrongPlace
+            | Self::Contents
+            | Self::Protected
+            | Self::OtherEnvironment
+            | Self::NameTaken => &[1],
             Self::Unreadable => &[1, 3],
             Self::Drift | Self::Outdated => &[3],
         }
