@@ -1,16 +1,19 @@
 //! Handles the result of a read that precedes or replaces a call.
 
-use crate::durable_state::Key;
+use crate::durable_state::{End, Key};
 use crate::live::State;
 use crate::operation::Operation;
 use crate::step::{adopted, drifted};
 use crate::step_properties::Prepared;
 use crate::{Act, ReadAnswer, Timer, TimerKey};
 use formwork_core_model::{
-    Action, Attempt, Entry, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Plan,
+    Action, Attempt, Entry, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Path, Plan,
     RetryRule, Step, StepId, Stored, Timestamp, WireCode,
 };
 use std::sync::Arc;
+
+/// The output by which a plugin says that its create took over an object.
+const EXISTED: &str = "$existed";
 
 impl Operation {
     pub(crate) fn on_read(&mut self, now: Timestamp, step: StepId, answer: ReadAnswer) {
@@ -116,6 +119,9 @@ impl Operation {
         if self.is_idle(step, &prepared) {
             return self.settle(now, Key::forward(step.id), Outcome::NoOp);
         }
+        if step.action == Action::Replace && self.has_overwritten_beside(step) {
+            return self.arrange(now, plan, step, prepared);
+        }
         let outcome = match (&step.action, self.doomed(step)) {
             (Action::Delete { .. } | Action::Cleanup { .. }, Some(native_id)) => {
                 return self.settle_not_found(now, step.id, native_id);
@@ -129,6 +135,22 @@ impl Operation {
             _ => Outcome::Failed { failure: drifted(step, "it was deleted outside Formwork") },
         };
         self.settle(now, Key::forward(step.id), outcome);
+    }
+
+    /// Whether this operation has overwritten an object at a step's target. A create may take the name that a create-first
+    /// replacement gives up, and its old object is then gone without any drift.
+    fn has_overwritten_beside(&self, step: &Step) -> bool {
+        let has_overwritten = |other: &Step| {
+            let ending = self.facts.steps.get(other.id.index()).and_then(|facts| facts.forward.ending());
+            let object = self.row_for(&other.row).and_then(|row| row.current.as_ref());
+            ending.is_some_and(|ending| ending.how == End::Present)
+                && object.and_then(|object| object.echo.at(&Path::of([EXISTED])))
+                    == Some(Stored::Plain(true.into()))
+        };
+        let creates_beside = |other: &&Step| {
+            matches!(other.action, Action::Create | Action::Replace) && other.target.name == step.target.name
+        };
+        self.plan.steps.iter().filter(creates_beside).any(has_overwritten)
     }
 
     /// Ends a delete or a cleanup whose object was gone already.

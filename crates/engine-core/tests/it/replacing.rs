@@ -189,6 +189,22 @@ fn a_repeated_create_that_meets_the_old_object_has_collided_too() {
 }
 
 #[test]
+fn a_replacement_goes_on_without_its_old_object_only_if_a_create_has_overwritten_one() {
+    for (existed, status) in [(true, OperationStatus::Succeeded), (false, OperationStatus::Failed)] {
+        let mut world = World::new();
+        let row = world.existing("a", json!({"size": 1}));
+        let guard = world.guard(&row, true);
+        world.create("heir", &[]).inputs = Some(Inputs::Plain(json!({"$existed": existed})));
+        let step = world.add("a", row, Action::Replace, &[0]);
+        step.inputs = Some(Inputs::Plain(json!({"size": 2})));
+        step.guard = guard;
+        let mut provider = Provider::of(&world);
+        provider.objects.remove("a-0");
+        assert_eq!(world.run(provider).status().0, status);
+    }
+}
+
+#[test]
 fn a_new_object_that_can_be_made_comes_first_and_nothing_else_is_done() {
     let mut world = World::new();
     create_first(&mut world);
