@@ -17,11 +17,21 @@ pub use formwork_model::module_call::{
     APPROVED, DECIDED, Decided, InnerAction, OUTPUTS, RESOURCES, UNSAVED, inner_path, is_action, type_in,
 };
 
-use crate::{Plan, TypeAbilities, TypeName};
+use crate::{Object, Path, Plan, TypeAbilities, TypeName};
+
+/// The property that a plugin reports as `true` for a group whose plan follows from its declaration and its objects alone.
+const SELF_CONTAINED: &str = "$selfContained";
 
 /// Whether the resources of a type are groups. Pass the default abilities for a type whose plugin is missing.
 pub fn is_group(type_name: &TypeName, abilities: TypeAbilities) -> bool {
     abilities.plans && abilities.groups_objects || released::is_implied_group(type_name)
+}
+
+/// Whether a group can have changes although neither its declaration nor its objects have, as when it has data sources or
+/// reads files or the clock. That is assumed unless its plugin's latest answer denies it.
+pub fn depends_on_outside(object: &Object) -> bool {
+    let latest = object.observed.as_ref().map_or(&object.echo, |(properties, _)| properties);
+    latest.at(&Path::of([SELF_CONTAINED])).is_none_or(|mark| mark.masked() != true)
 }
 
 impl Plan {

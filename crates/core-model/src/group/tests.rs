@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
     Action, Json, OperationKind, PLAN_FORMAT, Patch, PatchOp, Path, PinnedType, Planned, PlannedLeaf, Schema,
-    Segment, Step, TargetRev, TypeCapabilities, TypeRules,
+    Segment, Step, Stored, TargetRev, TypeCapabilities, TypeRules,
 };
 use formwork_model::module_call::MODULE_TYPE;
 use serde_json::json;
@@ -127,4 +127,28 @@ fn a_new_group_may_create_any_object_only_if_it_was_not_planned() {
     assert_eq!(GroupChanges::decode(&unplanned).approved(), None);
     let planned = step(&Action::Create, vec![(&["$planned"], json!(true).into())]);
     assert_eq!(GroupChanges::decode(&planned).approved(), Some(Vec::new()));
+}
+
+#[test]
+fn a_group_depends_on_the_outside_unless_its_latest_answer_denies_it() {
+    let marked = json!({ RESOURCES: {}, "$selfContained": true });
+    let unmarked = json!({ RESOURCES: {} });
+    let depends = |echo: &Json, observed: Option<&Json>| {
+        depends_on_outside(&Object {
+            native_id: crate::NativeId::new("group"),
+            type_name: BUNDLE.into(),
+            target: TargetRev::default(),
+            deletion_policy: crate::DeletionPolicy::default(),
+            sent: Stored::Plain(json!({})),
+            echo: Stored::Plain(echo.clone()),
+            observed: observed.map(|observed| (Stored::Plain(observed.clone()), crate::Timestamp::default())),
+            drifted_since: None,
+            certainty: crate::Certainty::Certain,
+            kept_marks: std::collections::BTreeMap::new(),
+        })
+    };
+    assert!(depends(&unmarked, None));
+    assert!(!depends(&marked, None));
+    assert!(!depends(&unmarked, Some(&marked)));
+    assert!(depends(&marked, Some(&unmarked)));
 }
