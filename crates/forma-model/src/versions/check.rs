@@ -5,9 +5,7 @@ use super::{Configs, Narrowing, SchemaManifest, Speaker, VERSION_KEYS, VersionEr
 use crate::desire::properties_path;
 use crate::extract::Fields;
 use crate::{Forma, Resource, Schemas};
-use formwork_core_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json, Path, Segment, TargetName,
-};
+use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json, Path, TargetName};
 use std::collections::BTreeMap;
 
 /// Reports the types and fields that the version of a resource's target lacks, and versions without a schema.
@@ -154,25 +152,53 @@ fn in_words(with: &[String], all: &[String]) -> String {
 /// The fields that a resource sets and that are not among those of its type: outermost ones, in nested objects too.
 fn used(properties: &Expr, fields: &Fields) -> BTreeMap<String, Path> {
     let mut strange = BTreeMap::new();
-    let mut waiting = vec![(properties.clone(), String::new(), Path::root())];
+    let mut waiting = vec![(Part::of(properties), String::new(), Path::root())];
     while let Some((value, outer, path)) = waiting.pop() {
-        for (name, member) in value.members().unwrap_or_default() {
-            let field = Fields::within(&outer, &name);
-            let path = path.key(name.clone());
+        for (name, member) in value.members() {
+            let field = Fields::within(&outer, name);
             if fields.contains(&field) {
-                waiting.push((member, field, path));
+                waiting.push((member, field, path.key(name)));
             } else if fields.is_object(&outer) {
-                strange.entry(field).or_insert(path);
+                strange.entry(field).or_insert_with(|| path.key(name));
             }
         }
-        let elements = (0..).map_while(|at| Some((at, value.child(&Segment::Index(at))?)));
-        let elements: Vec<_> = match &value {
-            Expr::Array(_) | Expr::Plain(Json::Array(_)) => elements.collect(),
-            _ => Vec::new(),
-        };
-        waiting.extend(elements.into_iter().map(|(at, element)| (element, outer.clone(), path.index(at))));
+        let elements = value.elements().into_iter().enumerate();
+        waiting.extend(elements.map(|(at, element)| (element, outer.clone(), path.index(at))));
     }
     strange
+}
+
+/// A borrowed part of a value. [`Expr::members`] would copy a large value once for each of its levels.
+#[derive(Clone, Copy)]
+enum Part<'a> {
+    Plain(&'a Json),
+    Mixed(&'a Expr),
+}
+
+impl<'a> Part<'a> {
+    fn of(value: &'a Expr) -> Self {
+        value.as_plain().map_or(Self::Mixed(value), Self::Plain)
+    }
+
+    fn members(self) -> Vec<(&'a str, Self)> {
+        match self {
+            Self::Plain(Json::Object(members)) => {
+                members.iter().map(|(name, member)| (name.as_str(), Self::Plain(member))).collect()
+            }
+            Self::Mixed(Expr::Object(members)) => {
+                members.iter().map(|(name, member)| (&**name, Self::of(member))).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn elements(self) -> Vec<Self> {
+        match self {
+            Self::Plain(Json::Array(items)) => items.iter().map(Self::Plain).collect(),
+            Self::Mixed(Expr::Array(items)) => items.iter().map(Self::of).collect(),
+            _ => Vec::new(),
+        }
+    }
 }
 
 #[cfg(test)]

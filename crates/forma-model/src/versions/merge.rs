@@ -2,8 +2,8 @@
 
 use super::version_order;
 use crate::extract::ResourceDescriptor;
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, HashSet};
 
 /// Returns one descriptor for each type, sorted by name, that suits a target of any version. It has every field of
 /// any version, with the hints of the newest version that has it. A field is required only if all versions require
@@ -25,8 +25,10 @@ pub fn merged(mut types: Vec<ResourceDescriptor>) -> Vec<ResourceDescriptor> {
 }
 
 fn add_older(newer: &mut ResourceDescriptor, older: ResourceDescriptor) {
-    let gone = older.schema.fields.into_iter().filter(|field| !newer.schema.fields.contains(field));
-    let gone: Vec<String> = gone.collect();
+    // A type can have thousands of fields, which are too many to search one by one.
+    let known: HashSet<&str> = newer.schema.fields.iter().map(String::as_str).collect();
+    let gone: Vec<String> =
+        older.schema.fields.into_iter().filter(|field| !known.contains(field.as_str())).collect();
     newer.not_secret.extend(older.not_secret.into_iter().filter(|key| gone.contains(key)));
     newer.schema.fields.extend(gone);
     for content in older.contents {
@@ -39,7 +41,9 @@ fn add_older(newer: &mut ResourceDescriptor, older: ResourceDescriptor) {
     {
         let in_newer = hints.len();
         for (key, hint) in &older {
-            hints.entry(key.clone()).or_insert_with(|| hint.clone());
+            if !hints.contains_key(key) {
+                hints.insert(key.clone(), hint.clone());
+            }
         }
         for (position, (key, hint)) in hints.iter_mut().enumerate() {
             let in_both = older.get(key).filter(|_| position < in_newer);

@@ -358,6 +358,8 @@ impl Reader<'_> {
     fn value(&self, json: Json, path: &Path) -> Result<Expr, WireError> {
         let wrong = |message| WireError::Value { path: path.to_string(), message };
         Ok(match json {
+            // Most values have no leaf, and need not be taken apart and put together again.
+            json if !may_have_leaf(&json) => Expr::Plain(json),
             Json::Array(items) => Expr::array(
                 items
                     .into_iter()
@@ -396,6 +398,17 @@ impl Reader<'_> {
 
     fn reference(&self, envelope: &Envelope) -> Result<Ref, String> {
         envelope.resolved(self.project)
+    }
+}
+
+/// Whether a value has a key with which a reference, an embedding or a [`held`] value is written.
+fn may_have_leaf(json: &Json) -> bool {
+    match json {
+        Json::Array(items) => items.iter().any(may_have_leaf),
+        Json::Object(members) => members.iter().any(|(key, member)| {
+            matches!(key.as_str(), "$res" | "$embed" | "$value") || may_have_leaf(member)
+        }),
+        _ => false,
     }
 }
 

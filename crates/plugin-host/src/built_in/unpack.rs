@@ -9,8 +9,10 @@ use crate::inspect::read_file;
 use formwork_files::{Draft, Flush, Mode};
 use formwork_secret::hex;
 use sha2::{Digest as _, Sha256};
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write as _};
+use std::ops::Bound;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
@@ -21,7 +23,7 @@ pub(super) fn into(root: &Path, plugin: &BuiltInPlugin) -> io::Result<PathBuf> {
     files.extend(generated.iter().map(|(path, text)| (path.as_str(), text.as_str())));
     let directory = root.join(format!("{}-{}-{}", plugin.name, plugin.version, digest(&files)));
     let paths: Vec<PathBuf> = files.iter().map(|(path, _)| directory.join(path)).collect();
-    remove_others(&directory, &paths)?;
+    remove_others(&directory, &paths.iter().map(PathBuf::as_path).collect())?;
     for (path, (_, text)) in paths.iter().zip(files) {
         if !read_file(path, text.len() as u64).is_ok_and(|found| found == text.as_bytes()) {
             write(root, path, text)?;
@@ -40,13 +42,15 @@ fn digest(files: &[(&str, &str)]) -> String {
 }
 
 /// Removes everything at or below `path` except the wanted files and their directories. Links are not followed.
-fn remove_others(path: &Path, wanted: &[PathBuf]) -> io::Result<()> {
+fn remove_others(path: &Path, wanted: &BTreeSet<&Path>) -> io::Result<()> {
     let removed = fs::symlink_metadata(path).and_then(|found| {
         if !found.is_dir() {
-            let is_wanted = found.is_file() && wanted.iter().any(|file| file == path);
+            let is_wanted = found.is_file() && wanted.contains(path);
             return if is_wanted { Ok(()) } else { fs::remove_file(path) };
         }
-        if !wanted.iter().any(|file| file != path && file.starts_with(path)) {
+        // The paths below a directory follow it directly.
+        let next = wanted.range::<Path, _>((Bound::Excluded(path), Bound::Unbounded)).next();
+        if !next.is_some_and(|file| file.starts_with(path)) {
             return fs::remove_dir_all(path);
         }
         fs::read_dir(path)?.try_for_each(|entry| remove_others(&entry?.path(), wanted))
