@@ -78,6 +78,9 @@ fn search_file(bytes: &mut dyn Read, parts: &[String], found: &mut BTreeSet<Stri
 }
 
 fn calls_lookup(template: &str) -> bool {
+    if !template.contains("lookup") {
+        return false;
+    }
     let actions = template.split("{{").skip(1).filter_map(|it| it.split("}}").next());
     let code = actions.filter(|it| !it.trim_start_matches(['-', ' ']).starts_with("/*"));
     let outside_strings = code.flat_map(|it| it.split('"').step_by(2));

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `renderer.rs`, `settings.rs`, `values.rs` | from a `Chart` of a forma to its renderings |
 //! | `program.rs`, `store.rs` | run `helm`; download charts and keep them by their digests |
+//! | `metadata.rs` | a chart's name and version |
 //! | `release.rs` | from the renderings to the objects to declare |
 //! | `annotations.rs`, `phase.rs` | hooks, and the resources that run them |
 //! | `generated/`, `clock.rs` | random values |
@@ -13,6 +14,7 @@ pub(crate) mod annotations;
 mod clock;
 pub(crate) mod generated;
 mod lookups;
+mod metadata;
 pub(crate) mod phase;
 mod program;
 mod release;

@@ -1,9 +1,9 @@
 //! Runs the user's `helm`, version 3 or 4. None of these commands contacts a cluster.
 
+use super::metadata;
 use crate::manifests::{self, Manifest, Place};
 use crate::sources::program::{self, Failure};
-use pkl_data::read::yaml;
-use pkl_data::tree::Tree;
+use std::collections::HashMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,6 +12,8 @@ use std::process::Command;
 const SOURCE: &str = "---\n# Source: ";
 /// The longest message of Helm that is shown, in lines.
 const MOST_LINES: usize = 20;
+/// Go's setting of how much a heap may grow between collections, and the percentage for Helm, unless the user has set one.
+const HEAP_GROWTH: (&str, &str) = ("GOGC", "400");
 
 /// Why a chart cannot be used, and what to do about it.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -51,6 +53,10 @@ impl Helm {
         let mut command = Command::new(&self.0);
         // With `HELM_DEBUG` an error quotes the rendered objects. The time zone would make `date` depend on the machine.
         command.args(arguments).env_remove("HELM_DEBUG").env("TZ", "UTC").env("KUBECONFIG", "/dev/null");
+        let (variable, percentage) = HEAP_GROWTH;
+        if std::env::var_os(variable).is_none() {
+            command.env(variable, percentage);
+        }
         let name = format!("`helm {}`", arguments[0].to_string_lossy());
         program::run(command, input.map(str::as_bytes)).map(|output| output.stdout).map_err(|failure| {
             match failure {
@@ -65,19 +71,8 @@ impl Helm {
     /// The name and the version of the chart in a directory or an archive.
     pub(super) fn show(&self, chart: &Path) -> Result<(String, String), HelmError> {
         let text = self.run(&["show".into(), "chart".into(), chart.into()], None)?;
-        let options = yaml::Options { use_mapping: true, ..Default::default() };
-        let entries = match yaml::parse_all(&text, &options).ok().and_then(|all| all.into_iter().next()) {
-            Some(Tree::Mapping(entries)) => entries,
-            _ => Vec::new(),
-        };
-        let field = |name: &str| {
-            entries.iter().find_map(|entry| match entry {
-                (Tree::String(key), Tree::String(value)) if **key == *name => Some(value.to_string()),
-                _ => None,
-            })
-        };
         let unknown = || "`helm show chart` printed no name and version".to_owned().into();
-        field("name").zip(field("version")).ok_or_else(unknown)
+        metadata::parse(&text).ok_or_else(unknown)
     }
 }
 
@@ -102,16 +97,31 @@ fn explained(name: &str, stderr: &str) -> HelmError {
         .fold(error, |it, (_, hint)| it.hint(hint))
 }
 
-/// The objects that `helm template` printed. Their lines are those of each template's output.
-pub(super) fn objects(output: &str) -> Result<Vec<Manifest>, HelmError> {
-    let mut all = Vec::new();
-    for part in format!("\n{output}").split(&format!("\n{SOURCE}")).skip(1) {
-        let (template, text) = part.split_once('\n').unwrap_or((part, ""));
-        let read = manifests::read(template, &format!("{text}\n"));
-        all.extend(read.map_err(|problem| {
-            let Place { file, line } = &problem.place;
-            format!("line {line} of the output of {file}: {}", problem.message)
-        })?);
+/// The reader of a chart's renderings. Most of their documents are the same, and each is parsed once. It has no `Debug`,
+/// since they hold secrets.
+#[derive(Default)]
+pub(super) struct OutputReader {
+    /// The objects of each document, by its text, which begins with its template's path.
+    parsed: HashMap<String, Vec<Manifest>>,
+}
+
+impl OutputReader {
+    /// The objects that `helm template` printed. Their lines are those of each template's output.
+    pub(super) fn objects(&mut self, output: &str) -> Result<Vec<Manifest>, HelmError> {
+        let mut all = Vec::new();
+        for part in format!("\n{output}").split(&format!("\n{SOURCE}")).skip(1) {
+            if let Some(known) = self.parsed.get(part) {
+                all.extend_from_slice(known);
+                continue;
+            }
+            let (template, text) = part.split_once('\n').unwrap_or((part, ""));
+            let read = manifests::read(template, &format!("{text}\n")).map_err(|problem| {
+                let Place { file, line } = &problem.place;
+                format!("line {line} of the output of {file}: {}", problem.message)
+            })?;
+            all.extend_from_slice(&read);
+            self.parsed.insert(part.to_owned(), read);
+        }
+        Ok(all)
     }
-    Ok(all)
 }

@@ -97,7 +97,8 @@ pub(super) fn declare(
         conceal(&random, &stable, stand_in, &mut objects)?;
     }
 
-    let revision = sha256_hex(&canonical_bytes(&json!([stable, release.rerun, release.regenerate])));
+    let inputs = Json::Array(vec![Json::Array(stable), json!(release.rerun), json!(release.regenerate)]);
+    let revision = sha256_hex(&canonical_bytes(&inputs));
     let names: Vec<String> = plain.iter().filter(|it| events(it).is_none()).map(described).collect();
     for definition in renderings.definitions.iter().filter(|_| release.crds != Crds::Skip) {
         let mut document = staying(definition, true);
@@ -117,6 +118,34 @@ pub(super) fn declare(
     ]);
     objects.extend(generated);
     Ok((objects, warnings))
+}
+
+/// Whether a further rendering, with as many objects, would change nothing that the others show about the random values.
+pub(super) fn confirms(renderings: &Renderings, further: &[Json]) -> bool {
+    let plain: Vec<Json> = renderings.objects.iter().map(|manifest| manifest.object.clone()).collect();
+    let mut all: Vec<&[Json]> = vec![&plain];
+    all.extend(renderings.repeated.iter().map(Vec::as_slice));
+    // `declare` rejects such a chart, as it does one with too many fields.
+    if all.iter().any(|objects| objects.len() != plain.len()) {
+        return false;
+    }
+    let without = Differences::of(&all);
+    all.push(further);
+    let with = Differences::of(&all);
+    if with.fields.len() > MOST_GENERATED
+        || with.others != without.others
+        || !with.places().eq(without.places())
+    {
+        return false;
+    }
+    let around = Surroundings {
+        objects: &plain,
+        templates: &vec![""; plain.len()],
+        namespace: "",
+        values: "",
+        regenerate: &BTreeMap::new(),
+    };
+    entries(&with.fields, &around) == entries(&without.fields, &around)
 }
 
 /// An object that outlives its release is adopted if it exists, as after an earlier installation.
@@ -410,6 +439,32 @@ mod tests {
     fn everything_that_follows_a_secret_value_is_secret() {
         let objects = arranged(chart, true).unwrap();
         assert_eq!((leaves(&objects[0]), objects.len()), (vec!["data.url secret".to_owned()], 3));
+    }
+
+    #[test]
+    fn a_rendering_that_shows_another_random_part_confirms_nothing() {
+        let read = |[url, pin, copy]: [&str; 3]| {
+            let data = format!("{{url: '{url}', pin: '{pin}', copy: '{copy}'}}");
+            let text = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {data}}}");
+            crate::manifests::read("t.yaml", &text).unwrap()
+        };
+        let plain = |data| -> Vec<Json> { read(data).into_iter().map(|manifest| manifest.object).collect() };
+        let renderings = Renderings {
+            objects: read(["a:first1@h", "7", "a:first1@h"]),
+            repeated: vec![
+                plain(["a:other2@h", "7", "a:other2@h"]),
+                plain(["a:third3@h", "7", "a:third3@h"]),
+            ],
+            ..Renderings::default()
+        };
+        assert!(confirms(&renderings, &plain(["a:forth4@h", "7", "a:forth4@h"])));
+        for further in [
+            ["a:forth4@h", "8", "a:forth4@h"],
+            ["b:forth4@h", "7", "b:forth4@h"],
+            ["a:forth4@h", "7", "a:fifth5@h"],
+        ] {
+            assert!(!confirms(&renderings, &plain(further)), "{further:?}");
+        }
     }
 
     #[test]

@@ -2,9 +2,10 @@
 
 use super::annotations::{RUNNING, events, runs_at};
 use super::clock::shows_the_time;
+use super::metadata;
 use super::phase::described;
-use super::program::{HelmError, objects};
-use super::release::{Release, Renderings, declare, gather_hooks, protected_hook};
+use super::program::{HelmError, OutputReader};
+use super::release::{Release, Renderings, confirms, declare, gather_hooks, protected_hook};
 use super::settings::{Origin, Settings};
 use super::store::{Pin, Remote, Store};
 use super::values::Values;
@@ -15,7 +16,8 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The further renderings of a chart that generates values. With fewer, random characters would agree too often.
+/// The further renderings of a chart that generates values. With fewer, random characters would agree too often. That for
+/// an upgrade can count as the last.
 const REPETITIONS: usize = 3;
 
 /// The charts in a project's lock.
@@ -74,17 +76,24 @@ impl Charts {
             diagnostic("values", label, HelmError::from(reason).hint(hint))
         })?;
         let (path, chart) = self.locate(&settings).map_err(|failure| diagnostic("chart", label, failure))?;
-        let template = Template {
+        let mut template = Template {
             store: &self.store,
             arguments: settings.arguments(&path, request.minor),
             values: &values,
             has_hooks: settings.has_hooks,
+            reader: OutputReader::default(),
         };
         let failed = |failure: HelmError| {
             let message = values.secrets.redact(&failure.message).into_owned();
             diagnostic("", label, HelmError { message, ..failure })
         };
-        let (renderings, mut warnings) = template.renderings().map_err(failed)?;
+        let (renderings, mut warnings) = template.renderings().map_err(|failure| {
+            // A chart that Helm cannot even load is a mistake in `chart`, not in the values.
+            match self.store.helm.show(&path) {
+                Ok(_) => failed(failure),
+                Err(unloadable) => diagnostic("chart", label, unloadable),
+            }
+        })?;
         let mut inputs = values.real.clone().into_bytes();
         inputs.extend(settings.values_files.iter().flat_map(|file| std::fs::read(file).unwrap_or_default()));
         let release = Release {
@@ -124,7 +133,7 @@ impl Charts {
                 self.store.archive(remote, &pin)?
             }
         };
-        let (name, version) = self.store.helm.show(&path)?;
+        let (name, version) = metadata::read(&path).map_or_else(|| self.store.helm.show(&path), Ok)?;
         let is_other = |wanted: &&String| wanted.trim_start_matches('v') != version.trim_start_matches('v');
         match settings.version.as_ref().filter(is_other) {
             Some(wanted) if matches!(settings.origin, Origin::Local(_)) => {
@@ -142,6 +151,7 @@ struct Template<'a> {
     arguments: Vec<OsString>,
     values: &'a Values,
     has_hooks: bool,
+    reader: OutputReader,
 }
 
 impl Template<'_> {
@@ -162,20 +172,51 @@ impl Template<'_> {
         all
     }
 
-    fn plain(&self, values: &str) -> Result<Vec<Json>, HelmError> {
-        Ok(self.running(objects(&self.run(None, values)?)?).into_iter().map(|it| it.object).collect())
+    fn objects(&mut self, flag: Option<&str>, values: &str) -> Result<Vec<Manifest>, HelmError> {
+        let output = self.run(flag, values)?;
+        self.reader.objects(&output)
+    }
+
+    fn plain(&mut self, values: &str) -> Result<Vec<Json>, HelmError> {
+        let all = self.objects(None, values)?;
+        Ok(self.running(all).into_iter().map(|manifest| manifest.object).collect())
+    }
+
+    /// Adds the further renderings of a chart that generates values, of which there is one already.
+    fn repeat(
+        &mut self,
+        renderings: &mut Renderings,
+        upgrade: Option<Vec<Manifest>>,
+    ) -> Result<(), HelmError> {
+        let values = self.values;
+        while renderings.repeated.len() < REPETITIONS - 1 {
+            renderings.repeated.push(self.plain(&values.real)?);
+        }
+        let missing = match upgrade.filter(|upgrade| upgrade.len() == renderings.objects.len()) {
+            None => 1,
+            Some(upgrade) => {
+                let upgrade: Vec<Json> = upgrade.into_iter().map(|manifest| manifest.object).collect();
+                // A difference is due to the upgrade, or to chance. One more rendering alone would give chance a second try.
+                if confirms(renderings, &upgrade) { 0 } else { 2 }
+            }
+        };
+        for _ in 0..missing {
+            renderings.repeated.push(self.plain(&values.real)?);
+        }
+        Ok(())
     }
 
     /// Renders the chart as often as it takes to tell its random and its secret parts, and returns the warnings too.
-    fn renderings(&self) -> Result<(Renderings, Vec<String>), HelmError> {
-        let real = &self.values.real;
+    fn renderings(&mut self) -> Result<(Renderings, Vec<String>), HelmError> {
+        let values = self.values;
+        let real = &values.real;
         let output = self.run(Some("--include-crds"), real)?;
         if shows_the_time(&output) {
             std::thread::sleep(Duration::from_secs(1));
         }
-        let mut all = objects(&output)?;
+        let mut all = self.reader.objects(&output)?;
         // A chart may refuse an upgrade, for lack of the passwords that `lookup` would find.
-        let upgrade = self.run(Some("--is-upgrade"), real).and_then(|it| objects(&it)).ok();
+        let upgrade = self.objects(Some("--is-upgrade"), real).ok();
         // Most charts render the same again, after the objects of `crds/`.
         let same = upgrade.as_ref().and_then(|upgrade| {
             let (definitions, rest) = all.split_at_checked(all.len().checked_sub(upgrade.len())?)?;
@@ -187,7 +228,7 @@ impl Template<'_> {
         let count = if let Some(count) = same {
             count
         } else {
-            let again = objects(&self.run(None, real)?)?;
+            let again = self.objects(None, real)?;
             let count = again.len();
             renderings.repeated.push(self.running(again).into_iter().map(|it| it.object).collect());
             count
@@ -195,14 +236,13 @@ impl Template<'_> {
         let rendered = all.split_off(all.len().saturating_sub(count));
         let mut warnings = self.rollback_warnings(&rendered);
         (renderings.definitions, renderings.objects) = (all, self.running(rendered));
+        let upgrade = upgrade.map(|upgrade| self.running(upgrade));
+        warnings.extend(upgrade.as_ref().and_then(|upgrade| upgrade_warning(&renderings.objects, upgrade)));
         let is_random = |again: &Vec<Json>| !again.iter().eq(renderings.objects.iter().map(|it| &it.object));
         if renderings.repeated.first().is_some_and(is_random) {
-            for _ in 1..REPETITIONS {
-                renderings.repeated.push(self.plain(real)?);
-            }
+            self.repeat(&mut renderings, upgrade)?;
         }
-        warnings.extend(upgrade.and_then(|it| upgrade_warning(&renderings.objects, &self.running(it))));
-        if let Some(stand_in) = &self.values.stand_in {
+        if let Some(stand_in) = &values.stand_in {
             renderings.stand_in = Some(self.plain(stand_in).map_err(|_| {
                 let reason = "it renders only with the real secrets in `values`, so they cannot be protected";
                 HelmError::from(reason.to_owned())
