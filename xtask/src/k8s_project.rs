@@ -26,8 +26,16 @@ impl Project {
 
     /// Writes `main.pkl` with the stack `s`, a target and these resources.
     pub(crate) fn declare(&self, modules: &[&str], resources: &str) -> Result<(), TaskError> {
-        let import = |module: &&str| format!("import \"@k8s/v1.{MINOR}/{module}.pkl\"");
-        let imports: Vec<String> = ["k8s"].iter().chain(modules).map(import).collect();
+        let imports: Vec<String> =
+            modules.iter().map(|module| format!("@k8s/v1.{MINOR}/{module}.pkl")).collect();
+        self.declare_with(&imports, resources)
+    }
+
+    /// Like [`declare`](Self::declare), with the whole address of each import.
+    pub(crate) fn declare_with(&self, imports: &[String], resources: &str) -> Result<(), TaskError> {
+        let own = [format!("@k8s/v1.{MINOR}/k8s.pkl")];
+        let imports: Vec<String> =
+            own.iter().chain(imports).map(|address| format!("import \"{address}\"")).collect();
         let forma = format!(
             "amends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\n{}\nforma {{\n\
              new formae.Stack {{ label = \"s\" }}\n\

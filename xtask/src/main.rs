@@ -58,6 +58,7 @@
 //! - `cargo xtask work-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills two agent processes on one PostgreSQL store
 //!   during orchestration runs and deliveries, and checks that nothing is lost or sent under a second key;
 //! - `cargo xtask bench kubernetes [--objects N] [--bin DIRECTORY]` times ConfigMaps beside OpenTofu;
+//! - `cargo xtask bench charts [--bin DIRECTORY] CHART…` times an unchanged plan of each chart, beside `helm template`;
 //! - `cargo xtask metamorphic [--formas N] [--seed FIRST] [--jobs N]` applies random formae and looks whether what comes
 //!   of them breaks a law; `--refactorings N` refactors random projects under failures instead;
 //! - `cargo xtask semver` checks that the Rust API of the stable crates has only grown since the release;
@@ -136,7 +137,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | versus | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | bench [pkl | providers | kubernetes | agents] [--write] | bench charts CHART… | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | versus | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -177,6 +178,7 @@ fn main() -> ExitCode {
         ["import-examples", rest @ ..] => import_examples::run(rest),
         ["modules", rest @ ..] => modules::run(rest),
         ["webapp", rest @ ..] => webapp::run(rest),
+        ["bench", "charts", rest @ ..] => bench::charts::run(rest),
         ["bench", "kubernetes", rest @ ..] => bench::kubernetes::run(rest),
         ["k8s-sweep", rest @ ..] => k8s_sweep::run(rest),
         ["blackbox", rest @ ..] => blackbox::run(rest),

@@ -6,6 +6,7 @@
 //! a resource during an apply; 1 s to resume after a kill.
 
 pub(crate) mod agents;
+pub(crate) mod charts;
 mod every_type;
 pub(crate) mod files;
 mod forma;
