@@ -28,6 +28,7 @@ mod page;
 mod plan;
 mod plan_details;
 mod plan_effect;
+mod progress;
 mod project;
 mod purge;
 mod requests;
@@ -45,7 +46,8 @@ pub mod view;
 
 pub use client::{
     Answer, ApiError, Bearer, BearerFuture, Client, ClientError, Endpoint, EndpointError, Events, HttpMethod,
-    Locate, Located, OperationStream, ServerUrl, StreamItem, TransportError,
+    Locate, Located, ObservedRequest, OperationStream, RequestObserver, ServerUrl, StreamItem,
+    TransportError,
 };
 pub use command::{
     CancelCommands, CanceledCommands, CommandDetails, CommandStatus, CommandStatuses, CommandUpdate,
@@ -86,6 +88,7 @@ pub use plan::{
 };
 pub use plan_details::{ChangeDetails, InnerChange, PlanDetails, PropertyChange, SettingChange};
 pub use plan_effect::{CauseDetails, CauseKind, ChangeEffect, ShownAction};
+pub use progress::{CallProgress, PROGRESS_HEADER, RequestProgress, TargetProgress};
 pub use project::{Project, TraceContentMode};
 pub use purge::{PurgedFormation, SecretOutputPurge};
 pub use requests::{

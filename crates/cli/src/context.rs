@@ -77,6 +77,7 @@ impl Observer for Terminal {
         let error = CommandError::from(overrun);
         ui::machine::print_error(&error);
         ui::error::print(&error);
+        ui::activity::finish();
         std::process::exit(error.exit().number(args::called_as_soat()).into())
     }
 }

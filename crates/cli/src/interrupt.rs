@@ -1,7 +1,10 @@
 //! The listener for the signals that ask a command to stop.
 
+use crate::exit::Exit;
+use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Whether the process was started with SIGHUP ignored, as `nohup` does. It is read before the first listener replaces
@@ -15,6 +18,20 @@ static IGNORES_HANGUP: LazyLock<bool> = LazyLock::new(|| {
         None => child_survives_hangup(),
     }
 });
+
+static IS_LISTENING: AtomicBool = AtomicBool::new(false);
+
+/// Whether the command has begun to handle the signals itself.
+pub(crate) fn is_listening() -> bool {
+    IS_LISTENING.load(Ordering::SeqCst)
+}
+
+/// Ends the process as an uncaught Ctrl-C does. A shell stops its script or loop only for a child that the signal has killed.
+pub(crate) fn die_of_ctrl_c() -> ! {
+    // Only a new program gets the default action back, short of `unsafe`. This returns if there is no shell.
+    let _ = Command::new("/bin/sh").args(["-c", "kill -s INT $$"]).env_clear().exec();
+    std::process::exit(Exit::Interrupted.number(false).into())
+}
 
 /// Finds the setting out on a system without `/proc`: a child inherits it.
 fn child_survives_hangup() -> bool {
@@ -44,11 +61,13 @@ pub(crate) struct StopRequest {
 impl StopRequest {
     /// Begins to listen; until then each signal ends the process.
     pub(crate) fn listen() -> Self {
-        Self {
+        let request = Self {
             interrupt: signal(SignalKind::interrupt()).ok(),
             terminate: signal(SignalKind::terminate()).ok(),
             hangup: if *IGNORES_HANGUP { None } else { signal(SignalKind::hangup()).ok() },
-        }
+        };
+        IS_LISTENING.store(true, Ordering::SeqCst);
+        request
     }
 
     /// Waits for the next signal.
@@ -66,7 +85,8 @@ impl StopRequest {
     }
 }
 
-async fn received(signal: Option<&mut Signal>) {
+/// Waits for a signal; for ever if there is no listener.
+pub(crate) async fn received(signal: Option<&mut Signal>) {
     match signal {
         Some(signal) => {
             signal.recv().await;

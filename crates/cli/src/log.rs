@@ -17,7 +17,7 @@ pub(crate) fn install(level: LogLevel) {
         LogLevel::Trace => LevelFilter::TRACE,
     };
     let lines = tracing_subscriber::fmt::layer()
-        .with_writer(std::io::stderr)
+        .with_writer(crate::ui::activity::clear_stderr)
         .with_ansi(false)
         .log_internal_errors(false);
     let ours = Targets::new().with_target("formwork", level);

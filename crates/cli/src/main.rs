@@ -22,6 +22,7 @@ mod ui;
 
 use std::path::Path;
 use std::process::ExitCode;
+use ui::activity::{self, Phase};
 
 /// Planning allocates and frees very many small values. With the system allocator, that takes as long as all other work
 /// together.
@@ -36,9 +37,11 @@ fn main() -> ExitCode {
     if let Some(exit) = formwork_agent_runtime::extract_text_if_asked() {
         return exit;
     }
+    let start_up = activity::enter(Phase::StartUp);
     let scan = |flag| args::scan_flag(std::env::args_os(), flag);
     context::configure(scan("profile"), args::scan_eval_limits(std::env::args_os()));
     let parameters = |file: &Path| {
+        let _phase = activity::enter(Phase::Properties);
         context::select_project(Some(file), scan("environment").as_deref());
         if context::context().project().is_err() {
             // The flag may turn out to be a property's.
@@ -50,12 +53,15 @@ fn main() -> ExitCode {
         Ok(invocation) => invocation,
         Err(error) => return exit::usage(&error),
     };
-    match commands::run(invocation) {
-        Ok(code) => code.into(),
+    drop(start_up);
+    let exit = match commands::run(invocation) {
+        Ok(code) => code,
         Err(error) => {
             ui::error::print(&error);
             commands::explain_project(&error);
-            error.exit().into()
+            error.exit()
         }
-    }
+    };
+    activity::finish();
+    exit.into()
 }

@@ -1,8 +1,9 @@
 //! The kinds of sources that this program can expand into resources.
 
+use crate::ui::activity::{self, Phase};
 use formwork_client::context::Context;
 use formwork_client::project::added_versions;
-use formwork_forma::Expander;
+use formwork_forma::expansion::{Expander, Expansion, SourceCall};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -12,5 +13,15 @@ pub(crate) fn expander(_context: &Context, directory: &Path, command: &str) -> A
     let added = added_versions::versions(directory, "k8s").unwrap_or_default();
     let sources =
         formwork_plugin_kubernetes::sources::Sources::new(directory, command).with_added_versions(&added);
-    Arc::new(sources.with("helm", Box::new(crate::charts::renderer(directory))))
+    Arc::new(Timed(sources.with("helm", Box::new(crate::charts::renderer(directory)))))
+}
+
+/// An expander whose work is a phase of the command.
+#[derive(Debug)]
+struct Timed<E>(E);
+
+impl<E: Expander> Expander for Timed<E> {
+    fn expand(&self, call: &SourceCall<'_>) -> Expansion {
+        activity::during(Phase::Expanding, || self.0.expand(call))
+    }
 }

@@ -186,6 +186,8 @@ variables! {
         "The W3C trace context that a command's requests belong to.";
     NO_COLOR = "NO_COLOR", default "colour on a terminal", Public,
         "Any value turns colour off.";
+    TERM = "TERM", default "", Public,
+        "With `dumb` or no value, a command shows no status line while it plans.";
     XDG_DATA_HOME = "XDG_DATA_HOME", default "`~/.local/share`", Public,
         "The XDG base directory that contains the default data directory.";
     XDG_CONFIG_HOME = "XDG_CONFIG_HOME", default "`~/.config`", Public,

@@ -4,6 +4,7 @@ use crate::ObserveRequest;
 use crate::answer::imported;
 use crate::calls::missing_plugin;
 use crate::observe::Observer;
+use crate::progress::{self, CallKind};
 use crate::reads::PARALLEL;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal, with_contents};
@@ -49,6 +50,7 @@ impl Observer {
         request: ObserveRequest,
         mut questions: BTreeMap<RowId, ImportQuestion>,
     ) -> ImportAnswers {
+        let _batch = progress::batch(CallKind::Read, progress::targets_of(&request.rows));
         let providers = self.providers(&request.project, &request.actor);
         let configs = self.configs(&providers, &request.rows, &request.targets, &SecretSlots::new()).await;
         let mut asked = Vec::new();
@@ -70,6 +72,7 @@ impl Observer {
         config: Result<Config, Failure>,
         ImportQuestion { source, wants_declaration, secret_paths }: ImportQuestion,
     ) -> Result<Option<ImportedObject>, Failure> {
+        let _call = row.current.as_ref().map(|object| progress::call(CallKind::Read, &object.target.name));
         let config = config?;
         let plugin = self.registry.plugin(&row.type_name).ok_or_else(|| missing_plugin(&row.type_name))?;
         let mut import = ImportRequest::new(row.type_name.clone(), config.for_plugin(&*plugin), source);

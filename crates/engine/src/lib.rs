@@ -36,6 +36,7 @@ mod patch_document;
 mod place;
 mod prepared;
 mod private;
+pub mod progress;
 mod rate;
 mod read_back;
 mod reads;

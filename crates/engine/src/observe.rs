@@ -3,6 +3,7 @@
 use crate::answer::{LiveProperties, QueryError};
 use crate::calls::missing_plugin;
 use crate::private::FreshPrivate;
+use crate::progress::{self, CallKind};
 use crate::rate::{Rates, Share};
 use crate::reads::{PARALLEL, QueryClient, TimeLimit};
 use crate::secrets::fetch::Providers;
@@ -79,6 +80,7 @@ impl Observer {
         known: &SecretSlots,
     ) -> BTreeMap<RowId, Observation> {
         let ObserveRequest { project, actor, trace, rows, targets, types, share } = request;
+        let _batch = progress::batch(CallKind::Read, progress::targets_of(&rows));
         let configs = self.configs(&self.providers(&project, &actor), &rows, &targets, known).await;
         let readable = rows.into_iter().filter_map(|row| {
             let object = row.current.clone()?;
@@ -136,6 +138,7 @@ impl Observer {
         limits: ReadLimits,
         context: CallContext,
     ) -> Observation {
+        let _call = progress::call(CallKind::Read, &object.target.name);
         match config {
             Ok(config) => self.read_settled(row, object, config, limits, context).await,
             Err(failure) => not_queried(row, failure),

@@ -7,6 +7,7 @@
 use crate::ObserveRequest;
 use crate::answer::LiveProperties;
 use crate::observe::{Observer, is_unchanged};
+use crate::progress::{self, CallKind};
 use crate::reads::PAGE_SIZE;
 use crate::targets::Config;
 use formwork_core_model::{Json, NativeId, Object, Observation, Row, RowId, SecretSlots, TypeRules};
@@ -27,6 +28,7 @@ type Batch<'r> = BTreeMap<&'r NativeId, (&'r Row, &'r Object)>;
 impl Observer {
     /// Observes objects for a plan: by lists where their types allow it, and the rest by reads.
     pub(crate) async fn observe_current(&self, mut request: ObserveRequest) -> BTreeMap<RowId, Observation> {
+        let _forecast = progress::forecast_reads(&request.rows);
         let mut seen = self.confirm_where(&request, |rules| rules.abilities().reads_by_list).await;
         request.rows.retain(|row| !seen.contains_key(&row.id));
         seen.append(&mut self.observe(request, &SecretSlots::new()).await);
@@ -56,6 +58,7 @@ impl Observer {
         if batches.is_empty() {
             return confirmed;
         }
+        let _batch = progress::batch(CallKind::Read, []);
         let providers = self.providers(&request.project, &request.actor);
         let configs = self.configs(&providers, &request.rows, &request.targets, &SecretSlots::new()).await;
         for ((stack, target, type_name), batch) in batches {
@@ -63,7 +66,9 @@ impl Observer {
             let Some(rules) = request.types.get(type_name) else { continue };
             // Children are listed parent by parent, which saves little.
             if rules.capabilities().list && (rules.parent().is_none() || rules.abilities().reads_by_list) {
+                let call = progress::call(CallKind::Read, &target.name);
                 let seen = self.confirm_batch(request, &*rules, config, batch).await;
+                call.end_with(seen.len());
                 confirmed.extend(seen.into_iter().map(|seen| (seen.row().clone(), seen)));
             }
         }

@@ -4,6 +4,7 @@ use crate::Registry;
 use crate::answer::{QueryError, answered};
 use crate::calls::bounded;
 use crate::observe::Observer;
+use crate::progress::{self, Phase};
 use crate::rate::Share;
 use crate::targets::{Config, TargetLocation};
 use formwork_core_model::{ActorId, Failure, Json, Path, ProjectId, Row, SecretSlots, Stored};
@@ -38,6 +39,7 @@ impl Observer {
         share: Share,
     ) -> Option<Result<Scope, Failure>> {
         let plugin = plugin_of(&self.registry, &target.row.current.as_ref()?.sent)?;
+        let _phase = progress::enter(Phase::Connecting);
         let providers = self.providers(project, actor);
         let location = TargetLocation::of_row(Some(&target.row));
         let config = match location.config(&providers, &target.secrets).await {

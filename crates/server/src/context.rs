@@ -43,7 +43,7 @@ pub(crate) fn traceparent() -> Option<String> {
 
 /// A part of a request that another task answers, in the context of this one.
 pub(crate) fn carried<F: Future>(part: F) -> impl Future<Output = F::Output> {
-    CURRENT.scope(current(), part).in_current_span()
+    CURRENT.scope(current(), formwork_control::progress::carried(part)).in_current_span()
 }
 
 /// Runs a request within its context. What is logged of it: method, route, ids, status and time;

@@ -137,6 +137,7 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::orchestrations::endpoints());
     all.extend(routes::files::endpoints());
     all.extend(routes::resources::endpoints());
+    all.extend(routes::progress::endpoints());
     all.extend(routes::system::endpoints());
     for endpoint in
         all.iter_mut().filter(|it| formwork_api::accepts_project_rules(it.method.as_str(), &it.path))

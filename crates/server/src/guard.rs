@@ -147,13 +147,14 @@ pub(crate) async fn admit(
         Ok(query) => request.extensions_mut().insert(query),
         Err(failure) => return failure.into_response(),
     };
+    let recorded = app.recorded.clone();
     match pace {
         Pace::Prompt => {
             let places = app.prompt.clone();
             let prompt = |request| async move {
                 // The semaphore is never closed, so this only fails by taking too long.
                 let _place = places.acquire_owned().await;
-                next.run(request).await
+                recorded.run(request, next).await
             };
             in_time(app.options.request_timeout, request, prompt).await
         }
@@ -169,7 +170,7 @@ pub(crate) async fn admit(
         }
         Pace::Patient => match app.patient.clone().try_acquire_owned() {
             Ok(_place) => match request.extensions_mut().remove::<Watch>() {
-                Some(watch) => watch.answer(next.run(request)).await,
+                Some(watch) => watch.answer(recorded.run(request, next)).await,
                 None => next.run(request).await,
             },
             Err(_) => ApiFailure::busy().into_response(),

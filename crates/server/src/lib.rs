@@ -22,6 +22,7 @@ mod openapi;
 mod options;
 mod peer;
 mod plan_views;
+mod progress;
 mod project_rules;
 mod protocol_errors;
 mod query;

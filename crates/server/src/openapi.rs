@@ -240,6 +240,7 @@ fn add_sign_on(all: &mut Map<String, Json>) {
 fn schemas() -> Map<String, Json> {
     let mut all = Map::new();
     add::<wire::ErrorBody>(&mut all);
+    add::<wire::RequestProgress>(&mut all);
     add::<wire::ValidateFormation>(&mut all);
     add::<wire::Validation>(&mut all);
     add::<wire::GraphFormation>(&mut all);

@@ -2,6 +2,7 @@
 
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
+use crate::progress::RecordedRequests;
 use crate::{ServerOptions, context, guard, monitor, peer, project_rules};
 use axum::Router;
 use axum::extract::Request;
@@ -21,6 +22,7 @@ pub(crate) struct App {
     pub(crate) patient: Arc<Semaphore>,
     pub(crate) strangers: Arc<Semaphore>,
     pub(crate) streams: Arc<Semaphore>,
+    pub(crate) recorded: RecordedRequests,
     /// The routes for whoever has no credential yet.
     pub(crate) open: Arc<[(Method, String)]>,
     /// The paths outside `/api` that have a route that requires a token.
@@ -48,6 +50,7 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
         patient: Arc::new(Semaphore::new(options.max_waiting)),
         strangers: Arc::new(Semaphore::new(options.max_strangers)),
         streams: Arc::new(Semaphore::new(options.max_streams)),
+        recorded: RecordedRequests::default(),
         options: Arc::new(options),
     };
     let mut router = Router::new();

@@ -1,7 +1,7 @@
 //! One request and its answer.
 
 use super::{AnswerBody, ApiError, Client, ClientError, TransportError, encode};
-use crate::{ErrorBody, LargeAnswer, PROJECT_RULES, WARNING, json};
+use crate::{ErrorBody, LargeAnswer, PROGRESS_HEADER, PROJECT_RULES, RequestProgress, WARNING, json};
 use bytes::{Bytes, BytesMut};
 use formwork_model::Json;
 use http_body_util::{BodyExt, Full};
@@ -188,9 +188,19 @@ impl Call<'_> {
         })
     }
 
-    async fn exchange(self) -> Result<Answer, ClientError> {
+    async fn exchange(mut self) -> Result<Answer, ClientError> {
         let (limit, endpoint) = (self.client.max_answer, self.client.authority.clone());
+        let mut observed = self.client.observer.as_ref().and_then(|observer| observer.begin());
+        if let Some(observed) = &observed {
+            self.headers.push((HeaderName::from_static(PROGRESS_HEADER), observed.id().to_owned()));
+        }
         let response = self.send().await?;
+        if let Some(observed) = &mut observed
+            && let Some(value) = response.headers().get(PROGRESS_HEADER)
+            && let Some(progress) = RequestProgress::from_header(value.as_bytes())
+        {
+            observed.answered(progress);
+        }
         let status = response.status().as_u16();
         let warning = response.headers().get(WARNING).and_then(|value| value.to_str().ok());
         let warning = warning.map(str::to_owned);

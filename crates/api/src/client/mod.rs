@@ -9,6 +9,7 @@ mod endpoint;
 mod error;
 mod located;
 mod operations;
+mod progress;
 mod sign_on;
 mod stream;
 mod transport;
@@ -18,6 +19,7 @@ pub use call::{Answer, HttpMethod};
 pub use endpoint::{Endpoint, EndpointError, ServerUrl};
 pub use error::{ApiError, ClientError, TransportError};
 pub use located::{Locate, Located};
+pub use progress::{ObservedRequest, RequestObserver};
 pub use stream::{Events, OperationStream, StreamItem};
 
 use bytes::Bytes;
@@ -61,6 +63,7 @@ pub struct Client {
     source: Option<String>,
     /// The value of [`PROJECT_RULES`](crate::PROJECT_RULES), as JSON.
     project_rules: Option<std::sync::Arc<str>>,
+    observer: Option<std::sync::Arc<dyn RequestObserver>>,
     timeout: Option<Duration>,
     max_answer: usize,
 }
@@ -106,6 +109,7 @@ impl Client {
             traceparent: None,
             source: None,
             project_rules: None,
+            observer: None,
             timeout: Some(TIMEOUT),
             max_answer: MAX_ANSWER,
         }

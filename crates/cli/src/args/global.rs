@@ -5,6 +5,7 @@ use clap::{Args, ValueEnum};
 
 /// Flags of every command.
 #[derive(Clone, Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Global {
     /// Use this environment of the project's `formwork.json`
     #[arg(
@@ -48,6 +49,11 @@ pub(crate) struct Global {
     pub(crate) eval_limits: formwork_config::EvalLimits,
     #[arg(skip)]
     pub(crate) lock_timeout: std::time::Duration,
+    /// Whether the command plans or reads resources, and so has a status line and `--timings`.
+    #[arg(skip)]
+    pub(crate) plans: bool,
+    #[arg(skip)]
+    pub(crate) timings: bool,
     /// The description of a change, for the history.
     #[arg(skip)]
     pub(crate) message: Option<String>,

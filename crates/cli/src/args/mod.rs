@@ -51,6 +51,7 @@ mod state;
 mod subjects;
 mod suggestions;
 mod terraform_flags;
+mod timings;
 mod user;
 mod verbs;
 

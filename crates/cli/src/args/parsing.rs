@@ -4,7 +4,7 @@ use super::family::{Family, NOT_SOAT, family};
 use super::{
     Agent, Command, Global, Parameter, Static, Status, common_flags, eval_limits, formae_habits, help,
     lock_timeout, only_pkl, other_tools, properties, resource, routed, soat_names, spelling, subjects,
-    suggestions, terraform_flags, verbs,
+    suggestions, terraform_flags, timings, verbs,
 };
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand as _};
 use std::ffi::OsString;
@@ -29,9 +29,9 @@ struct Cli {
 
 /// The whole command tree.
 pub(crate) fn command_tree() -> clap::Command {
-    common_flags::unify(resource::add_commands(lock_timeout::add_flag(
+    common_flags::unify(resource::add_commands(lock_timeout::add_flag(timings::add_flag(
         eval_limits::add_flags(Cli::command()),
-    )))
+    ))))
 }
 
 /// The command tree for a family, with a page as its help.
@@ -85,6 +85,9 @@ pub(crate) fn parse(
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
     cli.global.eval_limits = eval_limits::parsed(&matches);
     cli.global.lock_timeout = lock_timeout::parsed(&matches);
+    let timings = timings::parsed(&matches);
+    cli.global.plans = timings.is_some();
+    cli.global.timings = timings == Some(true);
     cli.global.message = lock_timeout::message(&matches);
     matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
     cli.global.json = common_flags::asks_for_json(&matches, &cli.global.command);

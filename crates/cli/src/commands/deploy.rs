@@ -11,6 +11,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::lock_wait::{self, NEVER, OUTDATED};
 use crate::session::{Session, Stopping};
+use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
 use crate::ui::progress::{Ending, Next, Progress};
 use crate::ui::text::{self, shell_word};
@@ -265,6 +266,7 @@ async fn follow_with(
     operation: &str,
     next: Option<Next<'_>>,
 ) -> Result<Option<Exit>, CommandError> {
+    let _phase = activity::enter(Phase::Applying);
     progress.set_local(session.address().is_none());
     let mut stream = session.client().follow_operation(operation, 0);
     let mut stopping = session.listen();

@@ -61,6 +61,7 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::rollback_policy::RollbackPolicy;
 use crate::session::Session;
+use crate::ui::activity::{self, Phase};
 use crate::ui::{machine, notice, style};
 use formwork_client::session::{Need, telemetry};
 
@@ -69,9 +70,11 @@ use formwork_client::session::{Need, telemetry};
 /// # Errors
 /// The command's error, which the caller prints.
 pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
+    let start_up = activity::enter(Phase::StartUp);
     style::choose(invocation.global.color);
     context::configure(invocation.global.profile.clone(), invocation.global.eval_limits);
     machine::choose(&invocation.global, &invocation.command);
+    activity::choose(&invocation.global);
     environment::select(&invocation.global, &invocation.command).inspect_err(machine::print_error)?;
     context::set_rollback_policy(RollbackPolicy::of(&invocation.command));
     local_only::note(&invocation.command);
@@ -82,6 +85,7 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
             "`--dry-run` sets the forma's property of that name. To only see the plan, pass `--formwork-dry-run`",
         );
     }
+    drop(start_up);
     execute(invocation).inspect_err(machine::print_error)
 }
 
@@ -103,7 +107,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
         Command::Static(Static::Version) => return completions::version(),
         command => command,
     };
-    let runtime = runtime(&command)?;
+    let runtime = activity::during(Phase::StartUp, || runtime(&command))?;
     let is_agent = matches!(command, Command::Static(Static::Agent(Agent::Start(_)) | Static::Console(_)));
     let finish_telemetry = telemetry::start((!is_agent).then_some(global.command.as_str()), notice::warn);
     let outcome = runtime.block_on(async {
@@ -150,6 +154,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
             }
         }
     });
+    let _phase = activity::enter(Phase::Closing);
     // Abandoned blocking tasks must not keep the process alive.
     runtime.shutdown_background();
     finish_telemetry(!matches!(outcome, Ok(Exit::Done | Exit::Changes)));

@@ -5,6 +5,7 @@
 
 use crate::error::CommandError;
 use crate::session::Session;
+use crate::ui::activity::{self, Phase};
 use crate::ui::say;
 use formwork_api::{Client, ErrorDetail, StreamItem};
 use formwork_core_model::WireCode;
@@ -95,6 +96,7 @@ pub(crate) async fn outwait(session: &Session, refusal: &ErrorDetail) -> Result<
             clean(reason)
         ));
     }
+    let _phase = activity::enter(Phase::WaitingForLock);
     let holder = refusal.known_meta().operation_id;
     let released = async {
         if let Some(operation) = &holder

@@ -8,6 +8,7 @@ pub(crate) use signals::Stopping;
 
 use crate::args::{self, Global};
 use crate::context::context;
+use crate::ui::activity::{self, Phase};
 use formwork_api::Client;
 use formwork_client::error::SessionError;
 use formwork_client::session::{self, Involvement, Need, Planned};
@@ -34,8 +35,9 @@ impl Session {
     /// # Errors
     /// The configuration cannot be used, or this process cannot serve the data directory.
     pub(crate) async fn connect(global: &Global, need: Need) -> Result<Self, SessionError> {
+        let _phase = activity::enter(Phase::Opening);
         let inner = session::Session::connect(&context(), need).await?;
-        let session = Self {
+        let mut session = Self {
             signals: Signals::new(inner.client().clone(), inner.own_work()),
             inner,
             environment: context().environment().map(str::to_owned),
@@ -46,6 +48,9 @@ impl Session {
         if let Err(error) = session.inner.catch_up().await {
             session.leave().await;
             return Err(error);
+        }
+        if let Some(observer) = activity::observer(session.client()) {
+            session.inner.observe_requests(observer);
         }
         Ok(session)
     }
@@ -185,6 +190,7 @@ impl Session {
     /// Ends the session. A process that is its own server stays until its work is done, unless a second signal comes.
     /// Returns whether a signal has canceled work meanwhile.
     pub(crate) async fn leave(self) -> bool {
+        let _phase = activity::enter(Phase::Closing);
         let before = self.stopping();
         let is_busy = self.inner.own_work().is_busy();
         if is_busy && before != Stopping::Now {

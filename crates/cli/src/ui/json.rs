@@ -17,6 +17,8 @@ pub(crate) fn print(value: &Value) -> io::Result<()> {
 /// # Errors
 /// Stdout can't be written.
 pub(crate) fn print_text(text: &str) -> io::Result<()> {
+    // Both streams may lead to one terminal.
+    drop(super::activity::clear_stderr());
     let mut stdout = io::stdout().lock();
     match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),

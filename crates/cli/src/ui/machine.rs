@@ -24,6 +24,11 @@ pub(crate) fn choose(global: &Global, command: &Command) {
     IS_FOR_PEOPLE.get_or_init(|| global.is_for_people());
 }
 
+/// Whether the command was asked for machine output.
+pub(super) fn is_chosen() -> bool {
+    matches!(ERROR_FORMAT.get(), Some(Some(_)))
+}
+
 /// Whether a script may read stderr: the command always prints JSON, and stderr is no terminal.
 pub(super) fn is_stderr_json() -> bool {
     IS_FOR_PEOPLE.get() != Some(&true) && !io::stderr().is_terminal()

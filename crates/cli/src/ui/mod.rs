@@ -1,6 +1,7 @@
 //! Terminal output. Messages and progress go to stderr; stdout is reserved for a command's result.
 
 pub(crate) mod absorb;
+pub(crate) mod activity;
 pub(crate) mod chat;
 pub(crate) mod command;
 mod condensed;
@@ -48,7 +49,7 @@ pub(crate) fn write(text: fmt::Arguments<'_>) {
     // `anstream::stderr()` would make a write of each part between two styles.
     let text =
         if style::stderr_is_coloured() { text } else { anstream::adapter::strip_str(&text).to_string() };
-    let mut stderr = std::io::stderr().lock();
+    let mut stderr = activity::clear_stderr();
     // If this write fails, there is nowhere to report it.
     let _ = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
 }

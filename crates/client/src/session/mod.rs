@@ -209,6 +209,11 @@ impl Session {
         self.client = self.client.clone().with_project_rules(rules);
     }
 
+    /// Shows its requests to an observer, which can follow their progress.
+    pub fn observe_requests(&mut self, observer: Arc<dyn formwork_api::RequestObserver>) {
+        self.client = self.client.clone().with_observer(observer);
+    }
+
     /// The address of the server or the database; `None` if the state is on this machine.
     pub fn address(&self) -> Option<&str> {
         self.address.as_deref()

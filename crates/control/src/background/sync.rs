@@ -327,6 +327,7 @@ impl Syncer {
         group: Group<'_>,
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
+        let _forecast = formwork_engine::progress::forecast_reads(&rows);
         let request =
             self.pipeline.locator.observing(sync.p, sync.project, rows, group.targets, Share::Spare);
         let is_worth_it =

@@ -7,6 +7,7 @@ use crate::{ControlError, ids};
 use formwork_core_model::{
     Diagnostic, ErrorCode, Json, OperationId, OperationKind, Plan, PlanHash, RowRef, StackId, WireCode,
 };
+use formwork_engine::progress::{self, Phase};
 use formwork_engine::{BeginError, BeginRequest, hand_over_decisions};
 use formwork_rules::Backoff;
 use formwork_store_core::{AuditRecord, DomainError, StoreError};
@@ -58,6 +59,7 @@ impl Starter {
         assessed: AssessedPlan<'_>,
         operation: NewOperation,
     ) -> Result<Started, ControlError> {
+        let _phase = progress::enter(Phase::Starting);
         let AssessedPlan { prepared, request, assessment } = assessed;
         let clearance = request.clearance;
         if request.intent != Intent::Run || !clearance.is_for_change() {

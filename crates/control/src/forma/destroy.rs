@@ -21,6 +21,7 @@ use formwork_core_model::{
     Ownership, Path, ProjectId, Row, RowId, SecretSlots, StackDesired, StackKey, TARGET_STACK, TypeName,
     WireCode, is_target_stack, target_stack,
 };
+use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_planner::{KnownStacks, PlanRequest, plan};
 use futures_util::future::BoxFuture;
@@ -393,6 +394,7 @@ impl FormaStacks {
         &self,
         project: &ProjectId,
     ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
+        let _phase = progress::enter(Phase::LoadingState);
         let mut all = Vec::new();
         // Dependents of a destroyed resource may be in any stack.
         for stack in self.stack_records(project, &Query::default(), "stack").await? {
@@ -411,6 +413,7 @@ impl FormaPlanner {
         all: &[(String, Vec<Row>)],
         doomed: &BTreeSet<RowId>,
     ) -> Result<PreparedPlan, ControlError> {
+        let _phase = progress::enter(Phase::Planning);
         let mut stacks = Vec::new();
         let mut rows = Vec::new();
         let targets = target_stack(project);

@@ -25,6 +25,7 @@ use formwork_core_model::{
     Failure, Mode, Observation, OnFailure, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId,
     StackId, StackKey, TARGET_STACK, is_target_stack, target_stack,
 };
+use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
 
@@ -197,6 +198,7 @@ impl FormaPlanner {
         project: &ProjectId,
         request: &'a ApplyForma,
     ) -> Result<(PreparedPlan, ApplyChecks<'a>), ControlError> {
+        let _phase = progress::enter(Phase::Planning);
         // Taken before `--only` narrows the forma, so that changes to its other stacks are not cascades.
         let mut named = RequestScope::of(&request.forma, project);
         super::validate::demand_no_repetition(&request.forma)?;
@@ -369,6 +371,7 @@ impl FormaPlanner {
         &self,
         input: &FormaPlanInput,
     ) -> Result<(Vec<Row>, KnownStacks), ControlError> {
+        let _phase = progress::enter(Phase::LoadingState);
         let desired = &input.desired;
         let is_own = |id: &StackId| desired.stacks.iter().any(|stack| stack.id == *id);
         let mut known = referred(desired);

@@ -25,6 +25,7 @@ use formwork_core_model::{
     RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
     is_target_stack, read_stored, sha256_hex,
 };
+use formwork_engine::progress::{self, Phase};
 use formwork_secret::KeyId;
 use formwork_store_core::{ObjectChange, ObjectWrite};
 use futures_util::future::BoxFuture;
@@ -315,7 +316,7 @@ impl Formae {
             }
             let mut rows = Vec::new();
             for stack in &rest.stacks {
-                rows.extend(self.reader.rows(stack).await?);
+                rows.extend(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?);
             }
             demand_rows_unchanged(&public.plan, &rest.used, &rows)?;
             self.demand_lookups_unchanged(&public.plan, &public.lookups).await?;

@@ -13,6 +13,7 @@ use formwork_core_model::{
     Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
     Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
 };
+use formwork_engine::progress::{self, Phase};
 use formwork_planner::{PlanRequest, plan};
 use formwork_plugin::{CallContext, ResourcePlugin as _};
 use futures_util::future::BoxFuture;
@@ -101,7 +102,8 @@ impl Formations {
         options: &RequestOptions,
     ) -> Result<PreparedPlan, ControlError> {
         claim(&existing.doc, options)?;
-        let rows = self.reader.rows(&existing.id).await?;
+        let _phase = progress::enter(Phase::Planning);
+        let rows = progress::during(Phase::LoadingState, self.reader.rows(&existing.id)).await?;
         let desired = nothing_desired(existing);
         let planning = plan(&PlanRequest {
             kind: OperationKind::Delete,

@@ -22,6 +22,7 @@ use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, Failure, Json, Observation, OnFailure, OperationKind, Plan,
     PlanHash, ProjectId, ResourceDesired, Row, RowId, Severity, StackId, StackKey,
 };
+use formwork_engine::progress::{self, Phase};
 use formwork_formation::{Supplied, missing_parameters};
 use formwork_iam::Srn;
 use formwork_planner::{MoveFacts, PlanRequest, matched_rows, plan};
@@ -407,6 +408,7 @@ impl Formations {
         checked: &mut CheckedTemplate,
         plan_input: &FormationPlanInput<'_>,
     ) -> Result<PreparedPlan, ControlError> {
+        let _phase = progress::enter(Phase::Planning);
         let stack = plan_input.existing.map_or_else(|| PLACEHOLDER_ID.into(), |record| record.id.clone());
         let key = StackKey::new(plan_input.project.clone(), plan_input.name);
         let mut desired =
@@ -415,7 +417,7 @@ impl Formations {
             stack.on_failure = plan_input.on_failure;
         }
         let rows = match plan_input.existing {
-            Some(_) => self.reader.rows(&stack).await?,
+            Some(_) => progress::during(Phase::LoadingState, self.reader.rows(&stack)).await?,
             None => Vec::new(),
         };
         plan_input.principal.cover_declared(&desired, &rows).await?;

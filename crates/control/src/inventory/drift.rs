@@ -13,6 +13,7 @@ use formwork_core_model::{
     Action, Observation, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack,
 };
 use formwork_engine::Share;
+use formwork_engine::progress::{self, Phase};
 use formwork_forma_model::is_forma_stack;
 use formwork_rules::Law;
 use formwork_store_core::Reader;
@@ -237,7 +238,7 @@ impl DriftReports {
 
     async fn idle_rows(&self, p: &Principal, stack: &StackId) -> Result<Vec<Row>, ControlError> {
         self.pipeline.locks.demand_idle(p, stack).await?;
-        Ok(self.reader.rows(stack).await?)
+        Ok(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?)
     }
 
     /// Adds when each resource was last applied, and where it was declared then.

@@ -7,6 +7,7 @@ use crate::answer::{QueryError, answered};
 use crate::calls::missing_plugin;
 use crate::observe::Observer;
 use crate::private::FreshPrivate;
+use crate::progress::{self, CallKind};
 use crate::rate::Share;
 use crate::reads::PARALLEL;
 use crate::secrets::data::{DataSecrecy, add_declared};
@@ -51,6 +52,8 @@ pub struct AskRequest<'a> {
 impl Observer {
     /// Answers every question. If one could not be asked, its opinion has a failure.
     pub(crate) async fn ask(&self, request: AskRequest<'_>) -> Vec<(QuestionKey, Opinion)> {
+        let _batch =
+            progress::batch(CallKind::Question, request.questions.iter().map(|asked| &asked.target.name));
         let opener = Opener::new(self, request);
         // After a timeout, skip the other questions for that type and target, or each would wait for its deadline.
         let timed_out = Mutex::new(HashMap::new());
@@ -81,6 +84,7 @@ impl Observer {
 
     async fn ask_one(&self, opener: &Opener<'_>, question: &Question) -> Result<Opinion, Failure> {
         let Question { type_name, target, .. } = question;
+        let _call = progress::call(CallKind::Question, &target.name);
         let plugin = self.registry.plugin(type_name).ok_or_else(|| missing_plugin(type_name))?;
         let config = opener.config(&question.stack, target).await?;
         let opened = opener.open(&question.properties).await?;

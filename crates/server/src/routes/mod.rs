@@ -19,6 +19,7 @@ pub(crate) mod orchestrations;
 pub(crate) mod overview;
 pub(crate) mod plans;
 pub(crate) mod prices;
+pub(crate) mod progress;
 pub(crate) mod projects;
 pub(crate) mod purge;
 pub(crate) mod resources;

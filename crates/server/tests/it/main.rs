@@ -26,6 +26,7 @@ mod people;
 mod pitfalls;
 mod plan_effects;
 mod probes;
+mod progress;
 mod projects;
 mod purge;
 mod random;

@@ -7,6 +7,7 @@ use crate::commands::{forma, template_values};
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
 use crate::session::Session;
+use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
 use crate::ui::text::shell_word;
 use formwork_absorb::{Absorbed, Drifted, Guard};
@@ -190,6 +191,7 @@ fn input<'a>(file: &'a Path, arguments: &'a Drift) -> FormaInput<'a> {
 impl Language {
     fn forma(session: &Session, file: &Path, arguments: &Drift) -> Result<Self, CommandError> {
         let lookups = forma::lookups::through(session, arguments.project_id.as_ref(), false);
+        let _phase = activity::enter(Phase::Evaluating);
         let (host, evaluated) = evaluate(&context().with_lookups(&lookups), &input(file, arguments))?;
         if let Some(stack) = arguments.stack()
             && evaluated.forma.resources.iter().all(|it| *it.stack != *stack)

@@ -48,6 +48,7 @@ use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
+use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::text::shell_word;
@@ -75,6 +76,7 @@ fn load_forma(
     if !forma::is_json(file) {
         language::reject_other_files(file)?;
     }
+    let _phase = activity::enter(Phase::Evaluating);
     Ok(forma::load(
         &context().with_lookups(lookups),
         &FormaInput { file, var_files: &files.paths, properties, command, mode },

@@ -13,6 +13,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::session::lock_wait::{self, NEVER, OUTDATED};
 use crate::session::supervision::ReviewRequest;
+use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::progress::Next;
@@ -325,6 +326,7 @@ impl Work<'_> {
         planned: &FormaResult,
         drawn: &Arc<SourceMap>,
     ) -> Result<bool, CommandError> {
+        let _phase = activity::enter(Phase::Printing);
         error::print_details_in(&planned.plan.warnings, Severity::Warning, drawn);
         if self.is_machine() {
             return Ok(planned.changes_required);

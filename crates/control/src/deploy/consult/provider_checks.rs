@@ -8,6 +8,7 @@ use formwork_core_model::{
     ResourceDesired, Schema, Secret, Segment, SourceMap, WireCode,
 };
 use formwork_engine::PartRedactor;
+use formwork_engine::progress::{self, Phase};
 use formwork_handler::Known;
 use formwork_plugin::{PluginError, PropertyProblem, ResourcePlugin, ValidateRequest};
 use formwork_secret::Redactor;
@@ -52,6 +53,7 @@ impl Consultant {
         if asked.is_empty() {
             return Ok(all);
         }
+        let _phase = progress::enter(Phase::Asking);
         let slot = self.handler_limits.enter(&p.owner)?;
         let turns = Semaphore::new(PARALLEL);
         let mut answers: Vec<PendingDiagnostics<'_>> = Vec::new();

@@ -6,6 +6,7 @@ use formwork_core_model::{
     Action, Condition, Guard, Object, Observation, Plan, Planned, Row, RowId, Step, Stored, TARGET_TYPE,
     WireCode, fingerprint, same,
 };
+use formwork_engine::progress::{self, Phase};
 use formwork_planner::{IgnoredChanges, declared_fingerprint, moved_only_as_declared};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +30,7 @@ pub(super) async fn check(
         first_steps.contains_key(&row.id) && row.intent.is_none() && assessor.locator.can_be_read(row)
     };
     let rows: Vec<Row> = prepared.rows.iter().filter(is_read).cloned().collect();
+    let _phase = progress::enter(Phase::Reading);
     let observed = assessor.observer.observe(clearance, &plan.project, &rows, &prepared.rows).await?;
     for row in &rows {
         let (Some(object), Some(seen)) = (&row.current, observed.get(&row.id)) else { continue };

@@ -8,6 +8,7 @@
 
 use super::{Assessment, GuardContext};
 use crate::ControlError;
+use formwork_engine::progress::{self, OpenPhase, Phase};
 use std::time::Instant;
 
 /// Declares each guard's module, and `run_all`, which runs them in this order.
@@ -73,6 +74,7 @@ pub(super) async fn run_on_state(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
+    let _phase = progress::enter(Phase::Checking);
     locks::check(context, assessment).await?;
     unknown_outcomes::check(context, assessment).await?;
     immutable::check(context, assessment).await?;
@@ -81,17 +83,20 @@ pub(super) async fn run_on_state(
     changed_objects::check(context, assessment).await
 }
 
-/// Logs the time until it is dropped. `cargo xtask bench safety` adds up these lines.
-pub(super) struct Timer(Instant);
+/// Counts the time until it is dropped for the safety check, and logs it. `cargo xtask bench safety` adds up these lines.
+pub(super) struct Timer {
+    since: Instant,
+    _phase: OpenPhase,
+}
 
 impl Timer {
     pub(super) fn start() -> Self {
-        Self(Instant::now())
+        Self { since: Instant::now(), _phase: progress::enter(Phase::Checking) }
     }
 }
 
 impl Drop for Timer {
     fn drop(&mut self) {
-        tracing::debug!("a part of the safety check took {} µs", self.0.elapsed().as_micros());
+        tracing::debug!("a part of the safety check took {} µs", self.since.elapsed().as_micros());
     }
 }

@@ -13,6 +13,7 @@ use formwork_core_model::{
     Action, Catalog as _, Desired, Failure, InputLeaf, Json, Mode, Observation, Path, Plan, ProjectId, Row,
     RowId, Segment, StackId, Step, Stored, TARGET_TYPE, is_target_stack,
 };
+use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, ScopeRecord, Share, Standing};
 use formwork_plugin::Scope;
 use formwork_rules::Law;
@@ -317,7 +318,8 @@ impl Locator {
         let mut rows = self.resources_at(project, target).await?;
         rows.retain(|row| row.target().is_some_and(|it| it.as_str() == target.label.as_str()));
         let request = self.observing(p, project, rows, &[], Share::Whole);
-        let seen = self.engine.observe_at(request, endpoint, None).await;
+        // The objects may be of any stack, so their number is not shown to the caller.
+        let seen = progress::during(Phase::Checking, self.engine.observe_at(request, endpoint, None)).await;
         Ok(seen.values().all(|seen| matches!(seen, Observation::Present { .. })))
     }
 

@@ -1,0 +1,94 @@
+//! `--timings`, on every command that plans or reads resources.
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+
+const FLAG: &str = "timings";
+
+/// The commands, each by its path. They also show their progress while they plan.
+const COMMANDS: [&[&str]; 14] = [
+    &["apply"],
+    &["plan"],
+    &["destroy"],
+    &["rollback"],
+    &["drift"],
+    &["sync"],
+    &["review", "apply"],
+    &["state", "mv"],
+    &["state", "rm"],
+    &["plan-formation"],
+    &["create-formation"],
+    &["update-formation"],
+    &["delete-formation"],
+    &["apply-plan"],
+];
+
+/// Adds the flag to its commands.
+pub(super) fn add_flag(tree: Command) -> Command {
+    add_below(tree, &[])
+}
+
+fn add_below(command: Command, path: &[&str]) -> Command {
+    if COMMANDS.contains(&path) {
+        let flag = Arg::new(FLAG).long(FLAG).action(ArgAction::SetTrue);
+        return command.arg(flag.help("Print where the command's time went, on stderr"));
+    }
+    if !COMMANDS.iter().any(|known| known.starts_with(path)) {
+        return command;
+    }
+    command.mut_subcommands(|below| {
+        let name = below.get_name().to_owned();
+        add_below(below, &[path, &[name.as_str()]].concat())
+    })
+}
+
+/// Whether a parsed command line has the flag; `None` if its command has no such flag.
+pub(super) fn parsed(matches: &ArgMatches) -> Option<bool> {
+    let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
+    let path: Vec<&str> = levels.clone().filter_map(ArgMatches::subcommand_name).collect();
+    if !COMMANDS.contains(&path.as_slice()) {
+        return None;
+    }
+    levels.last()?.try_get_one(FLAG).ok()?.copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::args::Global;
+    use formwork_client::forma::Parameter;
+
+    fn global(line: &str, properties: Vec<Parameter>) -> Global {
+        let words = std::iter::once("formwork").chain(line.split(' ')).map(Into::into);
+        crate::args::parse(words, |_| properties).expect(line).global
+    }
+
+    #[test]
+    fn every_command_of_the_list_has_the_flag() {
+        let tree = crate::args::command_tree();
+        for path in COMMANDS {
+            let command = path.iter().fold(&tree, |command, name| command.find_subcommand(name).expect(name));
+            assert!(command.get_arguments().any(|flag| flag.get_long() == Some(FLAG)), "{path:?}");
+        }
+        for (line, expected) in
+            [("state rm a --timings", (true, true)), ("sync", (true, false)), ("state list", (false, false))]
+        {
+            let global = global(line, Vec::new());
+            assert_eq!((global.plans, global.timings), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_property_of_the_same_name_wins() {
+        let file = tempfile::Builder::new().suffix(".pkl").tempfile().expect("a file");
+        for (flag, expected) in [("--timings", false), ("--formwork-timings", true)] {
+            let property = Parameter {
+                flag: FLAG.to_owned(),
+                type_name: "Boolean".to_owned(),
+                doc: None,
+                default: None,
+            };
+            let line = format!("apply {} {flag}", file.path().display());
+            assert_eq!(global(&line, vec![property]).timings, expected, "{flag}");
+        }
+    }
+}

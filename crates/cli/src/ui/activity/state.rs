@@ -1,0 +1,62 @@
+//! The record of this process's command, which its threads share.
+
+use super::line::RequestStatus;
+use super::phase::Phase;
+use super::timings::ServerTimes;
+use formwork_api::Client;
+use formwork_engine::progress::Timeline;
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+use tokio::runtime::Handle;
+use tokio::task::AbortHandle;
+
+static STATE: LazyLock<Mutex<State>> = LazyLock::new(|| {
+    let now = Instant::now();
+    Mutex::new(State {
+        timeline: Timeline::new(Phase::Other, now),
+        timings: None,
+        has_line: false,
+        is_drawn: false,
+        silent_since: now,
+        request: None,
+    })
+});
+
+pub(super) struct State {
+    pub(super) timeline: Timeline<Phase>,
+    /// The server's part of the timings; `None` unless they are to be printed.
+    pub(super) timings: Option<ServerTimes>,
+    /// Whether the command shows a status line.
+    pub(super) has_line: bool,
+    /// Whether that line is on the screen.
+    pub(super) is_drawn: bool,
+    /// The time of the last output or answer.
+    pub(super) silent_since: Instant,
+    /// The request that the line describes.
+    pub(super) request: Option<RunningRequest>,
+}
+
+/// A request that awaits its response.
+pub(super) struct RunningRequest {
+    pub(super) id: String,
+    pub(super) since: Instant,
+    /// A client without an observer, and the runtime that its requests need.
+    pub(super) client: Client,
+    pub(super) runtime: Handle,
+    /// The task that asks for its progress, once it has taken long enough to be shown.
+    pub(super) poller: Option<AbortHandle>,
+    pub(super) status: RequestStatus,
+}
+
+impl Drop for RunningRequest {
+    fn drop(&mut self) {
+        if let Some(poller) = &self.poller {
+            poller.abort();
+        }
+    }
+}
+
+/// Locks the state. A thread that also needs the lock of stderr takes that one first.
+pub(super) fn lock() -> MutexGuard<'static, State> {
+    STATE.lock().unwrap_or_else(PoisonError::into_inner)
+}

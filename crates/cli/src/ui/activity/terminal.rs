@@ -1,0 +1,113 @@
+//! Draws the status line, and erases it.
+//!
+//! It has a thread of its own, because evaluating and planning keep the command's threads busy. Nothing waits for that
+//! thread: it ends with the process.
+
+use super::line;
+use super::requests::start_polling;
+use super::state::{self, State};
+use crate::interrupt;
+use crate::ui::text::{fitted, terminal_width};
+use formwork_config::{Environment, name};
+use std::io::{self, IsTerminal as _, StderrLock, Write as _};
+use std::time::{Duration, Instant};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// How long a command is silent before the line appears.
+const DELAY: Duration = Duration::from_millis(500);
+/// How long a request runs before the server is asked for its progress.
+const POLL_DELAY: Duration = Duration::from_millis(200);
+const REDRAW: Duration = Duration::from_millis(100);
+/// The width to assume if the terminal does not report one.
+const WIDTH: usize = 80;
+/// Erases from the cursor's row down, which includes the rows that a narrower terminal has wrapped the line into.
+const ERASE: &str = "\r\u{1b}[J";
+
+/// Whether stderr is a terminal that can erase a line.
+pub(super) fn is_capable() -> bool {
+    io::stderr().is_terminal()
+        && Environment::from_process().path(name::TERM).is_some_and(|kind| kind.as_os_str() != "dumb")
+}
+
+/// Erases the line, and locks stderr so that it is not drawn again during a write.
+pub(crate) fn clear_stderr() -> StderrLock<'static> {
+    let mut stderr = io::stderr().lock();
+    let mut state = state::lock();
+    state.silent_since = Instant::now();
+    erase(&mut stderr, &mut state);
+    stderr
+}
+
+/// Starts the thread. The command does without the line if that fails.
+pub(super) fn start() {
+    let _ = std::thread::Builder::new().name("status line".to_owned()).spawn(|| {
+        // Most commands have ended by then, and so pay for no runtime.
+        std::thread::sleep(POLL_DELAY);
+        if let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() {
+            runtime.block_on(redraw_forever());
+        }
+    });
+}
+
+async fn redraw_forever() {
+    let mut ctrl_c = None;
+    loop {
+        redraw(&mut ctrl_c);
+        tokio::select! {
+            () = tokio::time::sleep(REDRAW) => {}
+            () = interrupt::received(ctrl_c.as_mut()) => {
+                let _stderr = clear_stderr();
+                // Without this listener, the signal would have ended the process.
+                if !interrupt::is_listening() {
+                    interrupt::die_of_ctrl_c();
+                }
+            }
+        }
+    }
+}
+
+/// Draws the line or erases it. Ctrl-C is caught from the first drawing on, so that it leaves no line behind.
+fn redraw(ctrl_c: &mut Option<Signal>) {
+    let mut stderr = io::stderr().lock();
+    let mut state = state::lock();
+    if let Some(request) = state.request.as_mut().filter(|request| request.since.elapsed() >= POLL_DELAY) {
+        start_polling(request);
+    }
+    if !is_in_foreground() {
+        // The shell has the terminal, and has written below the line.
+        state.is_drawn = false;
+        return;
+    }
+    let Some(text) = current_line(&state) else {
+        erase(&mut stderr, &mut state);
+        return;
+    };
+    if ctrl_c.is_none() {
+        *ctrl_c = signal(SignalKind::interrupt()).ok();
+    }
+    // Some terminals wrap as soon as the last column is filled.
+    let room = terminal_width(io::stderr()).unwrap_or(WIDTH).saturating_sub(1);
+    // The cursor rests in the first column, so that the echo of a key cannot wrap the line.
+    let _ = stderr.write_all(format!("\r{}\u{1b}[J\r", fitted(&text, room)).as_bytes());
+    state.is_drawn = true;
+}
+
+fn current_line(state: &State) -> Option<String> {
+    let silence = state.silent_since.elapsed();
+    let status = state.timeline.current().status().filter(|_| state.has_line && silence >= DELAY)?;
+    let reported = state.request.as_ref().and_then(|request| request.status.text());
+    Some(line::render(reported.as_deref().unwrap_or(status), silence))
+}
+
+fn erase(stderr: &mut StderrLock<'_>, state: &mut State) {
+    if std::mem::take(&mut state.is_drawn) {
+        // If this write fails, there is nowhere to report it.
+        let _ = stderr.write_all(ERASE.as_bytes());
+    }
+}
+
+/// A terminal that does not control this process has no foreground for it, and counts as its own.
+fn is_in_foreground() -> bool {
+    let foreground = rustix::termios::tcgetpgrp(io::stderr()).ok();
+    foreground.is_none_or(|group| group == rustix::process::getpgrp())
+}

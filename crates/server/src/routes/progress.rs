@@ -1,0 +1,36 @@
+//! `/progress`: how far a request of the caller is.
+
+use super::{Answer, Id, json};
+use crate::endpoint::Endpoint;
+use crate::failure::ApiFailure;
+use crate::guard::Caller;
+use crate::openapi::reference;
+use crate::router::App;
+use axum::extract::State;
+use axum::http::{Method, StatusCode};
+use axum::routing::get;
+use formwork_core_model::WireCode;
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    vec![
+        Endpoint::new(
+            Method::GET,
+            "/progress/{progress_id}",
+            "getProgress",
+            "Get the progress of the caller's running request that has this id in its header `Formwork-Progress`",
+            get(progress),
+        )
+        .tag("system")
+        .answers(200, reference("RequestProgress"))
+        .refuses(&[401, 404]),
+    ]
+}
+
+/// The request of another caller gets the same answer as one that does not exist.
+async fn progress(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+    let Some(progress) = app.recorded.progress(&principal, id) else {
+        let message = "This server is answering no request of yours with that id.";
+        return Err(ApiFailure::new(WireCode::ResourceNotFound, message));
+    };
+    json(StatusCode::OK, &progress)
+}
