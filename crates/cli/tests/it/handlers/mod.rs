@@ -8,6 +8,7 @@ mod decisions;
 mod kill;
 mod matrix;
 mod meanwhile;
+mod progress;
 mod protocol;
 mod replacement;
 mod rollback;
