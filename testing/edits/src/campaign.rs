@@ -1,7 +1,10 @@
 //! Plays many sequences against one back end.
 
+use crate::backend::Variables;
 use crate::play::{Report, play};
 use crate::project::{Program, Project};
+use crate::refresh::with_random_refresh;
+use crate::sequence::generate;
 use crate::{Backend, Error, Servers};
 use formwork_rig::Terraform;
 use std::ops::ControlFlow;
@@ -31,8 +34,15 @@ impl Campaign<'_> {
         if backend == Backend::Aws {
             install_provider(program, "aws")?;
         }
+        // An older release lacks the flag.
+        let has_refresh =
+            Project::new(program)?.run("plan --help", &Variables::new(), None)?.printed("--refresh");
         in_parallel(seeds, self.jobs, program, &[plugin], &|project, seed| {
-            Ok(each(play(backend, seed, project, &*self.servers.site()?)?))
+            let mut steps = generate(backend, seed);
+            if has_refresh {
+                steps = with_random_refresh(steps, seed);
+            }
+            Ok(each(play(backend, seed, &steps, project, &*self.servers.site()?)?))
         })
     }
 }

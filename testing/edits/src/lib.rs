@@ -4,7 +4,7 @@
 //! judge compares that prediction with the back end's own listing, in which every object carries a marker that the test
 //! put there. Formwork's state is never read, and this crate depends on none of the product's.
 //!
-//! `model`, `edit`, `oracle`, `sequence`, `episode` and `judge` are pure. `testing/README.md` describes the method.
+//! `model`, `edit`, `oracle`, `sequence`, `episode`, `refresh` and `judge` are pure. `testing/README.md` describes the method.
 //!
 //! The oracle shares the assumptions of those who wrote the product, so [`versus`] lets OpenTofu judge instead.
 
@@ -21,6 +21,7 @@ mod oracle;
 mod play;
 mod project;
 mod prompt;
+mod refresh;
 mod sequence;
 pub mod versus;
 

@@ -139,6 +139,27 @@ impl World {
         Expected::Leaves(self.live.clone())
     }
 
+    /// The objects after an apply that misses the drift. `None` unless there is drift, and only in objects whose
+    /// declared address and value are those that were applied.
+    pub(crate) fn objects_with_drift(&self) -> Option<Objects> {
+        let declared = self.source.objects();
+        let mut objects = declared.clone();
+        for (address, applied) in self.applied.objects() {
+            let live = self.live.get(&address);
+            if live == Some(&applied) {
+                continue;
+            }
+            if declared.get(&address) != Some(&applied) {
+                return None;
+            }
+            match live {
+                Some(value) => objects.insert(address, value.clone()),
+                None => objects.remove(&address),
+            };
+        }
+        (objects != declared).then_some(objects)
+    }
+
     fn refusal(&self, command: &Command, context: Context) -> Option<Refusal> {
         let is_apply = matches!(command, Command::Apply | Command::Replace(_));
         let plans_source = is_apply || matches!(command, Command::ApplyWithForce | Command::Plan);
@@ -234,6 +255,18 @@ mod tests {
         assert_eq!(predict(&world, &Command::Apply), Expected::Refused(Refusal::Drift));
         world.source.resources.pop();
         assert_eq!(predict(&world, &Command::Apply), Expected::Leaves(world.live.clone()));
+    }
+
+    #[test]
+    fn only_drift_in_an_unchanged_object_can_be_missed() {
+        let mut world = applied();
+        assert_eq!(world.objects_with_drift(), None);
+        world.live.insert(AT_ITEM, "2".to_owned());
+        assert_eq!(world.objects_with_drift(), Some(world.live.clone()));
+        world.source.resources[1].value = "3".to_owned();
+        assert_eq!(world.objects_with_drift(), None);
+        world.source.resources.pop();
+        assert_eq!(world.objects_with_drift(), None);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use crate::judge::{Listing, Outcome, faults};
 use crate::model::{Backend, Context, Environment, Objects, Place, SECRET};
 use crate::oracle::{Command, Expected};
 use crate::project::{Interruption, Project, Ran};
-use crate::sequence::{Manner, Run, Step, generate};
+use crate::sequence::{Manner, Run, Step};
 use crate::{Error, forma};
 use std::collections::BTreeMap;
 use std::{fmt, fs};
@@ -48,6 +48,7 @@ impl fmt::Display for Report {
 pub(crate) fn play(
     backend: Backend,
     seed: u64,
+    steps: &[Step],
     project: &Project<'_>,
     site: &dyn Site,
 ) -> Result<Report, Error> {
@@ -63,8 +64,8 @@ pub(crate) fn play(
         marked: 0,
         was_refused: false,
     };
-    for step in generate(backend, seed) {
-        player.step(&step).map_err(|error| format!("{}\nThe test itself failed: {error}", player.report))?;
+    for step in steps {
+        player.step(step).map_err(|error| format!("{}\nThe test itself failed: {error}", player.report))?;
         if !player.report.faults.is_empty() {
             break;
         }
@@ -127,7 +128,9 @@ impl Player<'_> {
         let mut replaced = run.objects_of(&replaced);
         replaced.extend(run.retyped());
         let outcome = Outcome { exit_code: ran.exit_code, replaced, before: &self.listing, after: &after };
-        self.report.faults.extend(faults(&run.expected, &outcome));
+        let alternative = run.if_drift_is_missed().filter(|expected| faults(expected, &outcome).is_empty());
+        let expected = alternative.as_ref().unwrap_or(&run.expected);
+        self.report.faults.extend(faults(expected, &outcome));
         if fs::read_to_string(self.project.file(run.environment.file()))? != forma {
             self.report.faults.push("the command changed the forma".to_owned());
         }
@@ -137,7 +140,7 @@ impl Player<'_> {
         }
         self.listing = after;
         self.was_refused = ran.exit_code != Some(0);
-        match &run.expected {
+        match expected {
             Expected::Renames { .. } if self.was_refused => self.report.refusals += 1,
             Expected::Refused(_) => self.report.refusals += 1,
             Expected::Leaves(objects) | Expected::Renames { objects, .. }
@@ -197,8 +200,12 @@ impl Player<'_> {
             let earlier = words.filter(|word| word.starts_with("op_")).nth(1);
             return Ok(format!("{command} --to {}", earlier.ok_or("the history has no earlier operation")?));
         }
+        let command = match run.refresh {
+            Some(refresh) => format!("{command} --refresh {}", refresh.name()),
+            None => command.to_string(),
+        };
         Ok(match run.environment {
-            Environment::Prod => command.to_string(),
+            Environment::Prod => command,
             Environment::Dev => format!("{command} --environment dev {}", run.environment.file()),
         })
     }

@@ -2,8 +2,9 @@
 
 use crate::edit::{Edit, Editor, drop_items};
 use crate::episode::Episode;
-use crate::model::{Address, Backend, Context, Environment, Name, Resource, Source};
+use crate::model::{Address, Backend, Context, Environment, Name, Objects, Resource, Source};
 use crate::oracle::{Command, Expected, World};
+use crate::refresh::Refresh;
 use std::collections::BTreeSet;
 
 const ROUNDS: usize = 4;
@@ -36,7 +37,7 @@ pub(crate) enum Manner {
 }
 
 /// A command with its prediction.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Run {
     pub(crate) command: Command,
     pub(crate) context: Context,
@@ -45,6 +46,9 @@ pub(crate) struct Run {
     pub(crate) source: Source,
     pub(crate) applied: Source,
     pub(crate) expected: Expected,
+    pub(crate) refresh: Option<Refresh>,
+    /// See [`World::objects_with_drift`].
+    pub(crate) objects_with_drift: Option<Objects>,
 }
 
 impl Run {
@@ -267,6 +271,8 @@ impl Writer {
             source: world.source.clone(),
             applied: world.applied.clone(),
             expected: Expected::Reports(0),
+            refresh: None,
+            objects_with_drift: world.objects_with_drift(),
         }
     }
 }
@@ -274,7 +280,6 @@ impl Writer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Objects;
     use crate::oracle::Refusal;
 
     fn runs(steps: &[Step]) -> impl Iterator<Item = &Run> {
