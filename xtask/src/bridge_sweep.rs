@@ -1,23 +1,32 @@
-//! SIGKILLs during applies through the provider bridge; see [`formwork_rig::sweep_bridge`].
+//! SIGKILLs during applies through the provider bridge; see [`sweep_bridge`].
 
 use crate::{TaskError, cargo};
+use formwork_rig::{BridgeSweep, sweep_bridge};
 use std::io;
+use std::time::Duration;
 
 /// Runs the sweep. Without `--bin` it builds the binary.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut kills, mut seed, mut bin) = (50, 1, None);
+    // With these objects and this latency, the limit on writes has time to grow well above the ten that it starts at.
+    let mut sweep = BridgeSweep { kills: 50, seed: 1, each: 20, latency: Duration::from_millis(250) };
+    let mut bin = None;
+    let number = |text: &str| text.parse::<u64>().map_err(|_| TaskError::Usage);
     for pair in arguments.chunks(2) {
         match pair {
-            ["--kills", number] => kills = number.parse().map_err(|_| TaskError::Usage)?,
-            ["--seed", number] => seed = number.parse().map_err(|_| TaskError::Usage)?,
+            ["--kills", text] => sweep.kills = number(text)?,
+            ["--seed", text] => sweep.seed = number(text)?,
+            ["--latency", text] => sweep.latency = Duration::from_millis(number(text)?),
             ["--bin", directory] => bin = Some(*directory),
             _ => return Err(TaskError::Usage),
         }
     }
     let formwork = cargo::formwork(bin, cargo::FAST)?;
-    formwork_rig::sweep_bridge(&formwork, kills, seed, &|line| println!("{line}")).map_err(|error| {
+    let in_flight = sweep_bridge(&formwork, sweep, &|line| println!("{line}")).map_err(|error| {
         TaskError::Run { command: "bridge-sweep".to_owned(), source: io::Error::other(error) }
     })?;
-    println!("{kills} kills: nothing doubled or orphaned, and no process left");
+    println!(
+        "{} kills, with up to {in_flight} requests in flight: nothing doubled or orphaned, and no process left",
+        sweep.kills
+    );
     Ok(())
 }

@@ -5,6 +5,7 @@
 
 mod cluster;
 mod console;
+mod delay;
 mod environment;
 mod forward;
 mod moto;
@@ -23,7 +24,7 @@ pub use moto::Moto;
 pub use part::{KUBERNETES_MINORS, Part};
 pub use project::Project;
 pub use sign_on::OpenIdProvider;
-pub use sweep::sweep_bridge;
+pub use sweep::{BridgeSweep, sweep_bridge};
 pub use terraform::Terraform;
 
 /// Why a program cannot be used.

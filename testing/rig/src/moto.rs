@@ -40,6 +40,10 @@ impl Moto {
         format!("http://127.0.0.1:{}", self.port)
     }
 
+    pub(crate) fn port(&self) -> u16 {
+        self.port
+    }
+
     /// The variables that point AWS clients at it. Add them to a [closed environment](crate::close_environment).
     pub fn variables(&self) -> [(&'static str, String); 5] {
         [

@@ -3,6 +3,7 @@
 //! Each round replaces all objects with new ones whose ids the provider or the emulator generates, so a repeated create
 //! would not fail but make a second object. The round's apply is killed twice, and must then finish without a flag.
 
+use crate::delay::Delay;
 use crate::{Moto, Project, RigError};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{BufRead as _, BufReader};
@@ -12,8 +13,6 @@ use std::time::Duration;
 
 const FORMA: &str = include_str!("sweep.pkl");
 const APPLY: &str = "apply --yes";
-/// How many objects of each of the three types a round has.
-const EACH: u64 = 4;
 const KILLS_A_ROUND: u64 = 2;
 /// Prints the objects' names without their generated part.
 const LISTING: &str = r#"
@@ -23,34 +22,61 @@ names += [api["Name"] for api in aws("apigatewayv2").get_apis()["Items"]]
 print(" ".join(sorted(name.split("_")[0] for name in names)))
 "#;
 
-/// Kills `formwork` at least `kills` times. `report` gets a line for each round.
-pub fn sweep_bridge(formwork: &Path, kills: u64, seed: u64, report: &dyn Fn(&str)) -> Result<(), RigError> {
+/// The size of a sweep.
+#[derive(Clone, Copy, Debug)]
+pub struct BridgeSweep {
+    /// The least number of kills.
+    pub kills: u64,
+    /// The seed of their moments.
+    pub seed: u64,
+    /// How many objects of each of the three types a round has. The emulator lists at most 50.
+    pub each: u64,
+    /// The delay of every response. Formwork makes more calls at once only while they wait for the service.
+    pub latency: Duration,
+}
+
+/// Runs a sweep, and returns the most requests that were in flight at a kill. `report` gets a line for each round.
+pub fn sweep_bridge(formwork: &Path, sweep: BridgeSweep, report: &dyn Fn(&str)) -> Result<usize, RigError> {
+    let BridgeSweep { kills, seed, each, latency } = sweep;
     let moto = Moto::start()?;
-    let project = Project::new(formwork, &["aws"], &moto.variables())?;
+    let delay = Delay::start(moto.port(), latency)?;
+    let mut variables = moto.variables().to_vec();
+    variables.push(("AWS_ENDPOINT_URL", delay.url()));
+    let project = Project::new(formwork, &["aws"], &variables)?;
+    let mut most_in_flight = 0;
     let (mut killed, mut round) = (0, 0);
     while killed < kills {
         round += 1;
         if round > kills * 3 {
             return Err(failed("the applies end before they can be killed".to_owned()));
         }
-        project.declare(&FORMA.replace("ROUND", &round.to_string()).replace("EACH", &EACH.to_string()))?;
+        project.declare(&FORMA.replace("ROUND", &round.to_string()).replace("EACH", &each.to_string()))?;
         for attempt in 1..=KILLS_A_ROUND.min(kills - killed) {
             let mut dice = DefaultHasher::new();
             (seed, round, attempt).hash(&mut dice);
             let roll = dice.finish();
             // The second apply starts by recovering the first, and prints little while it does.
-            let (lines, millis) = if attempt == 1 { (roll % (EACH * 6), 150) } else { (0, 1000) };
-            killed += u64::from(kill(&project, lines, Duration::from_millis((roll >> 32) % millis))?);
+            let (lines, millis) = if attempt == 1 { (roll % (each * 6), 150) } else { (0, 1000) };
+            let moment = Duration::from_millis((roll >> 32) % millis);
+            if let Some(in_flight) = kill(&project, &delay, lines, moment)? {
+                killed += 1;
+                most_in_flight = most_in_flight.max(in_flight);
+            }
         }
         let said = project.run(APPLY)?;
         let kinds = ["api", "logs", "topic"].into_iter();
-        let expected =
-            kinds.flat_map(|kind| (1..=EACH).map(move |number| format!("{kind}-{round}-{number}")));
-        expect_listing(&moto, &project, &expected.collect::<Vec<_>>().join(" "), &said)?;
-        report(&format!("{killed} kills: round {round} has exactly its {} objects", EACH * 3));
+        let mut expected: Vec<String> =
+            kinds.flat_map(|kind| (1..=each).map(move |number| format!("{kind}-{round}-{number}"))).collect();
+        expected.sort();
+        expect_listing(&moto, &project, &expected.join(" "), &said)?;
+        report(&format!(
+            "{killed} kills, with up to {most_in_flight} requests in flight: round {round} has exactly its {} objects",
+            expected.len()
+        ));
     }
     project.run("plan --detailed-exitcode")?;
-    expect_listing(&moto, &project, "", &project.run("destroy --yes")?)
+    expect_listing(&moto, &project, "", &project.run("destroy --yes")?)?;
+    Ok(most_in_flight)
 }
 
 fn expect_listing(moto: &Moto, project: &Project, expected: &str, said: &str) -> Result<(), RigError> {
@@ -62,8 +88,13 @@ fn expect_listing(moto: &Moto, project: &Project, expected: &str, said: &str) ->
     Err(failed(format!("the emulator has\n{listed}in place of\n{expected}\nafter\n{said}")))
 }
 
-/// Kills an apply a moment after a line of its progress. Returns whether it was still running.
-fn kill(project: &Project, lines_before: u64, moment: Duration) -> Result<bool, RigError> {
+/// Kills an apply a moment after a line of its progress. Returns the requests in flight, if it was still running.
+fn kill(
+    project: &Project,
+    delay: &Delay,
+    lines_before: u64,
+    moment: Duration,
+) -> Result<Option<usize>, RigError> {
     let mut child = project.command(APPLY).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
     let mut printed = child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines());
     let mut said = String::new();
@@ -72,10 +103,11 @@ fn kill(project: &Project, lines_before: u64, moment: Duration) -> Result<bool, 
         .filter(|line| line.starts_with(['…', '✓']) || line.starts_with("recovering"))
         .nth(usize::try_from(lines_before).unwrap_or_default());
     std::thread::sleep(moment);
+    let in_flight = delay.in_flight();
     child.kill()?;
     match child.wait()?.code() {
-        None => Ok(true),
-        Some(0) => Ok(false),
+        None => Ok(Some(in_flight)),
+        Some(0) => Ok(None),
         Some(_) => Err(failed(format!("an apply failed before it was killed:\n{said}"))),
     }
 }

@@ -1,9 +1,10 @@
 //! The life cycle of real providers' resources through the binary: apply, an empty plan, an update, a replacement, drift
 //! that is absorbed, and destroy.
 
-use formwork_rig::{Cluster, Project, forward_to, or_skip, sweep_bridge};
+use formwork_rig::{BridgeSweep, Cluster, Project, forward_to, or_skip, sweep_bridge};
 use formwork_store::testing::TestPostgres;
 use std::path::Path;
+use std::time::Duration;
 
 const FORMWORK: &str = env!("CARGO_BIN_EXE_formwork");
 
@@ -290,5 +291,6 @@ forma {
 
 #[test]
 fn killing_an_apply_doubles_and_orphans_nothing() {
-    or_skip(sweep_bridge(Path::new(FORMWORK), 3, 1, &|line| println!("{line}")));
+    let sweep = BridgeSweep { kills: 3, seed: 1, each: 4, latency: Duration::ZERO };
+    or_skip(sweep_bridge(Path::new(FORMWORK), sweep, &|line| println!("{line}")));
 }
