@@ -32,16 +32,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     variables.push(("FORMWORK_TERRAFORM", terraform.program().display().to_string()));
     let project = Project::new(&formwork, &PROVIDERS, &variables)?;
     let home = project.home();
-    // The examples name no registry, so OpenTofu looks for the providers under its own.
     let (mirror, settings) = (home.join("mirror"), home.join("tofurc"));
-    for name in PROVIDERS {
-        let program = terraform.provider(name)?;
-        let package = program.parent().unwrap_or(&program);
-        let own = package.strip_prefix(terraform.mirror().join("registry.terraform.io")).unwrap_or(package);
-        let link = mirror.join("registry.opentofu.org").join(own);
-        let created = fs::create_dir_all(link.parent().unwrap_or(&mirror));
-        created.and_then(|()| std::os::unix::fs::symlink(package, &link)).map_err(file_error(&link))?;
-    }
+    link_providers(&terraform, &PROVIDERS, &mirror)?;
     let installation =
         format!("provider_installation {{\nfilesystem_mirror {{ path = \"{}\" }}\n}}\n", mirror.display());
     fs::write(&settings, installation).map_err(file_error(&settings))?;
@@ -74,6 +66,19 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         let (hcl, pkl) = (code_lines(&source, "tf")?, code_lines(&out, "pkl")?);
         check(2 * pkl <= 3 * hcl, &format!("{pkl} lines of Pkl are at most 1.5 times {hcl} lines of HCL"))?;
         println!("{repository}/{example}: an empty plan, and {pkl} lines of Pkl for {hcl} of HCL\n");
+    }
+    Ok(())
+}
+
+/// Makes a mirror with providers of the rig under OpenTofu's registry, for modules that name no registry.
+pub(crate) fn link_providers(terraform: &Terraform, names: &[&str], mirror: &Path) -> Result<(), TaskError> {
+    for name in names {
+        let program = terraform.provider(name)?;
+        let package = program.parent().unwrap_or(&program);
+        let own = package.strip_prefix(terraform.mirror().join("registry.terraform.io")).unwrap_or(package);
+        let link = mirror.join("registry.opentofu.org").join(own);
+        let created = fs::create_dir_all(link.parent().unwrap_or(mirror));
+        created.and_then(|()| std::os::unix::fs::symlink(package, &link)).map_err(file_error(&link))?;
     }
     Ok(())
 }

@@ -13,16 +13,20 @@
 //! - `cargo xtask kubernetes-table 1.NN [SWAGGER.json]` adds a version to the K8S plugin's table of kinds and fields;
 //! - `cargo xtask dist [--bin PATH] [--target TARGET] [--out DIR]` builds the release archive and the Debian package, or
 //!   packs an existing binary; `cargo xtask dist-check (PACKAGE | git)…` installs and tries them;
-//! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask
-//!   bench pkl` those of Pkl programs, beside the official evaluator; `bench pkl-growth --bin DIR` those of large loops;
-//!   `bench pkl-compare BEFORE AFTER` runs the Pkl programs with two `formwork` binaries;
-//! - `cargo xtask bench files [--bin DIRECTORY] [--files N] [--write]` measures LOCAL, beside OpenTofu;
-//! - `cargo xtask bench growth [--bin DIRECTORY] [--files N] [--changes N] [--kilobytes N] [--write]` measures the growth
-//!   of the ledger, and the cost of large values;
-//! - `cargo xtask bench history [--bin DIRECTORY] [--operations N]` times `history` and `blame`;
-//! - `cargo xtask bench safety [--bin DIRECTORY]` measures the share of the safety check in an unchanged plan;
-//! - `cargo xtask bench providers [--bin DIRECTORY] [--files N] [--write]` measures providers, beside OpenTofu;
-//! - `cargo xtask bench agents [--bin DIRECTORY] [--write]` times 200 generations at once, and a deploy beside them;
+//! - `cargo xtask bench [NAME] [--bin DIRECTORY] [--write]` measures figures of `docs/performance.md`, and `--write` puts them
+//!   there. Without a name it times small commands, formations and a large forma. The names are:
+//!   - `cloud [--part defaults | parallelism | refresh | large | limited]… [--resources N] [--latency MILLISECONDS] [--rate N]`:
+//!     the AWS provider against a slow service, beside OpenTofu;
+//!   - `modules DIR`: five of terraform-aws-modules, from checkouts in `DIR`, beside OpenTofu;
+//!   - `providers [--files N]`, `files [--files N]` and `kubernetes [--objects N]`: fast back ends, beside OpenTofu;
+//!   - `charts CHART…`: an unchanged plan of each chart, beside `helm template`;
+//!   - `pkl` and `pkl-growth`: Pkl programs and large loops, beside the official evaluator;
+//!   - `growth [--files N] [--changes N] [--kilobytes N]`: the growth of the database, and the cost of large values;
+//!   - `history [--operations N]` and `console [--operations N]`: `history`, `blame` and the console's screens;
+//!   - `safety`: the share of the safety check in an unchanged plan;
+//!   - `agents`: 200 generations at once, and a deploy beside them;
+//! - `cargo xtask bench parts` builds and runs the crates' own bench programs; `bench pkl-compare BEFORE AFTER` runs the Pkl
+//!   programs with two `formwork` binaries;
 //! - `cargo xtask model-schemas [--python PATH] [--bin DIRECTORY]` checks the requests to AI providers against their
 //!   vendors' SDKs, which it installs unless that Python has them;
 //! - `cargo xtask smoke-model --model FILE [--embedding-model FILE] [--chat-template FILE] [--llama-server PATH]
@@ -52,13 +56,11 @@
 //!   servers are killed and the database is restarted;
 //! - `cargo xtask pg-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies and destroys of POSTGRES resources, and
 //!   checks that the same command finishes each;
-//! - `cargo xtask bridge-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies through the provider bridge, and
-//!   checks the emulator for doubled or orphaned objects;
+//! - `cargo xtask bridge-sweep [--kills N] [--seed N] [--latency MILLISECONDS] [--bin DIRECTORY]` kills applies through the
+//!   provider bridge, and checks the emulator for doubled or orphaned objects;
 //! - `cargo xtask k8s-sweep [--kills N] [--seed N] [--bin DIRECTORY]` does the same to applies of K8S resources;
 //! - `cargo xtask work-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills two agent processes on one PostgreSQL store
 //!   during orchestration runs and deliveries, and checks that nothing is lost or sent under a second key;
-//! - `cargo xtask bench kubernetes [--objects N] [--bin DIRECTORY]` times ConfigMaps beside OpenTofu;
-//! - `cargo xtask bench charts [--bin DIRECTORY] CHART…` times an unchanged plan of each chart, beside `helm template`;
 //! - `cargo xtask metamorphic [--formas N] [--seed FIRST] [--jobs N]` applies random formae and looks whether what comes
 //!   of them breaks a law; `--refactorings N` refactors random projects under failures instead;
 //! - `cargo xtask semver` checks that the Rust API of the stable crates has only grown since the release;
@@ -137,7 +139,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | bench [pkl | providers | kubernetes | agents] [--write] | bench charts CHART… | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | versus | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | bench [cloud | modules DIR | providers | files | kubernetes | charts CHART… | pkl | pkl-growth | safety | history | console | growth | agents] [--bin DIR] [--write] | bench parts | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | versus | tenants [--seeds N] [--without effects] | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -159,17 +161,17 @@ fn main() -> ExitCode {
         ["kubernetes-table", rest @ ..] => kubernetes_table::run(rest),
         ["test", rest @ ..] => test::run(rest),
         ["quick", rest @ ..] => quick::run(rest),
-        ["bench"] => bench::run(false),
+        ["bench", "cloud", rest @ ..] => bench::cloud::run(rest),
+        ["bench", "modules", rest @ ..] => bench::modules::run(rest),
+        ["bench", "console", rest @ ..] => bench::console::run(rest),
+        ["bench", "parts"] => bench::parts(),
         ["bench", "files", rest @ ..] => bench::files::run(rest),
-        ["bench", "--write"] => bench::run(true),
-        ["bench", "pkl"] => bench::pkl::run(false),
-        ["bench", "pkl-growth", "--bin", bin] => bench::pkl_growth::run(bin.as_ref()),
+        ["bench", "pkl", rest @ ..] => bench::pkl::run(rest),
+        ["bench", "pkl-growth", rest @ ..] => bench::pkl_growth::run(rest),
         ["bench", "pkl-compare", before, after] => bench::pkl::against(before.as_ref(), after.as_ref()),
-        ["bench", "pkl", "--write"] => bench::pkl::run(true),
         ["bench", "growth", rest @ ..] => bench::growth::run(rest),
         ["bench", "history", rest @ ..] => bench::history::run(rest),
-        ["bench", "safety"] => bench::safety::run(None),
-        ["bench", "safety", "--bin", bin] => bench::safety::run(Some(*bin)),
+        ["bench", "safety", rest @ ..] => bench::safety::run(rest),
         ["bench", "providers", rest @ ..] => bench::providers::run(rest),
         ["bench", "agents", rest @ ..] => bench::agents::run(rest),
         ["soat-tutorials", rest @ ..] => soat_tutorials::run(rest),
@@ -195,6 +197,7 @@ fn main() -> ExitCode {
         ["pg-sweep", rest @ ..] => pg_sweep::run(rest),
         ["mutants", rest @ ..] => mutants(rest),
         ["corpus", rest @ ..] => pkl_corpus::run(&root(), rest).map_err(TaskError::Corpus),
+        ["bench", rest @ ..] => bench::run(rest),
         _ => Err(TaskError::Usage),
     };
     match done {
@@ -216,7 +219,9 @@ fn mutants(arguments: &[&str]) -> Result<(), TaskError> {
 
 /// The root of the workspace.
 fn root() -> std::path::PathBuf {
-    let manifest = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+    // Cargo also sets this when it runs the program, which another checkout may have built.
+    let running_in = std::env::var_os("CARGO_MANIFEST_DIR");
+    let manifest = std::path::Path::new(running_in.as_deref().unwrap_or(env!("CARGO_MANIFEST_DIR").as_ref()));
     manifest.parent().map_or_else(|| manifest.to_owned(), std::path::Path::to_owned)
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Goals: a ratio of 1.5 and 200 MB for the generations, and 1.1 for the deploy.
 
-use super::{insert_between, seconds};
+use super::{Options, seconds};
 use crate::TaskError;
 use crate::agent_host::{AgentHost, failed, text};
 use formwork_test_server::{Response, Server};
@@ -15,8 +15,6 @@ const RESOURCES: usize = 200;
 const LATENCY: Duration = Duration::from_secs(1);
 /// How often each figure is measured. The median counts.
 const RUNS: usize = 5;
-const BEGIN: &str = "<!-- agent figures: begin -->\n";
-const END: &str = "<!-- agent figures: end -->\n";
 
 struct Bench {
     host: AgentHost,
@@ -28,14 +26,8 @@ struct Bench {
 
 /// Measures, and prints a table; `--write` also puts it into the document.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let (bin, write) = match arguments {
-        [] => (None, false),
-        ["--write"] => (None, true),
-        ["--bin", directory] => (Some(*directory), false),
-        ["--bin", directory, "--write"] | ["--write", "--bin", directory] => (Some(*directory), true),
-        _ => return Err(TaskError::Usage),
-    };
-    let bench = Bench::start(bin)?;
+    let options = Options::parse(arguments, &[])?;
+    let bench = Bench::start(options.bin)?;
     let one = median(|| bench.generate(1))?;
     let many = median(|| bench.generate(GENERATIONS))?;
     let memory =
@@ -56,8 +48,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         row(&format!("The same, started together with {GENERATIONS} generations"), starting, alone),
     ]
     .concat();
-    print!("{report}");
-    if write { insert_between(BEGIN, END, &report) } else { Ok(()) }
+    options.publish("agent", &report)
 }
 
 fn median(measure: impl Fn() -> Result<Duration, TaskError>) -> Result<Duration, TaskError> {

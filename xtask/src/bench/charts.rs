@@ -1,10 +1,11 @@
 //! An unchanged plan of Helm charts, beside one `helm template` of each: wall time, and the processor time of the whole
 //! process tree.
 
-use super::seconds;
+use super::{Options, seconds};
 use crate::TaskError;
 use crate::k8s_project::{Project, file_error};
 use formwork_rig::{Part, close_environment, output_of};
+use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -25,26 +26,21 @@ const FORMA: &str = r#"new helm.Chart {
 }"#;
 
 /// Installs each chart into a cluster of its own, and prints a table.
-pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
-    let mut bin = None;
-    if let ["--bin", directory, rest @ ..] = arguments {
-        bin = Some(*directory);
-        arguments = rest;
-    }
-    if arguments.is_empty() || arguments.iter().any(|argument| argument.starts_with('-')) {
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse_with_operands(arguments, &[])?;
+    if options.operands.is_empty() {
         return Err(TaskError::Usage);
     }
     let programs = Part::Helm(3).locate()?.join("bin");
-    println!("| Chart | Plan | Its processor time | `helm template` | Its processor time |");
-    println!("|---|--:|--:|--:|--:|");
-    for argument in arguments {
+    let mut report = "| chart | plan | its processor time | `helm template` | its processor time |\n|---|---|---|---|---|\n".to_owned();
+    for argument in &options.operands {
         let chart = Path::new(argument);
         let chart = chart.canonicalize().map_err(|source| file_error(chart, source))?;
-        let times = measure(&Project::new(bin, "dist")?, &chart, &programs)?;
+        let times = measure(&Project::new(options.bin, "dist")?, &chart, &programs)?;
         let name = chart.file_name().unwrap_or_default().to_string_lossy();
-        println!("| {name} | {} |", times.map(seconds).join(" | "));
+        let _ = writeln!(report, "| {name} | {} |", times.map(seconds).join(" | "));
     }
-    Ok(())
+    options.publish("chart", &report)
 }
 
 /// The times of a row. `programs` is the directory with `helm`.

@@ -2,8 +2,8 @@
 //!
 //! Goals: the four ratios at least 12, 25, 25 and 25, and a growth of at most 12.
 
-use super::providers::Pair;
-use super::{insert_between, seconds};
+use super::providers::{Pair, file_count};
+use super::{Options, seconds};
 use crate::TaskError;
 use crate::webapp::world::{expect, file_error};
 use formwork_rig::{Terraform, close_environment};
@@ -11,8 +11,6 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 
-const BEGIN: &str = "<!-- file figures: begin -->\n";
-const END: &str = "<!-- file figures: end -->\n";
 const RUNS: usize = 3;
 /// How many times as many files the second, larger run of Formwork has.
 const GROWTH: usize = 10;
@@ -102,8 +100,10 @@ impl Site {
 
 /// Measures and prints the figures; `--write` puts them into the document.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let super::providers::Options { bin, count, write } = super::providers::Options::parse(arguments)?;
-    let (binary, terraform) = (crate::cargo::formwork(bin, "dist")?, Terraform::locate()?);
+    let options = Options::parse(arguments, &["--files"])?;
+    let count = file_count(&options)?;
+    let binary = options.formwork()?;
+    let terraform = Terraform::locate()?;
     let (mut pairs, mut larger) = (WORK.map(|_| Pair::default()), WORK.map(|_| Vec::new()));
     for run in 1..=RUNS {
         eprintln!("xtask: run {run} of {RUNS}");
@@ -133,6 +133,5 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         let [ours, theirs, large] = [ours, theirs, large].map(seconds);
         let _ = writeln!(report, "| {title} | {ours} | {theirs} | {ratio:.1} | {large} | {growth:.1} |");
     }
-    print!("{report}");
-    if write { insert_between(BEGIN, END, &report) } else { Ok(()) }
+    options.publish("file", &report)
 }

@@ -3,7 +3,7 @@
 //! Goals: a growth of under 5 MB.
 
 use super::providers::peak_memory;
-use super::{home, insert_between, run_in};
+use super::{Options, home, run_in};
 use crate::TaskError;
 use crate::webapp::world::file_error;
 use std::fmt::Write as _;
@@ -11,8 +11,6 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-const BEGIN: &str = "<!-- growth figures: begin -->\n";
-const END: &str = "<!-- growth figures: end -->\n";
 const APPLY: [&str; 3] = ["apply", "main.pkl", "--yes"];
 const LARGE_FILES: usize = 40;
 
@@ -64,25 +62,12 @@ forma {{
 }
 
 /// Measures and prints the figures; `--write` puts them into the document.
-pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut bin, mut files, mut changes, mut kilobytes, mut write) = (None, 10_000, 100, 1_000, false);
-    let number = |text: &str| text.parse::<usize>().map_err(|_| TaskError::Usage);
-    loop {
-        match arguments {
-            [] => break,
-            ["--write", rest @ ..] => {
-                (write, arguments) = (true, rest);
-                continue;
-            }
-            ["--bin", directory, ..] => bin = Some(*directory),
-            ["--files", count, ..] => files = number(count)?,
-            ["--changes", count, ..] => changes = number(count)?,
-            ["--kilobytes", count, ..] => kilobytes = number(count)?,
-            _ => return Err(TaskError::Usage),
-        }
-        arguments = &arguments[2..];
-    }
-    let binary = crate::cargo::formwork(bin, "dist")?;
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments, &["--files", "--changes", "--kilobytes"])?;
+    let files = options.number("--files", 10_000)?;
+    let changes = options.number("--changes", 100)?;
+    let kilobytes = options.number("--kilobytes", 1_000)?;
+    let binary = options.formwork()?;
     let mut report = "| work | measure | result |\n|---|---|---|\n".to_owned();
     if files > 0 && changes > 0 {
         small_changes(&mut report, &binary, files, changes)?;
@@ -90,8 +75,7 @@ pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
     if kilobytes > 0 {
         large_values(&mut report, &binary, kilobytes)?;
     }
-    print!("{report}");
-    if write { insert_between(BEGIN, END, &report) } else { Ok(()) }
+    options.publish("growth", &report)
 }
 
 /// Each apply changes one more file, and the changed files are spread over the stack.

@@ -3,8 +3,9 @@
 //! Goals: under a second at 1,000 operations, and at most twice that time at 10,000.
 
 use super::growth::Project;
-use super::millis;
+use super::{Options, millis};
 use crate::TaskError;
+use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
 const FILES: usize = 10_000;
@@ -20,33 +21,27 @@ const COMMANDS: [&str; 6] = [
 ];
 
 /// Applies the operations, and prints the median time of each command.
-pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut bin, mut operations) = (None, 1_000_usize);
-    loop {
-        match arguments {
-            [] => break,
-            ["--bin", directory, ..] => bin = Some(*directory),
-            ["--operations", count, ..] => operations = count.parse().map_err(|_| TaskError::Usage)?,
-            _ => return Err(TaskError::Usage),
-        }
-        arguments = &arguments[2..];
-    }
-    let binary = crate::cargo::formwork(bin, "dist")?;
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments, &["--operations"])?;
+    let operations: usize = options.number("--operations", 1_000)?;
+    let binary = options.formwork()?;
     let project = Project::new(&binary)?;
     project.declare(FILES, r#""file \(n)""#)?;
     project.run(&["apply", "main.pkl", "--yes"])?;
-    println!("| operations | command | median |\n|---|---|---|");
+    let mut rows = COMMANDS.map(|command| format!("| `{command}` |"));
     let mut done = 1;
     for total in [operations, 10 * operations] {
         while done < total {
             count(&project, done)?;
             done += 1;
         }
-        for command in COMMANDS {
-            println!("| {total} | `{command}` | {} |", millis(median(&project, command)?));
+        for (row, command) in rows.iter_mut().zip(COMMANDS) {
+            let _ = write!(row, " {} |", millis(median(&project, command)?));
         }
     }
-    Ok(())
+    let heading =
+        format!("| command | {operations} operations | {} operations |\n|---|---|---|", 10 * operations);
+    options.publish("history", &format!("{heading}\n{}\n", rows.join("\n")))
 }
 
 /// Applies a stack of one file with this number in it.

@@ -2,10 +2,11 @@
 //!
 //! Goals: 3 for the apply and 10 for the plan.
 
-use super::seconds;
+use super::{Options, seconds};
 use crate::TaskError;
 use crate::k8s_project::{Project, file_error};
 use formwork_rig::{Terraform, output_of};
+use std::fmt::Write as _;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -42,16 +43,10 @@ resource "kubernetes_config_map_v1" "config" {
 
 /// Measures both tools, and prints a table.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut count, mut bin) = (500_usize, None);
-    for pair in arguments.chunks(2) {
-        match pair {
-            ["--objects", number] => count = number.parse().map_err(|_| TaskError::Usage)?,
-            ["--bin", directory] => bin = Some(*directory),
-            _ => return Err(TaskError::Usage),
-        }
-    }
+    let options = Options::parse(arguments, &["--objects"])?;
+    let count: usize = options.number("--objects", 500)?;
     let terraform = Terraform::locate()?;
-    let project = Project::new(bin, "dist")?;
+    let project = Project::new(options.bin, "dist")?;
     project.declare(&["core/ConfigMap"], &FORMA.replace("COUNT", &count.to_string()))?;
     let directory = tempfile::tempdir().map_err(|source| file_error(&std::env::temp_dir(), source))?;
     let (file, kubeconfig) = (directory.path().join("main.tf"), project.cluster.kubeconfig());
@@ -75,16 +70,18 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     )?;
     let theirs =
         measure(&project, "tofu", count, tofu("apply -auto-approve")?, tofu("plan -detailed-exitcode")?)?;
-    println!("| {count} ConfigMaps | Formwork | OpenTofu | ratio |\n|---|---|---|---|");
+    let mut report =
+        format!("| {count} ConfigMaps | `formwork` | `tofu` | times as fast |\n|---|---|---|---|\n");
     for ((title, ours), theirs) in ["apply", "unchanged plan"].into_iter().zip(ours).zip(theirs) {
-        println!(
+        let _ = writeln!(
+            report,
             "| {title} | {} | {} | {:.1} |",
             seconds(ours),
             seconds(theirs),
             theirs.div_duration_f64(ours)
         );
     }
-    Ok(())
+    options.publish("kubernetes", &report)
 }
 
 /// The times of a tool's apply and of its plan, which must find no change.

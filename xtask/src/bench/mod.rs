@@ -1,5 +1,5 @@
-//! The figures of `docs/performance.md`: whole processes and the crates' own bench programs, in
-//! release builds, the median of several runs. Measured, never asserted.
+//! The figures of `docs/performance.md`, which are times of whole processes of one optimised binary, and the crates' own
+//! bench programs. Measured, never asserted.
 //!
 //! Goals on two cores: 15 ms for `--help` and for validating a small template; 250 ms to plan 10,000 resources, and 3 s
 //! and 1 GB for 100,000; 3 s to apply 10,000 creates side by side, and 6 s in a chain; 1 ms for a step (p99); 5 KB for
@@ -7,19 +7,26 @@
 
 pub(crate) mod agents;
 pub(crate) mod charts;
+pub(crate) mod cloud;
+pub(crate) mod console;
 mod every_type;
 pub(crate) mod files;
 mod forma;
 pub(crate) mod growth;
 pub(crate) mod history;
 pub(crate) mod kubernetes;
+pub(crate) mod modules;
+mod options;
 pub(crate) mod pkl;
 pub(crate) mod pkl_growth;
+mod process_tree;
 pub(crate) mod providers;
 pub(crate) mod safety;
 #[path = "../../../crates/forma/tests/it/schemas/mod.rs"]
 #[expect(dead_code, reason = "one of the packages is measured")]
 mod schemas;
+
+pub(crate) use options::Options;
 
 use crate::{TaskError, output, root};
 use std::fmt::Write as _;
@@ -38,15 +45,19 @@ const PROGRAMS: &[(&str, &str, &str)] = &[
 ];
 const RUNS: usize = 21;
 const RUNS_OF_DEPLOYS: usize = 5;
-const BEGIN: &str = "<!-- figures: begin -->\n";
-const END: &str = "<!-- figures: end -->\n";
 
-/// Measures everything; `write` puts the times of small commands and formations into the document.
-pub(crate) fn run(write: bool) -> Result<(), TaskError> {
-    let mut documented = String::new();
-    let binary = processes(&mut documented)?;
-    let mut report = documented.clone();
+/// Measures small commands, formations and a large forma.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments, &[])?;
+    let binary = options.formwork()?;
+    let mut report = String::new();
+    processes(&mut report, &binary.display().to_string())?;
     forma::measure(&mut report, &binary)?;
+    options.publish("command", &report)
+}
+
+/// Builds and runs the bench programs, which time parts of a command.
+pub(crate) fn parts() -> Result<(), TaskError> {
     for (package, example, title) in PROGRAMS {
         eprintln!("xtask: {package} {example}");
         let arguments = [
@@ -62,25 +73,14 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
             example,
         ];
         let figures = output("cargo", &arguments)?;
-        let _ = write!(
-            report,
-            "\n## {title}\n\n`cargo {}`\n\n```text\n{}\n```\n",
-            arguments.join(" "),
-            figures.trim_end()
-        );
-    }
-    print!("{report}");
-    if write {
-        insert_between(BEGIN, END, &documented)?;
+        println!("## {title}\n\n`cargo {}`\n\n```text\n{}\n```\n", arguments.join(" "), figures.trim_end());
     }
     Ok(())
 }
 
-/// Builds the binary, times whole commands, and returns its path.
-fn processes(report: &mut String) -> Result<String, TaskError> {
+/// Times whole commands.
+fn processes(report: &mut String, binary: &str) -> Result<(), TaskError> {
     eprintln!("xtask: whole processes");
-    output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork"])?;
-    let binary = root().join("target/dist/formwork").display().to_string();
     let home = home()?;
     let template = "examples/support-bot/formation.yaml";
     report.push_str("### CLI startup\n\n| command | median | fastest |\n|---|---|---|\n");
@@ -96,12 +96,11 @@ fn processes(report: &mut String) -> Result<String, TaskError> {
         ),
     ] {
         let mut times =
-            (0..RUNS).map(|_| once(&binary, &arguments, home.path())).collect::<Result<Vec<_>, _>>()?;
+            (0..RUNS).map(|_| once(binary, &arguments, home.path())).collect::<Result<Vec<_>, _>>()?;
         times.sort_unstable();
         let _ = writeln!(report, "| {title} | {} | {} |", millis(times[RUNS / 2]), millis(times[0]));
     }
-    every_type::measure(report, &binary)?;
-    Ok(binary)
+    every_type::measure(report, binary)
 }
 
 /// A home directory in which nothing was ever done.
@@ -144,16 +143,4 @@ fn seconds(time: Duration) -> String {
 
 fn millis(time: Duration) -> String {
     format!("{:.1} ms", time.as_secs_f64() * 1000.0)
-}
-
-/// Puts a report between its markers in the document.
-fn insert_between(begin: &str, end: &str, report: &str) -> Result<(), TaskError> {
-    let path = root().join("docs/performance.md");
-    let failed = |source| TaskError::File { path: path.display().to_string(), source };
-    let page = std::fs::read_to_string(&path).map_err(failed)?;
-    let (Some(at), Some(until)) = (page.find(begin), page.find(end)) else {
-        return Err(failed(std::io::Error::other("the markers for the figures are missing")));
-    };
-    let page = format!("{}{}{}", &page[..at + begin.len()], report, &page[until..]);
-    std::fs::write(&path, page).map_err(failed)
 }

@@ -2,18 +2,19 @@
 //!
 //! The programs are made here, the same in every run, and both must put out the same bytes.
 
-use super::{insert_between, millis, run_in};
-use crate::{TaskError, output, root};
+use super::options::PERFORMANCE;
+use super::{Options, millis, run_in};
+use crate::{TaskError, root};
 use pkl_corpus::Oracle;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-const BEGIN: &str = "<!-- pkl figures: begin -->\n";
-const END: &str = "<!-- pkl figures: end -->\n";
-/// How often each program is run, where the official binary takes less than two seconds.
+/// How often a short program is run.
 const RUNS: usize = 21;
+/// How often a program is run that takes the official binary over a tenth of a second.
+const RUNS_OF_LONG_PROGRAMS: usize = 5;
 /// How often growth is measured.
 const ROUNDS: usize = 9;
 /// Modules of the schema package, and properties of the class in each.
@@ -181,10 +182,10 @@ forma {
 
 const HINTS: &str = "module schema.hints\nopen class FieldHint extends Annotation { required: Boolean = false; createOnly: Boolean = false }\nopen class ResourceHint extends Annotation { type: String }\nabstract class Resource {\n  hidden label: String\n  fixed hidden kind: String\n}\n";
 
-/// Measures every row; `write` puts the table into the document.
-pub(crate) fn run(write: bool) -> Result<(), TaskError> {
-    output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork"])?;
-    let ours = root().join("target/dist/formwork");
+/// Measures every row.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments, &[])?;
+    let ours = options.formwork()?;
     let oracle = Oracle::find(&root())?;
     let directory = super::home()?;
     write_package(directory.path())?;
@@ -220,11 +221,11 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
     );
     report.push_str(&slope(&ours, oracle.binary(), directory.path(), &formae)?);
     print!("{report}");
-    if write { insert_between(BEGIN, END, &without_goals(&report)) } else { Ok(()) }
+    options.fill(PERFORMANCE, "pkl", &format!("\n{}", without_goals(&report)))
 }
 
 /// The report's table without its last column, which is for developers.
-fn without_goals(report: &str) -> String {
+pub(super) fn without_goals(report: &str) -> String {
     let rows = report.lines().filter_map(|row| row.strip_suffix('|')?.rsplit_once('|'));
     rows.map(|(cells, _)| cells).fold(String::new(), |table, cells| table + cells + "|\n")
 }
@@ -345,12 +346,11 @@ pub(super) fn compare(
         let stderr = "the output differs from the official evaluator's".to_owned();
         return Err(TaskError::Failed { command: format!("formwork {}", mine.join(" ")), stderr });
     }
-    let runs = if first < Duration::from_secs(2) { RUNS } else { 3 };
+    let runs = if first < Duration::from_millis(100) { RUNS } else { RUNS_OF_LONG_PROGRAMS };
     let (mut left, mut right) = (Vec::new(), Vec::new());
     for _ in 0..runs {
         left.push(run_in(ours, &mine, directory, directory)?.1);
-        // What takes seconds was measured well enough by the first run.
-        right.push(if runs == RUNS { run_in(official, &arguments, directory, directory)?.1 } else { first });
+        right.push(run_in(official, &arguments, directory, directory)?.1);
     }
     left.sort_unstable();
     right.sort_unstable();

@@ -1,9 +1,10 @@
 //! Large loops in Pkl that must neither copy their collections nor keep their garbage, beside the official evaluator.
 
-use super::pkl::{compare, line, write_file};
+use super::Options;
+use super::options::PERFORMANCE;
+use super::pkl::{compare, line, without_goals, write_file};
 use crate::{TaskError, root};
 use pkl_corpus::Oracle;
-use std::path::Path;
 
 const PROGRAMS: [(&str, &str); 5] = [
     (
@@ -32,10 +33,12 @@ letters = IntSeq(1, 10000000).fold(0, (sum, i) -> sum + new Host { name = "h\(i)
     ),
 ];
 
-/// Measures `formwork` in a directory. Fails if it takes more than twice the official time or memory.
-pub(crate) fn run(bin: &Path) -> Result<(), TaskError> {
-    let (ours, oracle, directory) =
-        (root().join(bin).join("formwork"), Oracle::find(&root())?, super::home()?);
+/// Measures every loop. Fails if one takes more than twice the official time or memory.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments, &[])?;
+    let ours = options.formwork()?;
+    let oracle = Oracle::find(&root())?;
+    let directory = super::home()?;
     let mut report = String::from(
         "| `eval -f json`, whole process, median | Formwork | official 0.30.2 | speedup | peak memory (Formwork, official) | goal |\n|---|---|---|---|---|---|\n",
     );
@@ -48,6 +51,7 @@ pub(crate) fn run(bin: &Path) -> Result<(), TaskError> {
         missed.extend((mine.time > official.time * 2 || mine.memory > official.memory * 2).then_some(title));
     }
     print!("{report}");
+    options.fill(PERFORMANCE, "loop", &format!("\n{}", without_goals(&report)))?;
     if missed.is_empty() {
         return Ok(());
     }

@@ -2,7 +2,7 @@
 //!
 //! Goals: 3.3 for the web application, 4.5 and 3.5 for the files, 200 MB, and 10 % for an unused provider.
 
-use super::{insert_between, millis, seconds};
+use super::{Options, millis, seconds};
 use crate::TaskError;
 use crate::process::Process;
 use crate::webapp::world::{World, expect};
@@ -10,8 +10,6 @@ use std::fmt::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
-const BEGIN: &str = "<!-- provider figures: begin -->\n";
-const END: &str = "<!-- provider figures: end -->\n";
 const RUNS: usize = 3;
 const RUNS_OF_SHORT_COMMANDS: usize = 15;
 const FILES_PKL: &str = r#"amends "@formae/forma.pkl"
@@ -75,41 +73,19 @@ impl Pair {
     }
 }
 
-/// `[--bin DIRECTORY] [--files N] [--write]`.
-pub(super) struct Options<'a> {
-    pub(super) bin: Option<&'a str>,
-    pub(super) count: usize,
-    pub(super) write: bool,
-}
-
-impl<'a> Options<'a> {
-    pub(super) fn parse(mut arguments: &[&'a str]) -> Result<Self, TaskError> {
-        let (mut bin, mut count, mut write) = (None, 1000, false);
-        while !arguments.is_empty() {
-            arguments = match arguments {
-                ["--bin", directory, rest @ ..] => {
-                    bin = Some(*directory);
-                    rest
-                }
-                ["--files", number, rest @ ..] => {
-                    count = number.parse().ok().filter(|count| *count > 0).ok_or(TaskError::Usage)?;
-                    rest
-                }
-                ["--write", rest @ ..] => {
-                    write = true;
-                    rest
-                }
-                _ => return Err(TaskError::Usage),
-            };
-        }
-        Ok(Self { bin, count, write })
+/// The value of `--files`.
+pub(super) fn file_count(options: &Options<'_>) -> Result<usize, TaskError> {
+    match options.number("--files", 1000)? {
+        0 => Err(TaskError::Usage),
+        count => Ok(count),
     }
 }
 
 /// Measures and prints the figures; `--write` puts them into the document.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let Options { bin, count, write } = Options::parse(arguments)?;
-    let binary = crate::cargo::formwork(bin, "dist")?;
+    let options = Options::parse(arguments, &["--files"])?;
+    let count = file_count(&options)?;
+    let binary = options.formwork()?;
     // Each tool has an account of its own, since the application's names are fixed.
     let (ours, theirs) = (World::new(&binary)?, World::new(&binary)?);
     eprintln!("xtask: creating the web application twice");
@@ -132,8 +108,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         "\n{unused}\nWhile it plans the web application, `formwork` peaks at {own} MB of resident memory, and its bridge \
          processes at {bridges} MB together. The providers are not counted.\n"
     );
-    print!("{report}");
-    if write { insert_between(BEGIN, END, &report) } else { Ok(()) }
+    options.publish("provider", &report)
 }
 
 /// Creates, plans and destroys many `local_file`s.

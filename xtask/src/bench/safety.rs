@@ -1,6 +1,7 @@
 //! The share of the safety check in an unchanged plan.
 
 use super::growth::Project;
+use super::{Options, millis};
 use crate::TaskError;
 use std::path::Path;
 use std::process::Command;
@@ -11,8 +12,9 @@ const RUNS: usize = 3;
 const PLAN: [&str; 3] = ["plan", "main.pkl", "--detailed-exitcode"];
 
 /// Applies the files, and prints the median times of an unchanged plan and of its check.
-pub(crate) fn run(bin: Option<&str>) -> Result<(), TaskError> {
-    let binary = crate::cargo::formwork(bin, "dist")?;
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments, &[])?;
+    let binary = options.formwork()?;
     let project = Project::new(&binary)?;
     project.declare(FILES, r#""file \(n)""#)?;
     project.run(&["apply", "main.pkl", "--yes"])?;
@@ -29,10 +31,12 @@ pub(crate) fn run(bin: Option<&str>) -> Result<(), TaskError> {
         times[RUNS / 2]
     });
     let added = 100.0 * check.as_secs_f64() / plan.saturating_sub(check).as_secs_f64();
-    println!(
-        "unchanged plan of {FILES} files: {plan:.2?}, of which the safety check {check:.2?}; it adds {added:.1} %"
+    let report = format!(
+        "An unchanged plan of {FILES} LOCAL files takes {}. The check takes {} of that, so it adds {added:.1} %.\n",
+        millis(plan),
+        millis(check)
     );
-    Ok(())
+    options.publish("safety", &report)
 }
 
 fn time_of_check(binary: &Path, home: &Path) -> Result<Duration, TaskError> {

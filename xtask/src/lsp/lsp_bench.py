@@ -51,7 +51,7 @@ def main() -> None:
                 assert not any(server.diagnostics.values()), server.diagnostics
         resident, own, peak = (megabytes(server, field) for field in ["VmRSS", "RssAnon", "VmHWM"])
         server.stop()
-    print("| measure | result | target | |\n|---|---|---|---|")
+    print("| measure | result | goal |\n|---|---|---|")
     for title, value, unit, target in [
         ("First completion", first, "ms", 300),
         ("Later completions, median", statistics.median(later), "ms", 50),
@@ -61,8 +61,8 @@ def main() -> None:
         ("Peak memory", peak, "MB", None),
         ("From the last key to the diagnostics, median", statistics.median(checks), "ms", None),
     ]:
-        verdict = f"{target} {unit} | {'met' if value < target else 'missed'}" if target else "|"
-        print(f"| {title} | {value:.0f} {unit} | {verdict} |")
+        goal = f"under {target} {unit}" if target else ""
+        print(f"| {title} | {value:.0f} {unit} | {goal} |")
 
 
 if __name__ == "__main__":

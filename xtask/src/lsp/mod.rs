@@ -1,7 +1,8 @@
 //! `cargo xtask lsp`, `lsp-corpus` and `bench lsp`: run the Python programs in this directory against `formwork lsp`.
 
+use crate::bench::Options;
 use crate::{TaskError, cargo, output, root};
-use formwork_rig::{Moto, Part, Terraform};
+use formwork_rig::{Moto, Part, Terraform, output_of};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -94,9 +95,7 @@ pub(crate) fn corpus(arguments: &[&str]) -> Result<(), TaskError> {
 
 /// Measures completion and memory with the AWS provider.
 pub(crate) fn bench(arguments: &[&str]) -> Result<(), TaskError> {
-    let (binary, rest) = binary(arguments, "dist")?;
-    if !rest.is_empty() {
-        return Err(TaskError::Usage);
-    }
-    finish(with_providers(&mut python("python3", &binary))?.arg(script("lsp_bench.py")))
+    let options = Options::parse(arguments, &[])?;
+    let mut program = python("python3", &options.formwork()?);
+    options.publish("language server", &output_of(with_providers(&mut program)?.arg(script("lsp_bench.py")))?)
 }

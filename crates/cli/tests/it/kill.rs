@@ -2,7 +2,7 @@
 //! itself, and nothing is lost, doubled or orphaned (INV-1, INV-2, INV-3, INV-12).
 //!
 //! `FORMWORK_KILLS=200` kills that often; a run of the test suite kills a few times. Times of
-//! recovery are printed, with `--nocapture`.
+//! recovery are printed, with `--nocapture`. `FORMWORK_TEST_BINARY` is the absolute path of another build to time.
 
 use crate::common;
 
@@ -222,7 +222,8 @@ impl<L: Life> Soak<L> {
     }
 
     fn run(mut self, name: &str) {
-        let home = Home::new();
+        let binary = std::env::var_os("FORMWORK_TEST_BINARY");
+        let home = binary.map_or_else(Home::new, |path| Home::of_binary(path.into()));
         home.write("first.json", many(RESOURCES));
         home.write("second.json", second());
         while self.left > 0 {

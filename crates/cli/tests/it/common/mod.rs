@@ -56,6 +56,11 @@ impl Home {
         self.environment.push((name, value.into()));
     }
 
+    /// A new home for another build of the binary.
+    pub fn of_binary(binary: PathBuf) -> Self {
+        Self { binary, ..Self::new() }
+    }
+
     /// The same home, with the binary called by another name.
     pub fn called(name: &str) -> Self {
         let mut home = Self::new();

@@ -1,0 +1,245 @@
+//! Formwork beside OpenTofu where the time goes into waiting: the real AWS provider against a slow service.
+//!
+//! Each command runs once. Goals, as times as fast as OpenTofu's defaults: 4 for the plan, 3 for the create, and 15 for
+//! one change with `--refresh changed`, whose requests do not grow with the stack. Against a limit: at least 0.91 for
+//! every command, and at most twice the throttled requests.
+
+mod service;
+mod site;
+
+use super::Options;
+use crate::TaskError;
+use service::Speed;
+use site::{Measurement, Site, Work};
+use std::fmt::Write as _;
+use std::path::Path;
+use std::time::Duration;
+
+const PARTS: [&str; 5] = ["defaults", "parallelism", "refresh", "large", "limited"];
+const LIFE_CYCLE: [Work; 4] = [Work::Create, Work::Plan, Work::Change, Work::Destroy];
+/// OpenTofu's `-parallelism` in the part of that name.
+const PARALLELISM: usize = 128;
+/// How many times as many parameters the part `large` has.
+const GROWTH: usize = 10;
+
+/// One tool's measurements.
+#[derive(Default)]
+struct Series(Vec<(Work, Measurement)>);
+
+struct Bench<'a> {
+    options: &'a Options<'a>,
+    binary: &'a Path,
+    parts: Vec<&'a str>,
+    count: usize,
+    speed: Speed,
+}
+
+/// `[--part NAME]… [--resources N] [--latency MILLISECONDS] [--rate REQUESTS_PER_SECOND]`.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let options = Options::parse(arguments, &["--part", "--resources", "--latency", "--rate"])?;
+    let mut parts = options.values("--part");
+    if parts.is_empty() {
+        parts = PARTS.to_vec();
+    }
+    let count = options.number("--resources", 1000)?;
+    let latency = Duration::from_millis(options.number("--latency", 100)?);
+    let rate = options.number("--rate", 50)?;
+    if count == 0 || rate == 0 || parts.iter().any(|part| !PARTS.contains(part)) {
+        return Err(TaskError::Usage);
+    }
+    let binary = options.formwork()?;
+    let speed = Speed { latency, requests_per_second: None };
+    let bench = Bench { options: &options, binary: &binary, parts, count, speed };
+    bench.unlimited()?;
+    if bench.has("limited") {
+        bench.limited(rate)?;
+    }
+    Ok(())
+}
+
+impl Bench<'_> {
+    fn has(&self, part: &str) -> bool {
+        self.parts.contains(&part)
+    }
+
+    /// Measures the parts without a limit. A command that several of them need runs once.
+    fn unlimited(&self) -> Result<(), TaskError> {
+        let mut our_work = Vec::new();
+        let mut their_work = Vec::new();
+        if self.has("defaults") || self.has("parallelism") {
+            our_work.extend(LIFE_CYCLE);
+        }
+        if self.has("refresh") || self.has("large") {
+            our_work.push(Work::ChangeAlone);
+        }
+        if self.has("defaults") {
+            their_work.extend(LIFE_CYCLE);
+        }
+        if self.has("refresh") {
+            their_work.extend([Work::Change, Work::ChangeAlone]);
+        }
+        let ours = Series::measure(|| Site::of_formwork(self.binary, self.count), &our_work, self.speed)?;
+        let theirs = Series::measure(|| Site::of_tofu(None, self.count), &their_work, self.speed)?;
+        if self.has("defaults") {
+            self.options.publish("cloud", &self.comparison(&ours, &theirs, self.speed))?;
+        }
+        if self.has("refresh") {
+            self.options.publish("refresh", &self.refresh_table(&ours, &theirs))?;
+        }
+        if self.has("parallelism") {
+            let wide =
+                Series::measure(|| Site::of_tofu(Some(PARALLELISM), self.count), &LIFE_CYCLE, self.speed)?;
+            self.options.publish("parallelism", &self.comparison(&ours, &wide, self.speed))?;
+            if self.has("defaults") && self.has("refresh") {
+                self.fill_readme(&ours, &theirs, &wide)?;
+            }
+        }
+        if self.has("large") {
+            let count = self.count * GROWTH;
+            let large =
+                Series::measure(|| Site::of_formwork(self.binary, count), &[Work::ChangeAlone], self.speed)?;
+            let report = format!(
+                "That apply makes {} requests with {} parameters, and {} with {count}.\n",
+                ours.of(Work::ChangeAlone).traffic.requests,
+                self.count,
+                large.of(Work::ChangeAlone).traffic.requests
+            );
+            self.options.publish("large stack", &report)?;
+        }
+        Ok(())
+    }
+
+    /// Both tools mostly wait for their service's limit, so they run at the same time.
+    fn limited(&self, rate: u32) -> Result<(), TaskError> {
+        let speed = Speed { requests_per_second: Some(rate), ..self.speed };
+        let our_site = Site::of_formwork(self.binary, self.count)?;
+        let their_site = Site::of_tofu(None, self.count)?;
+        let report = std::thread::scope(|scope| {
+            let tofu = scope.spawn(|| Series::measure(|| Ok(their_site), &LIFE_CYCLE, speed));
+            let ours = Series::measure(|| Ok(our_site), &LIFE_CYCLE, speed);
+            let theirs = tofu.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            Ok::<_, TaskError>(self.comparison(&ours?, &theirs?, speed))
+        })?;
+        self.options.publish("limit", &report)
+    }
+
+    /// The heading of a table's first column.
+    fn conditions(&self, speed: Speed) -> String {
+        let limit = speed.requests_per_second.map(|rate| format!(", {rate} requests a second"));
+        format!("{} parameters, {} ms{}", self.count, speed.latency.as_millis(), limit.unwrap_or_default())
+    }
+
+    fn comparison(&self, our_series: &Series, their_series: &Series, speed: Speed) -> String {
+        let mut table = format!(
+            "| {} | `formwork` | `tofu` | times as fast | requests | throttled | most at once |\n|---|---|---|---|---|---|---|\n",
+            self.conditions(speed)
+        );
+        for work in LIFE_CYCLE {
+            let ours = our_series.of(work);
+            let theirs = their_series.of(work);
+            let _ = writeln!(
+                table,
+                "| {} | {} | {} | {:.2} | {} / {} | {} / {} | {} / {} |",
+                work.title(),
+                time(ours),
+                time(theirs),
+                ratio(ours, theirs),
+                ours.traffic.requests,
+                theirs.traffic.requests,
+                ours.traffic.throttled,
+                theirs.traffic.throttled,
+                ours.traffic.most_in_flight,
+                theirs.traffic.most_in_flight
+            );
+        }
+        table
+    }
+
+    fn refresh_table(&self, our_series: &Series, their_series: &Series) -> String {
+        let ours = our_series.of(Work::ChangeAlone);
+        let mut table = format!(
+            "| {}, one change | time | requests | Formwork is so many times as fast |\n|---|---|---|---|\n\
+             | `formwork apply --refresh changed` | {} | {} | |\n",
+            self.conditions(self.speed),
+            time(ours),
+            ours.traffic.requests
+        );
+        for (command, work) in
+            [("tofu apply", Work::Change), ("tofu apply -refresh=false", Work::ChangeAlone)]
+        {
+            let theirs = their_series.of(work);
+            let requests = theirs.traffic.requests;
+            let _ = writeln!(
+                table,
+                "| `{command}` | {} | {requests} | {:.1} |",
+                time(theirs),
+                ratio(ours, theirs)
+            );
+        }
+        table
+    }
+
+    fn fill_readme(&self, ours: &Series, theirs: &Series, wide: &Series) -> Result<(), TaskError> {
+        let plan = ratio(ours.of(Work::Plan), theirs.of(Work::Plan));
+        let create = ratio(ours.of(Work::Create), theirs.of(Work::Create));
+        let headline = format!("plans {plan:.1} and creates {create:.1}");
+        self.options.fill("README.md", "headline", &headline)?;
+        let mut table = format!(
+            "\n| {} | Formwork | OpenTofu | OpenTofu, `-parallelism={PARALLELISM}` |\n|---|---|---|---|\n",
+            self.conditions(self.speed)
+        );
+        for (title, work) in [
+            ("Create", Work::Create),
+            ("Plan without changes", Work::Plan),
+            ("Apply one change", Work::Change),
+        ] {
+            let cells = [ours, theirs, wide].map(|series| time(series.of(work)));
+            let _ = writeln!(table, "| {title} | {} |", cells.join(" | "));
+        }
+        let cells = [ours, theirs].map(|series| time(series.of(Work::ChangeAlone)));
+        let _ = writeln!(
+            table,
+            "| The same with `--refresh changed`, or `-refresh=false` | {} | |",
+            cells.join(" | ")
+        );
+        self.options.fill("README.md", "cloud", &table)
+    }
+}
+
+impl Series {
+    /// Measures the wanted work at a new site. Without any, no site is set up.
+    fn measure(
+        set_up: impl FnOnce() -> Result<Site, TaskError>,
+        wanted: &[Work],
+        speed: Speed,
+    ) -> Result<Self, TaskError> {
+        let mut series = Self::default();
+        if wanted.is_empty() {
+            return Ok(series);
+        }
+        let mut site = set_up()?;
+        if !wanted.contains(&Work::Create) {
+            eprintln!("xtask: setting up without latency");
+            site.run(Work::Create, Speed::default())?;
+        }
+        for work in [Work::Create, Work::Plan, Work::Change, Work::ChangeAlone, Work::Destroy] {
+            if wanted.contains(&work) {
+                series.0.push((work, site.run(work, speed)?));
+            }
+        }
+        Ok(series)
+    }
+
+    fn of(&self, work: Work) -> Measurement {
+        self.0.iter().find(|(done, _)| *done == work).expect("each part measures the work that it reports").1
+    }
+}
+
+fn time(measurement: Measurement) -> String {
+    format!("{:.1} s", measurement.took.as_secs_f64())
+}
+
+/// How many times as fast as the second command the first was.
+fn ratio(ours: Measurement, theirs: Measurement) -> f64 {
+    theirs.took.div_duration_f64(ours.took)
+}

@@ -1,0 +1,179 @@
+//! One tool's project of SSM parameters, with a service of its own.
+
+use super::service::{Service, Speed, Traffic};
+use crate::TaskError;
+use crate::bench::{home, seconds};
+use crate::webapp::world::{expect, file_error};
+use formwork_rig::{Project, Terraform};
+use std::collections::HashMap;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+const FORMA: &str = r#"extends "@formae/forma.pkl"
+
+import "@formae/formae.pkl"
+import "@tfaws/ssm/parameter.pkl"
+import "@tfaws/tfaws.pkl"
+
+class Settings { revision: String }
+
+properties: Settings
+
+forma {
+  new formae.Stack { label = "many" }
+  new formae.Target { label = "aws"; config = new tfaws.Config { region = "us-east-1" } }
+  for (n in IntSeq(0, COUNT - 1)) {
+    new parameter.Parameter {
+      label = "p\(n)"
+      name = "/p\(n)"
+      type_ = "String"
+      insecureValue = if (n == 0) properties.revision else "value \(n)"
+    }
+  }
+}
+"#;
+const CONFIGURATION: &str = r#"terraform {
+  required_providers {
+    aws = { source = "registry.terraform.io/hashicorp/aws" }
+  }
+}
+
+provider "aws" { region = "us-east-1" }
+
+variable "revision" {}
+
+resource "aws_ssm_parameter" "p" {
+  count          = COUNT
+  name           = "/p${count.index}"
+  type           = "String"
+  insecure_value = count.index == 0 ? var.revision : "value ${count.index}"
+}
+"#;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Work {
+    Create,
+    Plan,
+    Change,
+    /// An apply of one change that does not read the unchanged parameters.
+    ChangeAlone,
+    Destroy,
+}
+
+impl Work {
+    pub(super) fn title(self) -> &'static str {
+        match self {
+            Self::Create => "create",
+            Self::Plan => "unchanged plan",
+            Self::Change => "apply of one change",
+            Self::ChangeAlone => "apply of one change, without reading the rest",
+            Self::Destroy => "destroy",
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Measurement {
+    pub(super) took: Duration,
+    pub(super) traffic: Traffic,
+}
+
+enum Tool {
+    Formwork(Project),
+    Tofu { terraform: Terraform, directory: tempfile::TempDir, parallelism: Option<usize> },
+}
+
+pub(super) struct Site {
+    tool: Tool,
+    service: Service,
+    count: usize,
+    /// How many changes were applied. It is in the value of the first parameter.
+    revision: usize,
+}
+
+impl Site {
+    pub(super) fn of_formwork(binary: &Path, count: usize) -> Result<Self, TaskError> {
+        let service = start_service()?;
+        let project = Project::new(binary, &["aws"], &service.variables())?;
+        project.declare(&FORMA.replace("COUNT", &count.to_string()))?;
+        Ok(Self { tool: Tool::Formwork(project), service, count, revision: 0 })
+    }
+
+    pub(super) fn of_tofu(parallelism: Option<usize>, count: usize) -> Result<Self, TaskError> {
+        let terraform = Terraform::locate()?;
+        let directory = home()?;
+        let path = directory.path().join("main.tf");
+        let configuration = CONFIGURATION.replace("COUNT", &count.to_string());
+        std::fs::write(&path, configuration).map_err(file_error(&path))?;
+        expect(0, terraform.tofu(directory.path())?.arg("init"))?;
+        let tool = Tool::Tofu { terraform, directory, parallelism };
+        Ok(Self { tool, service: start_service()?, count, revision: 0 })
+    }
+
+    /// Runs the command for a piece of work, and checks the parameters that it leaves. A plan must be empty.
+    pub(super) fn run(&mut self, work: Work, speed: Speed) -> Result<Measurement, TaskError> {
+        if matches!(work, Work::Change | Work::ChangeAlone) {
+            self.revision += 1;
+        }
+        let mut command = self.command(work)?;
+        self.service.begin(speed);
+        let took = expect(0, &mut command)?.took;
+        let traffic = self.service.traffic();
+        let title = format!("{}, {} parameters, {}", self.name(), self.count, work.title());
+        eprintln!(
+            "xtask: {title}: {}, {} requests, {} throttled, {} at once",
+            seconds(took),
+            traffic.requests,
+            traffic.throttled,
+            traffic.most_in_flight
+        );
+        let expected = if work == Work::Destroy { HashMap::new() } else { self.declared_values() };
+        let found = self.service.values();
+        if found != expected {
+            let stderr =
+                format!("it left {} parameters for {}, or a wrong value", found.len(), expected.len());
+            return Err(TaskError::Failed { command: title, stderr });
+        }
+        Ok(Measurement { took, traffic })
+    }
+
+    fn name(&self) -> String {
+        match &self.tool {
+            Tool::Formwork(_) => "formwork".to_owned(),
+            Tool::Tofu { parallelism: None, .. } => "tofu".to_owned(),
+            Tool::Tofu { parallelism: Some(limit), .. } => format!("tofu -parallelism={limit}"),
+        }
+    }
+
+    fn declared_values(&self) -> HashMap<String, String> {
+        let mut values: HashMap<String, String> =
+            (1..self.count).map(|number| (format!("/p{number}"), format!("value {number}"))).collect();
+        values.insert("/p0".to_owned(), format!("r{}", self.revision));
+        values
+    }
+
+    fn command(&self, work: Work) -> Result<Command, TaskError> {
+        let (ours, theirs) = match work {
+            Work::Create | Work::Change => ("apply --yes", "apply -auto-approve"),
+            Work::Plan => ("plan --detailed-exitcode", "plan -detailed-exitcode"),
+            Work::ChangeAlone => ("apply --yes --refresh changed", "apply -auto-approve -refresh=false"),
+            Work::Destroy => ("destroy --yes", "destroy -auto-approve"),
+        };
+        let variable = format!("revision=r{}", self.revision);
+        match &self.tool {
+            Tool::Formwork(project) => Ok(project.command(&format!("{ours} -p {variable}"))),
+            Tool::Tofu { terraform, directory, parallelism } => {
+                let mut command = terraform.tofu(directory.path())?;
+                command.envs(self.service.variables()).args(theirs.split(' '));
+                command.args(["-no-color", "-var", &variable]);
+                command.args(parallelism.map(|limit| format!("-parallelism={limit}")));
+                Ok(command)
+            }
+        }
+    }
+}
+
+fn start_service() -> Result<Service, TaskError> {
+    Service::start().map_err(|source| TaskError::Run { command: "the stand-in for SSM".to_owned(), source })
+}
