@@ -87,9 +87,9 @@ pub use deploy::history::{Provenance, StartedIn};
 pub use deploy::interrupted::{InterruptedOperation, PendingRollback, RollbackDelete};
 pub use deploy::rules::StoredRule;
 pub use deploy::{
-    AffectedStacks, ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, InnerChange, PlanChange,
-    PlanDiff, PropertyChange, REFUSAL_DIAGNOSTICS, RequestOptions, RequestSource, ResourceDrift, SavedAt,
-    ShownAction,
+    AffectedStacks, ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, InnerChange,
+    KnownChange, PlanChange, PlanDiff, PropertyChange, REFUSAL_DIAGNOSTICS, Refresh, RefreshReport,
+    RequestOptions, RequestSource, ResourceDrift, SavedAt, ShownAction,
 };
 pub use environment::EnvironmentName;
 pub use error::{ControlError, Refusal};

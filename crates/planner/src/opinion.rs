@@ -7,7 +7,7 @@ use formwork_core_model::{
     StackId, Stored, TargetName, TypeAbilities, TypeCapabilities, TypeName, Visibility, fingerprint,
     omits_secret, omitted_secrets, secret_paths_of,
 };
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
 
 /// A hash of everything that a question's answer depends on. It is valid only across the rounds of one plan.
@@ -22,6 +22,9 @@ pub struct Opinions {
     /// Whether the caller may plan but not apply. If so, no question uses a new or changed target
     /// configuration or a new reference to another stack's secret, and a data source is read only with inputs that were already applied.
     pub restricted: bool,
+    /// The rows whose objects are taken to be as their last write left them. No question is asked about one for as long as
+    /// its declaration resolves to what was sent then.
+    pub trusted: FxHashSet<RowId>,
 }
 
 /// A question to a provider about one resource.

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | [`EffectAuthoriser`] | authorises what a request reads, connects to and changes, as that becomes known | `effects/` |
 //! | [`Locator`] | finds rows, and where their targets lead | `locate/` |
-//! | [`Observer`] | reads the live state, and detects moves | `observe/` |
+//! | [`Observer`] | reads the live state, and detects moves | `observe/`, `refresh/` |
 //! | [`Importer`] | reads the objects that are imported | `import/` |
 //! | [`Consultant`] | validates and plans with the plugins | `consult/` |
 //! | [`Describer`] | lists a plan's changes and drift | `describe/` |
@@ -38,6 +38,7 @@ pub(crate) mod locate;
 mod locks;
 pub(crate) mod observe;
 mod options;
+pub(crate) mod refresh;
 
 mod guards;
 pub(crate) mod rules;
@@ -55,12 +56,13 @@ pub(crate) use assess::prepared::PreparedPlan;
 pub(crate) use assess::{
     AssessRequest, AssessedPlan, FrontEndChecks, FrontEndWarnings, GuardContext, Preview, ShownPlan,
 };
-pub(crate) use consult::Consultation;
+pub(crate) use consult::{Consultation, Consulted};
 pub(crate) use conventions::StackConventions;
 pub(crate) use describe::changes::StoredSettings;
 pub use describe::changes::{PlanChange, PlanDiff};
 pub use guards::step_permissions::DeniedAction;
 pub use options::{RequestOptions, RequestSource, SavedAt};
+pub use refresh::{KnownChange, Refresh, RefreshReport};
 
 pub use describe::details::{ChangeDetails, InnerChange, PropertyChange, ShownAction};
 pub use describe::drift::{DriftChange, DriftFound, ResourceDrift};

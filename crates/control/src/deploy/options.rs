@@ -1,6 +1,6 @@
 //! The options of a request, which reach every stage and guard in one struct.
 
-use super::Decisions;
+use super::{Decisions, Refresh};
 use crate::{ControlError, EnvironmentName};
 use formwork_core_model::{PlanHash, ProjectId, Timestamp};
 use formwork_store_core::Reader;
@@ -25,6 +25,10 @@ pub struct RequestOptions {
     /// Whether the request may change a stack of another project or environment, and whether a target may lead to
     /// another place than the one that has its resources.
     pub take_over: bool,
+    /// The objects that the apply of a forma or a template reads. Other requests make their usual reads.
+    pub refresh: Refresh,
+    /// The logical ids of a template's resources that [`Refresh::Changed`] reads in any case.
+    pub refresh_resources: Vec<String>,
     /// The user's decisions about creates of unknown outcome.
     pub decisions: Decisions,
     /// The project and the file that the request comes from.

@@ -124,6 +124,7 @@ pub(crate) struct Assessor {
 
 /// Starts the operation of an assessed plan.
 pub(crate) struct Starter {
+    pub(super) clock: Arc<dyn Clock>,
     pub(super) locks: Arc<LockChecker>,
     pub(super) locator: Arc<Locator>,
     pub(super) reader: Arc<dyn Reader>,
@@ -243,6 +244,7 @@ impl Pipeline {
             key: services.key.clone(),
         });
         let starter = Arc::new(Starter {
+            clock: services.clock.clone(),
             locks: locks.clone(),
             locator: locator.clone(),
             reader: services.reader.clone(),

@@ -5,17 +5,39 @@ use super::FormaPlanner;
 use super::from_rows::{Rows, expression};
 use super::plan::FormaPlanInput;
 use crate::ControlError;
+use crate::deploy::Clearance;
 use formwork_core_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Metadata, Observation, Ownership, ResourceDesired,
     Row, Segment, Stored,
 };
 use formwork_forma_model::{Annotations, stack_id};
-use formwork_planner::{IgnoredChanges, Import, ImportKey};
+use formwork_planner::{IgnoredChanges, Import, ImportKey, matched_rows};
 use indexmap::IndexMap;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl FormaPlanner {
+    /// Makes the deferred reads of the resources that omit a property, since they are completed before they are planned.
+    pub(super) async fn read_partly_declared(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<(), ControlError> {
+        if !input.consultation.may_read_more() {
+            return Ok(());
+        }
+        let mut wanted = BTreeSet::new();
+        let resources = input.desired.stacks.iter().flat_map(|stack| &stack.resources);
+        for (resource, at) in resources.zip(matched_rows(&input.request(self))) {
+            let Some(row) = at.map(|at| &input.rows[at]) else { continue };
+            let sent = row.current.as_ref().and_then(|object| object.sent.members()).unwrap_or_default();
+            if sent.into_iter().any(|(name, _)| resource.properties.child(&Segment::Key(name)).is_none()) {
+                wanted.insert(row.id.clone());
+            }
+        }
+        Box::pin(self.read_deferred(p, input, &wanted)).await
+    }
+
     /// Fills in the omitted properties of patched resources that have an object or, once imports have been read, of
     /// those that adopt one. The added values may refer to stacks that are not loaded yet. Returns a warning for each
     /// drifted property that is kept.

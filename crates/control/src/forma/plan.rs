@@ -15,10 +15,12 @@ use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::observe::relocation::Relocations;
 use crate::deploy::{
-    AssessRequest, AssessedPlan, Clearance, Consultation, Intent, PreparedPlan, Purpose, ShownPlan, each_ref,
+    AssessRequest, AssessedPlan, Clearance, Consultation, Consulted, Intent, PreparedPlan, Purpose,
+    ShownPlan, each_ref,
 };
 use crate::{
-    AffectedStacks, ApplyForma, ControlError, DeniedAction, PlanChange, Principal, ResourceDrift, access,
+    AffectedStacks, ApplyForma, ControlError, DeniedAction, PlanChange, Principal, RefreshReport,
+    ResourceDrift, access,
 };
 use formwork_core_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode,
@@ -56,12 +58,15 @@ pub struct PlannedForma {
     pub stacks: AffectedStacks,
     /// The lookups that its forma was evaluated with.
     pub lookups: Vec<formwork_forma_model::Lookup>,
+    /// The resources that it has not read, unless it was to read all.
+    pub refresh: Option<RefreshReport>,
 }
 
 impl From<ShownPlan> for PlannedForma {
     fn from(shown: ShownPlan) -> Self {
-        let ShownPlan { plan, hash, changes, warnings, drift, unauthorized, refusals, stacks } = shown;
-        Self { warnings, drift, unauthorized, refusals, stacks, ..Self::past(plan, hash, changes) }
+        let ShownPlan { plan, hash, changes, warnings, drift, unauthorized, refusals, stacks, refresh } =
+            shown;
+        Self { warnings, drift, unauthorized, refusals, stacks, refresh, ..Self::past(plan, hash, changes) }
     }
 }
 
@@ -79,6 +84,7 @@ impl PlannedForma {
             refusals: Vec::new(),
             stacks: AffectedStacks::default(),
             lookups: Vec::new(),
+            refresh: None,
         }
     }
 
@@ -235,7 +241,7 @@ impl FormaPlanner {
         let doubtful = self.stacks.add_emptied(request, &stacks, &mut desired).await?;
         let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
         let mut input = FormaPlanInput::new(desired);
-        input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
+        input.consultation = self.consultation(p, project, whole);
         self.allow_moves(p, request, &stacks, &mut input).await?;
         kept.extend(super::stack_alias::check_origins(request, &renames)?);
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
@@ -245,6 +251,7 @@ impl FormaPlanner {
         let replacements = still_replaced(replacements, &input.desired);
         kept.extend(safeguards::inherit(request, &stacks, &mut input));
         if request.mode == Mode::Patch {
+            self.read_partly_declared(p, &mut input).await?;
             kept.extend(self.complete_patch(&mut input).await?);
             self.load(p, &mut input).await?;
         }
@@ -274,7 +281,7 @@ impl FormaPlanner {
         self.demand_accepted(p, &input.desired, &planning.plan).await?;
         let forced = Forced::of(whole, &planning.plan)?;
         let adopt_unchanged = forced.adopt_unchanged(&input.desired);
-        let FormaPlanInput { mut rows, observed, exclusion, consultation, relocations, .. } = input;
+        let FormaPlanInput { mut rows, observed, exclusion, mut consultation, relocations, .. } = input;
         rows.extend(exclusion.into_rows());
         let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
         kept.extend(self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?);
@@ -289,7 +296,8 @@ impl FormaPlanner {
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.stacks.emptied_stacks(request, &stacks, &doubtful, &planning.plan).await?);
         kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
-        let prepared = self.pipeline.assessor.prepare(planning, rows).await?;
+        let mut prepared = self.pipeline.assessor.prepare(planning, rows).await?;
+        self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
         self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
         let mut prepared =
             PreparedPlan { observed, records, known_places: relocations.places, adopt_unchanged, ..prepared };
@@ -298,6 +306,14 @@ impl FormaPlanner {
             prepared,
             ApplyChecks { planner: self, request: whole, narrowed, scope: named, forced, warnings: kept },
         ))
+    }
+
+    /// Starts the consultation for a plan, with the reads that its request asks for.
+    fn consultation(&self, p: &Clearance, project: &ProjectId, request: &ApplyForma) -> Consultation {
+        let mut consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
+        consultation.deferred.mode = request.options.refresh;
+        consultation.deferred.forced = selection::forced(&request.forma, project);
+        consultation
     }
 
     /// Checks a forma against the stored targets, and leaves their stack in `desired` only if one of them may change.
@@ -356,14 +372,37 @@ impl FormaPlanner {
         p: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
-        let mut consultation = std::mem::take(&mut input.consultation);
-        let planned = self.pipeline.consultant.consult(p, &input.request(self), &mut consultation).await;
-        input.consultation = consultation;
-        let error = match planned? {
+        let planned = loop {
+            let mut consultation = std::mem::take(&mut input.consultation);
+            let consulted =
+                self.pipeline.consultant.consult(p, &input.request(self), &mut consultation).await;
+            input.consultation = consultation;
+            match consulted? {
+                Consulted::Done(planned) => break *planned,
+                Consulted::NeedsReads(wanted) => Box::pin(self.read_deferred(p, input, &wanted)).await?,
+            }
+        };
+        let error = match planned {
             Ok(planning) => return Ok(planning),
             Err(found) => safeguards::unplannable(&found),
         };
         Err(self.with_stack_hints(p, input, error).await)
+    }
+
+    /// Reads the objects of some rows, if their reads were deferred.
+    pub(super) async fn read_deferred(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        wanted: &BTreeSet<RowId>,
+    ) -> Result<(), ControlError> {
+        let FormaPlanInput { desired, rows, observed, relocations, consultation, .. } = input;
+        let to_see = consultation.take_deferred(wanted, rows);
+        let observer = &self.pipeline.observer;
+        let reading =
+            observer.observe_as_declared(p, (desired, relocations), (to_see, rows), &consultation.fresh);
+        observed.extend(reading.await?);
+        Ok(())
     }
 
     /// The rows of the desired stacks and of the stacks that they refer to, and the names of the latter.
@@ -388,7 +427,7 @@ impl FormaPlanner {
     }
 
     /// Loads the rows of the desired stacks and of the stacks that they refer to, and reads each object that may
-    /// change, unless it was already read.
+    /// change, unless it was already read or its read is deferred.
     pub(crate) async fn load(&self, p: &Clearance, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         let (rows, known) = self.stored_rows(input).await?;
         p.cover_declared(&input.desired, &rows).await?;
@@ -420,7 +459,10 @@ impl FormaPlanner {
                 && !input.exclusion.unread.contains(&row.id)
                 && !input.observed.contains_key(&row.id)
         };
-        let to_see = rows.iter().filter(to_see).cloned().collect();
+        let candidates = rows.iter().filter(to_see).collect();
+        let places = &input.relocations.places;
+        let to_see =
+            self.pipeline.observer.defer_reads(candidates, &rows, places, &mut input.consultation).await?;
         let fresh = &input.consultation.fresh;
         let seen = self
             .pipeline

@@ -84,6 +84,9 @@ struct SealedPart {
     records: Vec<ObjectWrite>,
     /// The live state at planning time.
     observed: Vec<Observation>,
+    /// The resources that it has not read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    refresh: Option<crate::RefreshReport>,
     /// The owners of its stacks at planning time.
     #[serde(default)]
     owners: Option<Owners>,
@@ -186,6 +189,7 @@ impl Formae {
             used: used(&prepared.plan, &prepared.rows),
             records: prepared.records,
             observed: prepared.observed.into_values().collect(),
+            refresh: prepared.refresh,
             owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
             origin: Some(request.origin()),
             places: places.arrivals(),
@@ -324,6 +328,7 @@ impl Formae {
             let prepared = PreparedPlan {
                 secrets,
                 observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),
+                refresh: rest.refresh,
                 partial_texts: rest.partial_texts,
                 records,
                 notes: rest.notes,
@@ -371,7 +376,7 @@ impl Formae {
                 .await?;
             let changes = self.pipeline.describer.past_changes(&public.plan, &StoredSettings::default());
             let planned = PlannedForma::past(public.plan.into(), public.plan_hash, changes);
-            Ok(PlannedForma { lookups: public.lookups, ..planned })
+            Ok(PlannedForma { lookups: public.lookups, refresh: rest.refresh, ..planned })
         })
     }
 

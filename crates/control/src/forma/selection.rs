@@ -4,10 +4,10 @@ use super::address::{Address, find};
 use crate::ControlError;
 use crate::deploy::each_ref;
 use formwork_core_model::{
-    Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, Ref, RefTarget,
-    TypeName,
+    Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Label, Mode, Path, ProjectId, Ref,
+    RefTarget, StackId, TypeName,
 };
-use formwork_forma_model::{Forma, Resource};
+use formwork_forma_model::{Forma, Resource, stack_id};
 use std::collections::{BTreeSet, HashMap};
 
 /// The indices of the resources that `names` match.
@@ -18,6 +18,14 @@ fn named(forma: &Forma, names: &[String], flag: &str) -> Result<BTreeSet<usize>,
     };
     let all: Vec<Address<'_>> = forma.resources.iter().map(address).collect();
     names.iter().map(|name| find(name, &all, &format!("in the forma (`{flag}`)"))).collect()
+}
+
+/// The declared resources that `--force=LABEL` names. Its other names are checked against the plan.
+pub(super) fn forced(forma: &Forma, project: &ProjectId) -> BTreeSet<(StackId, Label)> {
+    let found =
+        forma.selection.force.iter().filter_map(|name| named(forma, std::slice::from_ref(name), "").ok());
+    let resources = found.flatten().map(|at| &forma.resources[at]);
+    resources.map(|resource| (stack_id(project, &resource.stack), resource.label.clone())).collect()
 }
 
 /// Visits the stack, type and label of each resource that a value refers to.

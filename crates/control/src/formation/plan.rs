@@ -13,11 +13,13 @@ use crate::deploy::interrupted_renames::find_aliases;
 use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::kept_secrecy::keep_secrecy;
 use crate::deploy::{
-    AssessRequest, Clearance, DeniedAction, Effect, Intent, PlanChange, PreparedPlan, Preview, Purpose,
-    SavedAt, ShownPlan,
+    AssessRequest, Clearance, Consultation, Consulted, DeniedAction, Effect, Intent, PlanChange,
+    PreparedPlan, Preview, Purpose, SavedAt, ShownPlan,
 };
 use crate::input::supplied;
-use crate::{ControlError, Parameters, Principal, RequestOptions, TemplateInput, access};
+use crate::{
+    ControlError, Parameters, Principal, Refresh, RefreshReport, RequestOptions, TemplateInput, access,
+};
 use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, Failure, Json, Observation, OnFailure, OperationKind, Plan,
     PlanHash, ProjectId, ResourceDesired, Row, RowId, Severity, StackId, StackKey,
@@ -83,12 +85,14 @@ pub struct PlannedFormation {
     pub unauthorized: Vec<DeniedAction>,
     /// The errors that the deploy would end with.
     pub refusals: Vec<Failure>,
+    /// The resources that it has not read, unless it was to read all.
+    pub refresh: Option<RefreshReport>,
 }
 
 impl From<ShownPlan> for PlannedFormation {
     fn from(shown: ShownPlan) -> Self {
-        let ShownPlan { plan, hash, changes, warnings, unauthorized, refusals, .. } = shown;
-        Self { plan, hash, changes, warnings, unauthorized, refusals }
+        let ShownPlan { plan, hash, changes, warnings, unauthorized, refusals, refresh, .. } = shown;
+        Self { plan, hash, changes, warnings, unauthorized, refusals, refresh }
     }
 }
 
@@ -402,6 +406,25 @@ impl Formations {
         Ok(kept)
     }
 
+    /// Starts the consultation for a plan, with the reads that its request asks for.
+    fn consultation(
+        &self,
+        input: &FormationPlanInput<'_>,
+        stack: &StackId,
+        incomplete: bool,
+    ) -> Consultation {
+        let options = input.options;
+        let mut consultation = self.pipeline.consultant.consultation(input.principal, options.plan_hash);
+        consultation.opinions.restricted = !input.principal.may_connect();
+        // Without all of its parameters, a plan cannot tell which resources change.
+        if input.observe == ObservePolicy::Live && (!incomplete || options.refresh == Refresh::None) {
+            consultation.deferred.mode = options.refresh;
+        }
+        let forced = options.refresh_resources.iter().map(|id| (stack.clone(), id.as_str().into()));
+        consultation.deferred.forced = forced.collect();
+        consultation
+    }
+
     /// Lowers, asks handlers, observes and plans.
     pub(crate) async fn prepare_formation(
         &self,
@@ -409,6 +432,7 @@ impl Formations {
         plan_input: &FormationPlanInput<'_>,
     ) -> Result<PreparedPlan, ControlError> {
         let _phase = progress::enter(Phase::Planning);
+        let p = plan_input.principal;
         let stack = plan_input.existing.map_or_else(|| PLACEHOLDER_ID.into(), |record| record.id.clone());
         let key = StackKey::new(plan_input.project.clone(), plan_input.name);
         let mut desired =
@@ -420,8 +444,8 @@ impl Formations {
             Some(_) => progress::during(Phase::LoadingState, self.reader.rows(&stack)).await?,
             None => Vec::new(),
         };
-        plan_input.principal.cover_declared(&desired, &rows).await?;
-        let found = self.pipeline.consultant.ask_handlers(plan_input.principal, &desired).await?;
+        p.cover_declared(&desired, &rows).await?;
+        let found = self.pipeline.consultant.ask_handlers(p, &desired).await?;
         if found.has_errors() {
             return Err(ControlError::invalid_template(&found));
         }
@@ -431,50 +455,61 @@ impl Formations {
         self.keep_safeguards(plan_input, checked.template.raw(), &mut desired, &rows).await?;
         self.demand_configured(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
-        let mut consultation =
-            self.pipeline.consultant.consultation(plan_input.principal, plan_input.options.plan_hash);
-        consultation.opinions.restricted = !plan_input.principal.may_connect();
-        let (relocations, observed) =
-            self.observe_formation(plan_input, &mut desired, &rows, &consultation).await?;
+        let missing = missing_parameters(&checked.template, plan_input.supplied);
+        let incomplete = !plan_input.strict && !missing.is_empty();
+        let mut consultation = self.consultation(plan_input, &stack, incomplete);
+        let (relocations, mut observed) =
+            self.observe_formation(plan_input, &mut desired, &rows, &mut consultation).await?;
         let imports = self
             .pipeline
             .importer
-            .imports(
-                plan_input.principal,
-                &mut desired,
-                &rows,
-                (&BTreeMap::new(), BTreeMap::new()),
-                &consultation.fresh,
-            )
+            .imports(p, &mut desired, &rows, (&BTreeMap::new(), BTreeMap::new()), &consultation.fresh)
             .await?;
         let kind = if plan_input.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
-        let missing = missing_parameters(&checked.template, plan_input.supplied);
-        let incomplete = !plan_input.strict && !missing.is_empty();
+        // The secrets that an earlier template keeps depend on the observations, so each read decides about them again.
+        let is_from_past = plan_input.template_source != TemplateSource::Request;
+        let lowered = (is_from_past && consultation.may_read_more()).then(|| desired.clone());
         // A property whose parameter has no value yet is left out, but still declared.
-        let kept = if incomplete {
+        let mut kept = if incomplete {
             KeptSecrets::default()
         } else {
             self.drop_omitted(plan_input, &mut desired, &rows, &relocations.facts, &observed)?
         };
-        let request = PlanRequest {
-            kind,
-            desired: &desired,
-            rows: &rows,
-            known: &BTreeMap::new(),
-            going: &BTreeSet::new(),
-            moves: &relocations.facts,
-            observations: &observed,
-            imports: &imports,
-            catalog: &*self.catalog,
-            hints: self.catalog.hints(),
-            key: &self.key,
-            incomplete,
-        };
-        // A provider would reject a declaration whose values are left out.
-        let planning = if request.incomplete {
-            plan(&request)
-        } else {
-            self.pipeline.consultant.consult(plan_input.principal, &request, &mut consultation).await?
+        let planning = loop {
+            let request = PlanRequest {
+                kind,
+                desired: &desired,
+                rows: &rows,
+                known: &BTreeMap::new(),
+                going: &BTreeSet::new(),
+                moves: &relocations.facts,
+                observations: &observed,
+                imports: &imports,
+                catalog: &*self.catalog,
+                hints: self.catalog.hints(),
+                key: &self.key,
+                incomplete,
+            };
+            // A provider would reject a declaration whose values are left out.
+            if incomplete {
+                break plan(&request);
+            }
+            let to_see = match self.pipeline.consultant.consult(p, &request, &mut consultation).await? {
+                Consulted::Done(planning) => break *planning,
+                Consulted::NeedsReads(wanted) => consultation.take_deferred(&wanted, &rows),
+            };
+            let observer = &self.pipeline.observer;
+            let reading = observer.observe_as_declared(
+                p,
+                (&desired, &relocations),
+                (to_see, &rows),
+                &consultation.fresh,
+            );
+            observed.extend(Box::pin(reading).await?);
+            if let Some(lowered) = &lowered {
+                desired.clone_from(lowered);
+                kept = self.drop_omitted(plan_input, &mut desired, &rows, &relocations.facts, &observed)?;
+            }
         };
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
         self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
@@ -484,7 +519,8 @@ impl Formations {
         }
         let prepared = self.pipeline.assessor.prepare(output, rows).await?;
         let mut prepared = PreparedPlan { observed, known_places: relocations.places, ..prepared };
-        self.pipeline.consultant.keep_reads(plan_input.principal, prepared.hash, consultation);
+        self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
+        self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
         checked.warnings.extend(missing.into_iter().map(|error| {
             Diagnostic { severity: Severity::Warning, ..error }
                 .hint("give it a value: this plan leaves it out, and a deploy without it fails")

@@ -87,7 +87,7 @@ impl Formations {
         plan_input: &FormationPlanInput<'_>,
         desired: &mut Desired,
         rows: &[Row],
-        consultation: &crate::deploy::Consultation,
+        consultation: &mut crate::deploy::Consultation,
     ) -> Result<(Relocations, BTreeMap<RowId, Observation>), ControlError> {
         let p = plan_input.principal;
         let mut observed = BTreeMap::new();
@@ -103,11 +103,13 @@ impl Formations {
             .observer
             .relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, (&mut observed, fresh))
             .await?;
-        let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).cloned().collect();
+        let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).collect();
+        let unseen =
+            self.pipeline.observer.defer_reads(unseen, rows, &relocations.places, consultation).await?;
         observed.extend(
             self.pipeline
                 .observer
-                .observe_as_declared(p, (desired, &relocations), (unseen, rows), fresh)
+                .observe_as_declared(p, (desired, &relocations), (unseen, rows), &consultation.fresh)
                 .await?,
         );
         Ok((relocations, observed))

@@ -14,8 +14,8 @@ use crate::change::{Bag, Subject, Verdict, grown, provider};
 use crate::opinion::{Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
 use formwork_core_model::{
     Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, NativeId, Ownership, PatchOp,
-    Path, Planned, PlannedLeaf, RefPath, Row, Segment, StackId, Stored, StoredLeaf, TargetName, TypeName,
-    omitted_secrets,
+    Path, Planned, PlannedLeaf, RefPath, Row, Segment, StackId, Stored, StoredLeaf, TARGET_TYPE, TargetName,
+    TypeName, omitted_secrets, same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -117,6 +117,9 @@ impl<'w, 'a> Draft<'w, 'a> {
         if subject.certainty == Certainty::Tainted || !(abilities.plans || is_dry_run) {
             return own;
         }
+        if abilities.plans && self.is_trusted_as_sent(case, bag, &object.sent) {
+            return Verdict::NoOp;
+        }
         let prior = Some((&object.native_id, case.live().unwrap_or(&object.echo)));
         let planned = case.as_updated(bag.to_planned(), object);
         let previous = case.object().map(|object| &object.sent);
@@ -163,6 +166,26 @@ impl<'w, 'a> Draft<'w, 'a> {
             }
             _ => verdict,
         }
+    }
+
+    /// Whether a [trusted](Opinions::trusted) resource would be sent what it was sent last.
+    fn is_trusted_as_sent(&self, case: &Case<'_, '_>, bag: &Bag<'_>, sent: &Stored) -> bool {
+        if !case.row.is_some_and(|row| self.consultation.opinions.trusted.contains(&row.id)) {
+            return false;
+        }
+        let declared = bag.to_planned();
+        // A secret that another object holds is known only by a mark, which may stay the same when the secret changes.
+        let may_have_changed = |on: &u32| {
+            self.world.node(*on).resource.type_name.as_str() != TARGET_TYPE
+                && self.planned_outcomes[*on as usize].is_some_and(|outcome| {
+                    let step = &self.steps[outcome.step.index()];
+                    step.action.has_effect() || step.has_inputs()
+                })
+        };
+        let may_borrow_new_secret = declared.as_plain().is_none()
+            && self.links.nodes.of(case.index as usize).iter().any(may_have_changed);
+        !may_borrow_new_secret
+            && declared.comparable().is_some_and(|declared| same(&declared, &sent.comparable()))
     }
 
     /// Whether a change of create-only properties is tried as an update first.

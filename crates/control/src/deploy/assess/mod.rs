@@ -14,7 +14,7 @@ pub(super) mod relabelled;
 
 use super::{
     AffectedStacks, Assessment, Assessor, Clearance, DeniedAction, Intent, Overwrite, Places, PlanChange,
-    PreparedPlan, RequestOptions, ResourceDrift, guards,
+    PreparedPlan, RefreshReport, RequestOptions, ResourceDrift, guards,
 };
 use crate::ControlError;
 use async_trait::async_trait;
@@ -96,6 +96,7 @@ pub(crate) struct ShownPlan {
     /// The errors that its run would end with. Empty once it has started.
     pub(crate) refusals: Vec<Failure>,
     pub(crate) stacks: AffectedStacks,
+    pub(crate) refresh: Option<RefreshReport>,
 }
 
 /// A plan that is not started, with what is needed to save it.
@@ -194,6 +195,7 @@ impl ShownPlan {
             unauthorized: std::mem::take(&mut assessment.unauthorized),
             refusals,
             stacks: std::mem::take(&mut assessment.stacks),
+            refresh: prepared.refresh.clone(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::ControlError;
 use crate::deploy::history::Notes;
-use crate::deploy::{Assessor, Places, ResourceKey, StackConventions, TargetConsent};
+use crate::deploy::{Assessor, Places, RefreshReport, ResourceKey, StackConventions, TargetConsent};
 use crate::state_edit::StateEdit;
 use formwork_core_model::{
     Action, Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret,
@@ -23,6 +23,10 @@ pub(crate) struct PreparedPlan {
     /// The rows that the plan was made from.
     pub(crate) rows: Vec<Row>,
     pub(crate) observed: BTreeMap<RowId, Observation>,
+    /// The rows whose reads were skipped. A saved plan has passed the check that needs them, and does not keep them.
+    pub(crate) unread: BTreeSet<RowId>,
+    /// The account of those rows, unless the plan was to read all.
+    pub(crate) refresh: Option<RefreshReport>,
     /// The warnings of planning.
     pub(crate) warnings: Vec<Diagnostic>,
     /// The strings that can be shown in part, in the order of their rows.
@@ -54,6 +58,8 @@ impl PreparedPlan {
             secrets: SecretSlots::new(),
             rows,
             observed: BTreeMap::new(),
+            unread: BTreeSet::new(),
+            refresh: None,
             warnings: Vec::new(),
             partial_texts: Vec::new(),
             records: Vec::new(),

@@ -7,11 +7,13 @@ pub(super) mod provider_validation;
 pub(super) mod shown_reads;
 
 use super::consult::shown_reads::TargetRead;
+use super::refresh::{DeferredReads, Next};
 use super::{Clearance, Consultant};
 use crate::ControlError;
-use formwork_core_model::Diagnostics;
+use formwork_core_model::{Diagnostics, RowId};
 use formwork_engine::{AskRequest, FreshPrivate};
 use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The providers' answers during one planning.
@@ -20,11 +22,20 @@ pub(crate) struct Consultation {
     pub(crate) opinions: Opinions,
     /// The private bytes that came with observations, imports and data sources.
     pub(crate) fresh: Arc<FreshPrivate>,
+    pub(crate) deferred: DeferredReads,
     target_reads: Vec<TargetRead>,
 }
 
+/// The end of the rounds of one consultation.
+pub(crate) enum Consulted {
+    /// The plan, or the planner's errors.
+    Done(Box<Result<PlanOutput, Diagnostics>>),
+    /// These rows cannot be trusted. The caller [takes](Consultation::take_deferred) and reads them, and consults again.
+    NeedsReads(BTreeSet<RowId>),
+}
+
 impl Consultant {
-    /// Plans until no question is open. The inner error is the planner's.
+    /// Plans until no question is open, or a deferred read is needed.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -33,15 +44,18 @@ impl Consultant {
         p: &Clearance,
         request: &PlanRequest<'_>,
         consultation: &mut Consultation,
-    ) -> Result<Result<PlanOutput, Diagnostics>, ControlError> {
+    ) -> Result<Consulted, ControlError> {
         loop {
-            let Round { mut result, questions } = plan_with(request, &consultation.opinions);
+            let Round { mut result, mut questions } = plan_with(request, &consultation.opinions);
+            if let Next::Read(rows) = consultation.after_round(request, &result, &mut questions) {
+                return Ok(Consulted::NeedsReads(rows));
+            }
             if questions.is_empty() {
                 if let Ok(PlanOutput { plan, secrets, warnings, .. }) = &mut result {
                     warnings.extend(formwork_platform::models::ignored_temperatures(request.desired));
                     consultation.fresh.hand_over(plan, secrets);
                 }
-                return Ok(result);
+                return Ok(Consulted::Done(Box::new(result)));
             }
             drop(result);
             self.host

@@ -39,6 +39,7 @@ guards! {
     // At the wrong place, the facts of the other laws describe other objects.
     place,
     displaced,
+    refresh,
     unread,
     adoptions,
     modules,

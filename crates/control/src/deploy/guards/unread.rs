@@ -80,7 +80,7 @@ fn always_writes(step: &Step) -> bool {
 
 /// Whether a step changes a target to a configuration that may be complete only during the run. Its objects could then
 /// be read only with the old one, whose credentials may be the very thing that the plan repairs.
-fn is_pending_target(step: &Step) -> bool {
+pub(in crate::deploy) fn is_pending_target(step: &Step) -> bool {
     let changes =
         step.type_name.as_str() == TARGET_TYPE && matches!(step.action, Action::Update | Action::Replace);
     let mut is_derived = false;

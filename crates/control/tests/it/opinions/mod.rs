@@ -2,6 +2,7 @@
 
 mod lookups;
 mod provider;
+mod refresh;
 mod secrets;
 
 use crate::Paused;

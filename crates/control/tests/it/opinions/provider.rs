@@ -12,6 +12,7 @@ use formwork_plugin::{
     ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, StatusRequest, UpdateRequest, WithPrivate,
 };
 use serde_json::json;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -22,6 +23,11 @@ pub(super) const TRIED: &str = "TF::Test::Tried";
 /// A data source that returns [`Cloud::region`] and a secret.
 pub(super) const DATA: &str = "TF::DataSource::Place";
 const FIELDS: [&str; 4] = ["name", "value", "zone", "key"];
+
+thread_local! {
+    /// The build of the provider. Each test has its own thread.
+    pub(super) static VERSION: Cell<&'static str> = const { Cell::new("example/tf 1.0.0") };
+}
 
 type PrivateResult<T> = Result<WithPrivate<T>, PluginError>;
 
@@ -314,7 +320,7 @@ impl TypeRules for Rules {
     }
 
     fn provider_version(&self) -> Option<&str> {
-        Some("example/tf 1.0.0")
+        Some(VERSION.get())
     }
 
     fn target_namespace(&self) -> Option<&str> {

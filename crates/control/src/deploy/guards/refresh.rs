@@ -1,0 +1,38 @@
+//! A plan that skips reads changes no object that it has not read, and one that reads nothing is only shown.
+
+use crate::deploy::{Assessment, GuardContext, Intent};
+use crate::{ControlError, Refresh};
+use formwork_core_model::{Action, Step, WireCode};
+
+/// Warns of the known drift in the objects that were not read.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for a plan without reads that is to be applied, saved or submitted.
+pub(super) async fn check(
+    context: &GuardContext<'_>,
+    assessment: &mut Assessment,
+) -> Result<(), ControlError> {
+    let prepared = context.prepared;
+    if context.options.refresh == Refresh::None {
+        if context.intent != Intent::Preview {
+            return Err(ControlError::validation(
+                "A plan with `--refresh none` cannot be applied, saved or submitted. Pass `--refresh changed` or \
+                 `--refresh all`.",
+            ));
+        }
+    } else if let Some(step) = context.plan.steps.iter().find(|step| is_blind(context, step)) {
+        let message =
+            format!("The plan would change `{}` without having read it. Pass `--refresh all`.", step.label);
+        return Err(ControlError::new(WireCode::InternalError, message));
+    }
+    if let Some(report) = &prepared.refresh {
+        assessment.warn(report.warnings());
+    }
+    Ok(())
+}
+
+/// Whether a step changes, gives up or records an object whose read was skipped.
+fn is_blind(context: &GuardContext<'_>, step: &Step) -> bool {
+    let needs_read = step.action.has_effect() || step.action == Action::Forget || step.has_inputs();
+    needs_read && step.row.existing().is_some_and(|row| context.prepared.unread.contains(row))
+}

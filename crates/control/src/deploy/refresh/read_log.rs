@@ -1,0 +1,305 @@
+//! The record of what the applies of a stack have read, and with which providers they have planned.
+//!
+//! An unchanged row is never written, so it shows neither. The record only saves reads: without it, a provider is asked about
+//! each of its objects, and the time of the last read is unknown.
+
+use super::target_of;
+use crate::ControlError;
+use crate::damaged::to_replace;
+use crate::deploy::{PreparedPlan, Starter};
+use formwork_core_model::{
+    Action, Catalog, Json, Observation, OperationId, OperationKind, OperationStatus, Path, Planned, Row,
+    RowId, StackId, Step, TARGET_TYPE, Timestamp, TypeName, canonical_bytes, is_target_stack, same,
+    sha256_hex,
+};
+use formwork_store_core::{DomainTx, ObjectWrite, Original, Reader, Record};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+/// The record of one stack or formation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct ReadLog {
+    /// When an apply last read all objects.
+    all_read_at: Option<Timestamp>,
+    /// The exceptions to that. `None` is for a row that a state edit has moved here.
+    rows: BTreeMap<RowId, Option<Timestamp>>,
+    /// For each type and target, the [`Basis`] on which all of its rows were last planned.
+    bases: BTreeMap<String, String>,
+    /// The rows that an operation was to change although their declarations were as applied. If it has not succeeded, only
+    /// a read shows whether it got to them.
+    unfinished: BTreeMap<OperationId, BTreeSet<RowId>>,
+}
+
+impl Record for ReadLog {
+    const TYPE: &'static str = "stack_reads";
+    const REMEDY: &'static str = "replace it by applying the stack";
+}
+
+/// All that a provider's opinion on the objects of a type and target depends on, apart from each object and its declaration.
+pub(super) struct Basis {
+    key: String,
+    /// The digest of the provider's build and of the target's settings, without its secrets.
+    digest: String,
+}
+
+impl Basis {
+    /// `None` for a type whose provider does not plan.
+    pub(super) fn of(
+        catalog: &dyn Catalog,
+        type_name: &TypeName,
+        target: &str,
+        config: &Json,
+    ) -> Option<Self> {
+        let rules = catalog.get(type_name).filter(|rules| rules.abilities().plans)?;
+        let facts = serde_json::json!([rules.provider_version(), config]);
+        Some(Self { key: format!("{type_name} {target}"), digest: sha256_hex(&canonical_bytes(&facts)) })
+    }
+}
+
+/// The stored configuration of a target, with its secrets masked.
+pub(super) fn stored_config(target: Option<&Row>) -> Json {
+    let config = target.and_then(|target| target.current.as_ref()?.sent.at(&Path::of(["config"])));
+    config.map(|config| config.masked()).unwrap_or_default()
+}
+
+fn record_id(stack: &StackId) -> String {
+    format!("reads_{stack}")
+}
+
+/// The write that deletes a stack's record, with the stack.
+pub(crate) fn deletion(stack: &StackId) -> ObjectWrite {
+    ObjectWrite::Delete { id: record_id(stack) }
+}
+
+impl ReadLog {
+    /// A stack's record, without the operations that have succeeded. A damaged one counts as empty.
+    pub(super) async fn of(
+        reader: &dyn Reader,
+        stack: &StackId,
+    ) -> Result<(Self, Option<Original>), ControlError> {
+        let (log, original) = to_replace::<Self>(reader.object(&record_id(stack)).await?);
+        let mut log = log.unwrap_or_default();
+        for (operation, rows) in std::mem::take(&mut log.unfinished) {
+            let record = reader.operation(&operation).await.ok().flatten();
+            if record.is_none_or(|record| record.status != OperationStatus::Succeeded) {
+                log.unfinished.insert(operation, rows);
+            }
+        }
+        Ok((log, original))
+    }
+
+    /// When an apply last read or created a row's object.
+    pub(super) fn read_at(&self, row: &RowId) -> Option<Timestamp> {
+        self.rows.get(row).copied().unwrap_or(self.all_read_at)
+    }
+
+    /// Whether the applies so far have left nothing to do for a row, on the basis that it has now.
+    pub(super) fn vouches_for(&self, row: &RowId, basis: Option<&Basis>) -> bool {
+        let is_planned_so = |basis: &Basis| {
+            self.bases.get(&basis.key) == Some(&basis.digest) && self.rows.get(row) != Some(&None)
+        };
+        basis.is_none_or(is_planned_so) && self.unfinished.values().all(|rows| !rows.contains(row))
+    }
+}
+
+/// The operation that a plan becomes, with the ids of its new rows.
+#[derive(Clone, Copy)]
+pub(in crate::deploy) struct Beginning<'a> {
+    pub(in crate::deploy) operation: &'a OperationId,
+    pub(in crate::deploy) minted: &'a [RowId],
+}
+
+/// The part of a plan that is about one stack, without its targets.
+struct StackPlan<'a> {
+    starter: &'a Starter,
+    prepared: &'a PreparedPlan,
+    stack: &'a StackId,
+    steps: Vec<&'a Step>,
+    /// The rows that have an object which can be read.
+    rows: HashMap<&'a RowId, &'a Row>,
+    beginning: Option<Beginning<'a>>,
+}
+
+impl<'a> StackPlan<'a> {
+    /// The stacks whose records a plan bears on.
+    fn all(starter: &'a Starter, prepared: &'a PreparedPlan, beginning: Option<Beginning<'a>>) -> Vec<Self> {
+        let plan = &*prepared.plan;
+        if plan.kind == OperationKind::Delete {
+            return Vec::new();
+        }
+        let mut all = Vec::new();
+        for stack in plan.stacks.iter().map(|stack| &stack.id).filter(|stack| !is_target_stack(stack)) {
+            let is_own_step = |step: &&Step| step.stack == *stack && step.type_name.as_str() != TARGET_TYPE;
+            let is_own_row = |row: &&Row| {
+                row.stack == *stack
+                    && row.current.is_some()
+                    && row.type_name.as_str() != TARGET_TYPE
+                    && starter.locator.can_be_read(row)
+            };
+            let steps: Vec<&Step> = plan.steps.iter().filter(is_own_step).collect();
+            if !steps.is_empty() {
+                let rows = prepared.rows.iter().filter(is_own_row).map(|row| (&row.id, row)).collect();
+                all.push(Self { starter, prepared, stack, steps, rows, beginning });
+            }
+        }
+        all
+    }
+
+    fn update(&self, log: &mut ReadLog) {
+        if self.prepared.state_edit.is_some() {
+            let arriving = self.steps.iter().filter(|step| step.move_source().is_some());
+            log.rows.extend(arriving.filter_map(|step| Some((step.row.existing()?.clone(), None))));
+            return;
+        }
+        self.add_reads(log);
+        self.add_bases(log);
+        self.add_unfinished(log);
+    }
+
+    fn add_reads(&self, log: &mut ReadLog) {
+        let now = self.starter.clock.now();
+        let read_at = |row: &RowId| match self.prepared.observed.get(row)? {
+            Observation::Present { at, .. } => Some(*at),
+            Observation::Gone { .. } => Some(now),
+            Observation::Failed { .. } => None,
+        };
+        let oldest = self.rows.keys().try_fold(now, |oldest, row| Some(oldest.min(read_at(row)?)));
+        if oldest.is_some() {
+            log.all_read_at = oldest;
+            log.rows.clear();
+            return;
+        }
+        log.rows.retain(|row, _| self.rows.contains_key(row));
+        log.rows.extend(self.rows.keys().filter_map(|row| Some(((*row).clone(), Some(read_at(row)?)))));
+        let minted = self.beginning.map_or(&[][..], |beginning| beginning.minted);
+        for step in &self.steps {
+            let Some(row) = step.row.id(minted) else { continue };
+            if matches!(step.action, Action::Create | Action::Adopt { .. }) {
+                log.rows.insert(row.clone(), Some(now));
+            } else if step.move_source().is_some() {
+                log.rows.insert(row.clone(), read_at(row));
+            }
+        }
+    }
+
+    /// A row with a step has been planned on the present basis, or was trusted because it had been before.
+    fn add_bases(&self, log: &mut ReadLog) {
+        let catalog = &*self.starter.catalog;
+        let planned: HashSet<&RowId> = self.steps.iter().filter_map(|step| step.row.existing()).collect();
+        let left_out: BTreeSet<(&TypeName, &str)> = (self.rows.values())
+            .filter(|row| !planned.contains(&row.id))
+            .filter_map(|row| Some((&row.type_name, row.target()?.as_str())))
+            .collect();
+        let kinds: BTreeSet<(&TypeName, &str)> =
+            self.steps.iter().map(|step| (&step.type_name, step.target.name.as_str())).collect();
+        let mut configs = BTreeMap::new();
+        for (type_name, target) in kinds {
+            let config = configs.entry(target).or_insert_with(|| self.planned_config(target));
+            let Some(Basis { key, digest }) = Basis::of(catalog, type_name, target, config) else { continue };
+            if !left_out.contains(&(type_name, target)) {
+                log.bases.insert(key, digest);
+            } else if log.bases.get(&key) != Some(&digest) {
+                // The rows are now on different bases.
+                log.bases.remove(&key);
+            }
+        }
+    }
+
+    /// The configuration of a target after the plan, with its secrets masked.
+    fn planned_config(&self, name: &str) -> Json {
+        let is_its = |step: &&Step| {
+            step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == name && step.after.is_some()
+        };
+        if let Some(step) = self.prepared.plan.steps.iter().rfind(is_its) {
+            let config = step.after.as_ref().and_then(|after| after.at(&Path::of(["config"])));
+            return config.map(|config| config.masked()).unwrap_or_default();
+        }
+        let targets: Vec<&Row> =
+            self.prepared.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).collect();
+        stored_config(target_of(&targets, self.stack, name))
+    }
+
+    fn add_unfinished(&self, log: &mut ReadLog) {
+        let mut changing = BTreeSet::new();
+        for step in &self.steps {
+            let Some(row) = step.row.existing().and_then(|row| self.rows.get(row)) else { continue };
+            for rows in log.unfinished.values_mut() {
+                rows.remove(&row.id);
+            }
+            if matches!(step.action, Action::Create | Action::Update | Action::Replace)
+                && !is_edited(step, row)
+            {
+                changing.insert(row.id.clone());
+            }
+        }
+        log.unfinished.retain(|_, rows| rows.iter().any(|row| self.rows.contains_key(row)));
+        if let Some(beginning) = self.beginning
+            && !changing.is_empty()
+        {
+            log.unfinished.insert(beginning.operation.clone(), changing);
+        }
+    }
+}
+
+/// Whether a step certainly sends other properties than the last one did. The next plan then finds that without a read.
+fn is_edited(step: &Step, row: &Row) -> bool {
+    let declared = step.after.as_ref().and_then(Planned::comparable);
+    declared
+        .zip(row.current.as_ref())
+        .is_some_and(|(declared, object)| !same(&declared, &object.sent.comparable()))
+}
+
+impl Starter {
+    /// The writes that record a plan's reads when its operation begins.
+    pub(in crate::deploy) async fn read_log_writes(
+        &self,
+        prepared: &PreparedPlan,
+        beginning: Beginning<'_>,
+    ) -> Result<Vec<ObjectWrite>, ControlError> {
+        let mut writes = Vec::new();
+        for part in StackPlan::all(self, prepared, Some(beginning)) {
+            let (mut log, _) = ReadLog::of(&*self.reader, part.stack).await?;
+            part.update(&mut log);
+            // Not an update, whose version an apply without changes could outdate at any moment.
+            writes.push(deletion(part.stack));
+            writes.push(ObjectWrite::Insert(
+                log.new_object(&record_id(part.stack), Some(&prepared.plan.project)),
+            ));
+        }
+        Ok(writes)
+    }
+
+    /// Records the reads of an apply without changes. A record that has changed meanwhile is newer, and stays.
+    pub(in crate::deploy) async fn log_reads(&self, prepared: &PreparedPlan) -> Result<(), ControlError> {
+        // A stack policy checks every few seconds.
+        if prepared.is_unattended {
+            return Ok(());
+        }
+        let mut writes = Vec::new();
+        for part in StackPlan::all(self, prepared, None) {
+            let (stored, original) = ReadLog::of(&*self.reader, part.stack).await?;
+            let mut log = stored.clone();
+            part.update(&mut log);
+            if log != stored {
+                let write =
+                    log.write(&record_id(part.stack), Some(&prepared.plan.project), original.as_ref());
+                writes.push((part.stack.clone(), write));
+            }
+        }
+        if writes.is_empty() {
+            return Ok(());
+        }
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            for (stack, write) in writes {
+                if tx.get(stack.as_str())?.is_some() {
+                    write.apply(tx)?;
+                }
+            }
+            Ok(Json::Null)
+        });
+        if let Err(error) = self.locator.store.domain(None, None, job).await {
+            tracing::debug!(%error, "the reads of an apply without changes were not recorded");
+        }
+        Ok(())
+    }
+}
