@@ -28,6 +28,7 @@ mod page;
 mod plan;
 mod plan_details;
 mod plan_effect;
+mod plan_refresh;
 mod progress;
 mod project;
 mod purge;
@@ -88,6 +89,7 @@ pub use plan::{
 };
 pub use plan_details::{ChangeDetails, InnerChange, PlanDetails, PropertyChange, SettingChange};
 pub use plan_effect::{CauseDetails, CauseKind, ChangeEffect, ShownAction};
+pub use plan_refresh::{KnownDrift, PlanRefresh};
 pub use progress::{CallProgress, PROGRESS_HEADER, RequestProgress, TargetProgress};
 pub use project::{Project, TraceContentMode};
 pub use purge::{PurgedFormation, SecretOutputPurge};

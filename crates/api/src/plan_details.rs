@@ -20,6 +20,9 @@ pub struct PlanDetails {
     /// The lookups that the forma was evaluated with.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lookups: Vec<crate::Lookup>,
+    /// The resources that the plan has not read. Absent if it was to read all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refresh: Option<crate::PlanRefresh>,
 }
 
 /// Further members of a change.

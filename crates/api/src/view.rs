@@ -40,6 +40,8 @@ pub struct Plan {
     /// The lookups that the forma was evaluated with.
     #[serde(default)]
     pub lookups: Vec<crate::Lookup>,
+    /// The resources that it has not read, unless it was to read all.
+    pub refresh: Option<crate::PlanRefresh>,
     /// The hash that approves this plan.
     pub plan_hash: Option<String>,
     /// The changes that the caller may not make.

@@ -1,17 +1,24 @@
 // A plan: what it destroys, then its changes. Only one page of them is compared and drawn.
 
 import { html, nothing } from "./vendor/lit-html.js";
-import { clean, number, plural } from "./format.js";
+import { clean, date, number, plural } from "./format.js";
 import { here, offset, param } from "./location.js";
 import { PAGE, actionBadge, empty, field, filters, notice, pager, place, prose, tabs } from "./parts.js";
 import { byDanger, readPlan, styleOf } from "./plan_model.js";
 import { DRIFT_LEGEND, driftValues, members, rows } from "./values.js";
 
-/** @import { Answer, Drift } from "./types.js" */
+/** @import { Answer, Drift, Refresh } from "./types.js" */
 /** @import { Inner, Item } from "./plan_model.js" */
 
 /** The most entries of a list in a notice. */
 const LISTED = 8;
+
+/** When the resources that a plan did not read were last read. @param {Refresh} refresh */
+function lastRead({ oldest_read_at: oldest, newest_read_at: newest, last_read_unknown: unknown }) {
+  if (!oldest || !newest) return "No earlier read is recorded.";
+  const times = date(oldest) === date(newest) ? `on ${date(oldest)}` : `between ${date(oldest)} and ${date(newest)}`;
+  return `Last read ${times}${unknown ? `, apart from ${number(unknown)} with no recorded read` : ""}.`;
+}
 
 /** The verbs of the destructive actions that are not deletions. @type {Record<string, string>} */
 const LOSSES = { replace: "replaces", overwrite: "overwrites", forget: "forgets", "replace-retained": "forgets" };
@@ -90,7 +97,7 @@ export class PlanView {
   }
 
   notices() {
-    const { refusals = [], warnings = [], unauthorized_actions: denied = [] } = this.answer.plan;
+    const { refusals = [], warnings = [], refresh, unauthorized_actions: denied = [] } = this.answer.plan;
     const drift = this.answer.drift ?? [];
     return [
       refusals.length &&
@@ -117,6 +124,7 @@ export class PlanView {
           html`This plan overwrites the drift of ${plural(drift.length, "resource")} ${DRIFT_LEGEND}`,
           shortList(drift, driftView),
         ),
+      refresh?.unread && notice("orange", `This plan did not read ${plural(refresh.unread, "resource")}`, lastRead(refresh)),
     ].filter(Boolean);
   }
 

@@ -56,8 +56,10 @@
 /** @typedef {Property & {kind: string, stack?: string, effect?: string}} Setting */
 /**
  * @typedef {{changes: Change[], settings?: Setting[], refusals?: ErrorDetail[], warnings?: (Place & {message: string})[],
- *   lookups?: {name: string, values: Json}[], unauthorized_actions?: {logical_id: string, action: string}[]}} Plan
+ *   refresh?: Refresh, lookups?: {name: string, values: Json}[],
+ *   unauthorized_actions?: {logical_id: string, action: string}[]}} Plan
  */
+/** @typedef {{unread: number, oldest_read_at?: string, newest_read_at?: string, last_read_unknown: number}} Refresh */
 /** @typedef {{plan: Plan, drift?: Drift[]}} Answer */
 
 /**

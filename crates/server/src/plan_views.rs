@@ -9,7 +9,8 @@ use serde::Serialize;
 /// The plan of a formation.
 pub(crate) fn formation(planned: control::PlannedFormation) -> Json {
     let details = planned.changes.iter().map(AddedMembers::of).collect();
-    let further = refusing(&planned.refusals);
+    let mut further = refusing(&planned.refusals);
+    further.refresh = planned.refresh.as_ref().map(refresh);
     let mut plan = detailed(&views::planned(planned), details);
     merge(&mut plan, &further);
     plan
@@ -26,6 +27,26 @@ fn refusing(refusals: &[Failure]) -> wire::PlanDetails {
     let mut further = wire::PlanDetails::default();
     further.refusals = refusals.iter().cloned().map(with_details).map(Into::into).collect();
     further
+}
+
+fn refresh(report: &control::RefreshReport) -> wire::PlanRefresh {
+    let mut view = wire::PlanRefresh::default();
+    report.mode.name().clone_into(&mut view.mode);
+    view.unread = report.unread;
+    view.oldest_read_at = report.last_read.map(|(oldest, _)| oldest.into());
+    view.newest_read_at = report.last_read.map(|(_, newest)| newest.into());
+    view.last_read_unknown = report.last_read_unknown;
+    for change in &report.known_drift {
+        let mut drift = wire::KnownDrift::default();
+        drift.stack.clone_from(&change.stack);
+        drift.logical_id = change.label.to_string();
+        drift.resource_type = change.type_name.to_string();
+        drift.status = String::from(if change.is_gone { "gone" } else { "changed" });
+        drift.paths = change.paths.iter().map(formwork_core_model::Path::pointer).collect();
+        drift.first_seen_at = change.since.into();
+        view.known_drift.push(drift);
+    }
+    view
 }
 
 /// Gives the diagnostics of a refusal the form that they have in an error.
@@ -49,6 +70,7 @@ pub(crate) fn forma(
     let mut further = refusing(&planned.refusals);
     further.settings = planned.settings.iter().map(setting).collect();
     further.lookups = planned.lookups.iter().map(crate::routes::lookups::view).collect();
+    further.refresh = planned.refresh.as_ref().map(refresh);
     let mut plan = views::planned_forma(planned);
     // The properties may be large, and converting would copy them. So they are moved around the conversion.
     let take = |diff: &mut wire::PlanDiff| (diff.desired.take(), diff.current.take());

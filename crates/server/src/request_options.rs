@@ -2,9 +2,11 @@
 
 use crate::failure::ApiFailure;
 use crate::query::Query;
-use crate::routes::formae::{SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES};
+use crate::routes::formae::{
+    REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES,
+};
 use crate::views;
-use formwork_control::{Decisions, EnvironmentName, RequestOptions, RequestSource};
+use formwork_control::{Decisions, EnvironmentName, Refresh, RequestOptions, RequestSource};
 use formwork_core_model::Json;
 use std::collections::BTreeMap;
 
@@ -21,11 +23,22 @@ pub(crate) fn of_forma(query: &Query, forma: Option<&Json>) -> Result<RequestOpt
     Ok(RequestOptions {
         decisions: decisions(query)?,
         take_over: query.flag(TAKE_OVER.name, false)?,
+        refresh: refresh(query)?,
+        refresh_resources: query
+            .text(REFRESH_RESOURCES.name)
+            .map(|ids| ids.split(',').map(str::to_owned).collect())
+            .unwrap_or_default(),
         source: RequestSource::new(project, file)?,
         environment: query.text(SOURCE_ENVIRONMENT.name).map(EnvironmentName::new).transpose()?,
         project_rules: query.project_rules.clone(),
         ..RequestOptions::default()
     })
+}
+
+fn refresh(query: &Query) -> Result<Refresh, ApiFailure> {
+    let Some(name) = query.text(REFRESH.name) else { return Ok(Refresh::All) };
+    Refresh::from_name(name)
+        .ok_or_else(|| ApiFailure::validation("`refresh` must be one of `all`, `changed`, `none`"))
 }
 
 fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {

@@ -5,6 +5,7 @@ use super::{Assignment, PlanFormat, TemplateFlags, VarFiles, Watch};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use formwork_api::{FormaMode, OnDependents, OnFailure};
+use formwork_client::project::Refresh;
 use std::path::PathBuf;
 
 /// A forma, and what its properties are.
@@ -94,6 +95,9 @@ pub(crate) struct FormaApply {
     /// Show long values in full, and the properties of more than 50 new resources
     #[arg(long)]
     pub(crate) all_properties: bool,
+    /// Which resources to read before planning [default: `refresh` in formwork.json, or all]
+    #[arg(long, value_enum, value_name = "WHICH", conflicts_with = "plan")]
+    refresh: Option<RefreshMode>,
     /// Replace this resource even if nothing changed (repeatable; also STACK/LABEL or STACK/TYPE/LABEL)
     #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
     pub(crate) replace: Vec<String>,
@@ -160,6 +164,16 @@ enum Mode {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
+enum RefreshMode {
+    /// Every resource
+    All,
+    /// Those that would change, and those that they refer to
+    Changed,
+    /// None; the plan cannot be applied, saved or submitted
+    None,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
 enum AfterFailure {
     /// Continue with the steps that do not depend on it
     #[value(alias = "keep")]
@@ -179,6 +193,15 @@ impl FormaApply {
 
     pub(crate) fn on_dependents(&self) -> OnDependents {
         self.on_dependents.into()
+    }
+
+    /// The value of `--refresh`, if it was given.
+    pub(crate) fn refresh(&self) -> Option<Refresh> {
+        self.refresh.map(|mode| match mode {
+            RefreshMode::All => Refresh::All,
+            RefreshMode::Changed => Refresh::Changed,
+            RefreshMode::None => Refresh::None,
+        })
     }
 
     /// Whether `--force` was given without any label.

@@ -32,6 +32,7 @@ pub(crate) mod style;
 pub(crate) mod sync;
 pub(crate) mod table;
 pub(crate) mod text;
+mod unread;
 pub(crate) mod value_diff;
 pub(crate) mod yaml;
 

@@ -210,6 +210,7 @@ fn render_in_parts(
     if page.is_cut {
         text.push_str("\nParts of long values are left out; a plan with `--all-properties` shows them.\n");
     }
+    text.push_str(&super::unread::render(planned.refresh.as_ref()));
     if let Some(hash) = &planned.plan_hash {
         let _ = writeln!(text, "\nplan hash: {}", hash.style(style.quiet));
     }

@@ -12,3 +12,4 @@ pub mod served;
 
 pub use crate::named_state::{NamedServer, NamedState};
 pub use crate::project_file::Project;
+pub use formwork_control::Refresh;

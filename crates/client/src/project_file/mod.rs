@@ -105,6 +105,11 @@ impl Project {
         &self.file.id
     }
 
+    /// Its default of `--refresh`.
+    pub fn refresh(&self) -> formwork_control::Refresh {
+        self.file.refresh
+    }
+
     /// The keys of its file that have no effect.
     pub fn ignored_keys(&self) -> &[String] {
         &self.file.ignored

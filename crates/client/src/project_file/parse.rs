@@ -3,7 +3,7 @@
 use crate::files;
 use crate::named_state::NamedState;
 use formwork_api::json;
-use formwork_control::{EnvironmentName, RequestSource};
+use formwork_control::{EnvironmentName, Refresh, RequestSource};
 use formwork_core_model::Suggest;
 use indexmap::IndexMap;
 use serde_json::{Map, Value};
@@ -12,7 +12,7 @@ use std::path::{Component, Path, PathBuf};
 /// The maximum size of the file.
 pub(crate) const MAX_BYTES: u64 = 64 << 10;
 
-const KEYS: [&str; 5] = ["id", "project", "server", "database", "environments"];
+const KEYS: [&str; 6] = ["id", "refresh", "project", "server", "database", "environments"];
 const ENVIRONMENT_KEYS: [&str; 3] = ["varFiles", "server", "database"];
 /// Parts of keys that were probably meant to name the state or its credentials.
 const MEANT_FOR_STATE: [&str; 11] =
@@ -23,8 +23,10 @@ const MEANT_FOR_STATE: [&str; 11] =
 pub(crate) struct ProjectFile {
     pub(crate) id: String,
     pub(super) state: Option<NamedState>,
+    /// The default of `--refresh`.
+    pub(super) refresh: Refresh,
     pub(super) environments: IndexMap<String, Environment>,
-    /// The unknown keys of a file that has nothing but an id. Such a file has always been allowed to have them.
+    /// The unknown keys of a file that has nothing but an id and `refresh`. Such a file has always been allowed to have them.
     pub(super) ignored: Vec<String>,
 }
 
@@ -44,7 +46,7 @@ impl ProjectFile {
         let Value::Object(members) = files::json_text(text, json::REQUEST_DEPTH)? else {
             return Err("it must be a JSON object".to_owned());
         };
-        let has_only_id = KEYS[1..].iter().all(|key| !members.contains_key(*key));
+        let has_only_id = KEYS[2..].iter().all(|key| !members.contains_key(*key));
         let mut ignored = Vec::new();
         for key in unknown_keys(&members, &KEYS) {
             if !has_only_id || is_meant_for_formwork(key) {
@@ -61,7 +63,12 @@ impl ProjectFile {
             Some(_) => return Err(r#"`environments` must be an object such as `{"dev": {}}`"#.to_owned()),
         };
         let names_state = state.is_some() || environments.values().any(|it| it.state.is_some());
-        Ok(Self { id: id(&members, names_state)?, state, environments, ignored })
+        let refresh = match members.get("refresh") {
+            None => Refresh::All,
+            Some(name) => (name.as_str().and_then(Refresh::from_name))
+                .ok_or(r#"`refresh` must be "all", "changed" or "none""#)?,
+        };
+        Ok(Self { id: id(&members, names_state)?, state, refresh, environments, ignored })
     }
 
     /// Whether a text is JSON with none of this file's keys, such as a template that happens to have its name.
@@ -183,6 +190,8 @@ mod tests {
     fn a_mistake_is_named_and_no_credential_is_quoted() {
         for (members, expected) in [
             (r#""id": "a", "sever": "https://h""#, "did you mean `server`?"),
+            (r#""id": "a", "refesh": "changed""#, "did you mean `refresh`?"),
+            (r#""id": "a", "refresh": "canary""#, "`refresh` must be"),
             (r#""id": "a", "backend": "https://h""#, "`backend` is unknown"),
             (r#""id": "a", "token": "canary""#, "`token` is unknown"),
             (r#""id": "a", "server": "https://h""#, "Rename the key `id` to `project`"),

@@ -105,6 +105,18 @@ pub(crate) const TAKE_OVER: Parameter = Parameter {
     doc: "Whether to change stacks that another `source_project` owns.",
 };
 
+pub(crate) const REFRESH: Parameter = Parameter {
+    name: "refresh",
+    kind: "string",
+    doc: "The objects that an apply reads: `all` (if not given), those that are `changed` and those that the changes refer to, or `none`. A plan with `none` cannot be applied, saved or submitted.",
+};
+
+pub(crate) const REFRESH_RESOURCES: Parameter = Parameter {
+    name: "refresh_resources",
+    kind: "string",
+    doc: "With `refresh=changed`: the logical ids of a template's resources to read in any case, separated by commas.",
+};
+
 const AS_SAVED: Parameter = Parameter {
     name: "as_saved",
     kind: "boolean",
@@ -116,7 +128,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
-            .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_ENVIRONMENT, TAKE_OVER, AS_SAVED])
+            .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, SOURCE_ENVIRONMENT, TAKE_OVER, REFRESH, AS_SAVED])
             .body(reference("FormaCommand"))
             .form(command_form::schema())
             .answers(200, reference("FormaAnswer"))

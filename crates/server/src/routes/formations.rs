@@ -116,6 +116,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "PlanFormation",
         )
         .query([STRICT, DESTROY, super::formae::UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, TAKE_OVER])
+        .query([super::formae::REFRESH, super::formae::REFRESH_RESOURCES])
         .body(reference("PlanFormation"))
         .answers(200, reference("PlanResult"))
         .refuses(&[400, 404, 409, 413, 502])
@@ -146,6 +147,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "UpdateFormation",
         )
         .query([WAIT, SOURCE_ENVIRONMENT, TAKE_OVER])
+        .query([super::formae::REFRESH, super::formae::REFRESH_RESOURCES])
         .body(reference("UpdateFormation"))
         .answers(200, reference("Formation"))
         .answers(202, reference("OperationAccepted"))

@@ -62,6 +62,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .permission("stacks:PlanStack")
         .query([SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
+        .query([formae::REFRESH, formae::REFRESH_RESOURCES])
         .body(reference("SubmitReview"))
         .answers(201, reference("Review"))
         .refuses(&[400, 401, 403, 404, 409, 413, 429])

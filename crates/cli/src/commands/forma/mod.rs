@@ -8,6 +8,7 @@ mod output;
 mod parked;
 mod plan_file;
 mod plan_scope;
+mod refresh;
 mod rollback;
 #[cfg(feature = "mcp")]
 mod saved;
@@ -61,6 +62,7 @@ use formwork_client::project::id::Source;
 use formwork_client::session::Planned;
 use formwork_forma::wire::{self, Places};
 use options::RequestOptions;
+use refresh::RefreshOption;
 use serde_json::Value;
 use std::path::Path;
 use std::sync::Arc;
@@ -147,6 +149,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     };
     template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
     unfinished_import::reject(file)?;
+    let refresh = RefreshOption::of(session, arguments)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
     let selection = selection::of(arguments);
     let may_move = arguments.take_over || !selection.readdress.is_empty();
@@ -179,6 +182,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
             decisions: &arguments.decisions,
             source: Source::of_file(file)?,
             take_over: arguments.take_over,
+            refresh,
         },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
@@ -222,6 +226,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
             decisions: &arguments.decisions,
             source: Source::default(),
             take_over: arguments.take_over,
+            refresh: RefreshOption::default(),
         },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
@@ -315,6 +320,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
                 .as_deref()
                 .map_or_else(Source::of_working_directory, Source::of_file)?,
             take_over: arguments.take_over,
+            refresh: RefreshOption::default(),
         },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,

@@ -1,5 +1,6 @@
 //! The options that a request has on every route, from the command's arguments to the query that carries them.
 
+use super::refresh::RefreshOption;
 use crate::args::FormaDecisions;
 use formwork_client::project::id::Source;
 
@@ -10,12 +11,13 @@ pub(super) struct RequestOptions<'a> {
     pub(super) source: Source,
     /// `--take-over`.
     pub(super) take_over: bool,
+    pub(super) refresh: RefreshOption,
 }
 
 impl RequestOptions<'_> {
     /// The query parameters for the options that shape a plan. Each route has its own form for the decisions.
     pub(super) fn query(&self) -> Vec<(&str, &str)> {
-        let mut query = Vec::new();
+        let mut query = self.refresh.query();
         if let Some(project) = &self.source.project {
             query.push(("source_project", project.as_str()));
         }

@@ -1,6 +1,7 @@
 //! `rollback`.
 
 use super::options::RequestOptions;
+use super::refresh::RefreshOption;
 use super::work::{Route, StateEdit, Work};
 use crate::args::{Layout, Rollback};
 use crate::error::CommandError;
@@ -35,6 +36,7 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
             decisions: &arguments.decisions,
             source: Source::of_working_directory()?,
             take_over: approval.take_over,
+            refresh: RefreshOption::default(),
         },
         output: &scope.output,
         layout: Layout::Summary,

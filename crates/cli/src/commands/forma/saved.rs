@@ -1,6 +1,7 @@
 //! Checks or starts a saved plan, without showing it or following its operation.
 
 use super::options::RequestOptions;
+use super::refresh::RefreshOption;
 use super::template::FormationChange;
 use super::{plan_scope, template_plan};
 use crate::args::FormaDecisions;
@@ -29,6 +30,7 @@ pub(in crate::commands) async fn send(
             decisions: &FormaDecisions::default(),
             source: Source::default(),
             take_over: false,
+            refresh: RefreshOption::default(),
         };
         return Box::pin(change.submit(session, &request, &options, &drawn)).await;
     }

@@ -39,7 +39,8 @@ pub(super) fn retry_flags(arguments: &FormaApply) -> String {
     let flags = lists
         .into_iter()
         .flat_map(|(flag, names)| names.iter().map(move |it| flag.to_owned() + &shell_word(it)));
-    flags.chain(arguments.update_adopted.then(|| " --update-adopted".to_owned())).collect()
+    let refresh = arguments.refresh().map(|mode| format!(" --refresh {}", mode.name()));
+    flags.chain(arguments.update_adopted.then(|| " --update-adopted".to_owned())).chain(refresh).collect()
 }
 
 /// The flags that allow overwriting the drift of these resources.

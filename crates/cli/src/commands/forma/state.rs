@@ -1,6 +1,7 @@
 //! `state list`, `state show`, `state mv` and `state rm`.
 
 use super::options::RequestOptions;
+use super::refresh::RefreshOption;
 use super::work::{Route, StateEdit, Work};
 use crate::args::{Consumer, State, StateApproval, StateScope};
 use crate::commands::answer::{print_output, send_request};
@@ -177,6 +178,7 @@ async fn change(
             decisions: &crate::args::FormaDecisions::default(),
             source: Source::of_working_directory()?,
             take_over: approval.take_over,
+            refresh: RefreshOption::default(),
         },
         output: &scope.output,
         layout: crate::args::Layout::Summary,

@@ -2,6 +2,7 @@
 //! so that [`Work`] shows, confirms and follows both in the same way.
 
 use super::options::RequestOptions;
+use super::refresh::RefreshOption;
 use super::template_plan::{self, SavedPlan};
 use super::template_safeguards::DeclaredResources;
 use super::work::{Route, Work};
@@ -163,6 +164,7 @@ async fn run_apply(
             decisions: &arguments.decisions,
             source: Source::default(),
             take_over: arguments.take_over,
+            refresh: RefreshOption::of(session, arguments)?.with_forced(arguments.forced()),
         },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
@@ -199,6 +201,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             decisions: &arguments.decisions,
             source: Source::default(),
             take_over: arguments.take_over,
+            refresh: RefreshOption::default(),
         },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
@@ -255,7 +258,9 @@ impl FormationChange {
             match send_request(session, HttpMethod::Post, path, &query, Some(&body), drawn).await {
                 // An older agent takes decisions only with the deploy.
                 Err(CommandError::Refused { error, .. })
-                    if outcomes.is_some() && error.body.known_meta().unknown_fields.is_some() =>
+                    if outcomes.is_some()
+                        && options.refresh.reads_all()
+                        && error.body.known_meta().unknown_fields.is_some() =>
                 {
                     send_request(session, HttpMethod::Post, path, &query[..required], Some(&body), drawn)
                         .await

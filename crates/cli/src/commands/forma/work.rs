@@ -421,7 +421,10 @@ impl Work<'_> {
         let replans = if is_fixed || matches!(self.route, Route::Formation(_)) { NEVER } else { OUTDATED };
         loop {
             let send = async || Box::pin(self.send(session, request, parked, drawn)).await;
-            let response = lock_wait::retry(session, replans, send).await?;
+            let response = match lock_wait::retry(session, replans, send).await {
+                Err(error) if self.options.refresh.falls_back(&error) => continue,
+                response => response?,
+            };
             // A preview reports a lock among its refusals, and may show the holder's unfinished work.
             let refusal = response.pointer("/plan/refusals/0").and_then(|it| decode::<ErrorDetail>(it).ok());
             match refusal {
@@ -468,7 +471,12 @@ impl Work<'_> {
         } else {
             client.submit_command_with_query(request, &query).await
         };
-        response_body(response, drawn).map_err(|error| selection::explain_old_agent(request, error))
+        let answer = response_body(response, drawn);
+        // An unknown `--refresh` is not an error of the other flags.
+        if !self.options.refresh.reads_all() {
+            return answer;
+        }
+        answer.map_err(|error| selection::explain_old_agent(request, error))
     }
 
     fn is_machine(&self) -> bool {

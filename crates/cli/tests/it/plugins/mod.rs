@@ -63,6 +63,7 @@ mod provider_validation;
 mod providers;
 pub(crate) mod reach;
 pub(crate) mod real;
+mod refresh;
 mod round_trips;
 mod rules;
 mod safeguards;

@@ -17,6 +17,7 @@ mod targets;
 mod translation;
 
 use super::options::RequestOptions;
+use super::refresh::RefreshOption;
 use super::work::{Route, Work};
 use super::{extract, in_project, load_forma, quoted_path, unfinished_import};
 use crate::args::{self, FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
@@ -229,6 +230,7 @@ impl Import<'_> {
                 decisions: &DECISIONS,
                 source: Source::of_file(&self.main)?,
                 take_over: self.arguments.take_over,
+                refresh: RefreshOption::default(),
             },
             output: &OUTPUT,
             layout: Layout::Summary,

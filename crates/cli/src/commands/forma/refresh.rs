@@ -1,0 +1,85 @@
+//! `--refresh`: its default, how it is sent, and what happens with a server that does not know it.
+
+use crate::args::FormaApply;
+use crate::context::context;
+use crate::error::CommandError;
+use crate::session::Session;
+use formwork_client::project::{Project, Refresh};
+use std::cell::Cell;
+
+const PARAMETER: &str = "refresh";
+
+/// The reads that a command asks for. The default is all of them.
+#[derive(Default)]
+pub(super) struct RefreshOption {
+    mode: Cell<Refresh>,
+    /// The logical ids of a template's `--force=ID`, with commas between them. A forma carries its own.
+    forced: String,
+}
+
+impl RefreshOption {
+    /// The flag, or else the project's default.
+    ///
+    /// # Errors
+    /// That is `none`, and the command does more than show a plan.
+    pub(super) fn of(session: &Session, arguments: &FormaApply) -> Result<Self, CommandError> {
+        // A saved plan has made its reads.
+        if arguments.plan.is_some() {
+            return Ok(Self::default());
+        }
+        let of_project = context().project()?.map(Project::refresh).unwrap_or_default();
+        let mode = arguments.refresh().unwrap_or(of_project);
+        let only_shows = arguments.simulate && arguments.plan_out.is_none() && !arguments.submit;
+        if mode != Refresh::None || only_shows {
+            return Ok(Self { mode: Cell::new(mode), forced: String::new() });
+        }
+        // An assistant's plans are always saved, and it has no flag to pass.
+        if session.supervision().is_some() {
+            return Ok(Self::default());
+        }
+        let source = if arguments.refresh().is_some() {
+            "`--refresh none`"
+        } else {
+            r#"`"refresh": "none"` in formwork.json"#
+        };
+        Err(CommandError::Argument(format!(
+            "{source} only previews: its plan cannot be applied, saved or submitted. Pass `--refresh changed` or \
+             `--refresh all`"
+        )))
+    }
+
+    /// Also reads the resources of a template whose drift may be overwritten.
+    pub(super) fn with_forced(self, logical_ids: &[String]) -> Self {
+        Self { forced: logical_ids.join(","), ..self }
+    }
+
+    pub(super) fn reads_all(&self) -> bool {
+        self.mode.get() == Refresh::All
+    }
+
+    /// The query parameters. There are none for `all`, so that every server accepts the request.
+    pub(super) fn query(&self) -> Vec<(&str, &str)> {
+        let mut query = Vec::new();
+        if !self.reads_all() {
+            query.push((PARAMETER, self.mode.get().name()));
+            if !self.forced.is_empty() {
+                query.push(("refresh_resources", self.forced.as_str()));
+            }
+        }
+        query
+    }
+
+    /// Falls back on reading everything if this is the error of a server that can do nothing else. Returns whether it is.
+    pub(super) fn falls_back(&self, error: &CommandError) -> bool {
+        let CommandError::Refused { error, .. } = error else { return false };
+        let unknown = error.body.known_meta().unknown_fields.unwrap_or_default();
+        if self.reads_all() || unknown.iter().all(|name| name != PARAMETER) {
+            return false;
+        }
+        let mode = self.mode.replace(Refresh::All).name();
+        crate::ui::notice::warn(&format!(
+            "the server is too old for `--refresh {mode}`, so it reads every resource; upgrade and restart it"
+        ));
+        true
+    }
+}
