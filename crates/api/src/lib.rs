@@ -111,3 +111,6 @@ pub use time::Time;
 pub use token::{NewToken, Token};
 pub use user::{AttachPolicies, AuditEntry, CreateUser, Credentials, Login, User, UserRole};
 pub use validation::{Detail, RelatedPlace, SourceLine, SourcePlace, Validation};
+
+/// The query parameter with the most calls to plugins that a plan and its operation make at once.
+pub const PARALLELISM: &str = "parallelism";

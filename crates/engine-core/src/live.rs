@@ -4,7 +4,7 @@ use crate::durable_state::{Key, Phase};
 use crate::operation::Operation;
 use crate::step_properties::Prepared;
 use crate::{Waiting, WaitsFor};
-use formwork_core_model::{Failure, NativeId, Step, Timestamp};
+use formwork_core_model::{Failure, NativeId, Step, StepId, Timestamp};
 
 /// A step takes one extra slot for each multiple of this many bytes in its inputs.
 const BYTES_PER_SLOT: usize = 32 << 10;
@@ -93,6 +93,16 @@ impl Operation {
 
     pub(crate) fn slot_free(&self) -> bool {
         self.slots_used < self.limits.concurrency.max(1)
+    }
+
+    /// Changes the number of slots, from the next input on. Steps in progress keep theirs.
+    pub fn set_slots(&mut self, slots: usize) {
+        self.limits.concurrency = slots;
+    }
+
+    /// Whether the call of a step, or of its undo, is in flight or being polled.
+    pub fn has_open_call(&self, step: StepId, undo: bool) -> bool {
+        matches!(self.state(Key { step, undo }), Some(State::Calling | State::PollPause | State::Polling))
     }
 
     /// The steps in progress and the reason that each is waiting, for heartbeats and progress displays.

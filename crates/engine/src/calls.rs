@@ -24,7 +24,7 @@ use crate::type_limits::FetchedLimits;
 use crate::{Clock, Registry};
 use formwork_core_model::{
     ActorId, Failure, Fence, Guard, InstanceKey, Json, NativeId, OperationId, Path, Plan, Planned, ProjectId,
-    RowId, Secret, SecretSlots, SlotId, StepId, Stored, Timestamp, TypeName, WireCode,
+    RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName, Timestamp, TypeName, WireCode,
 };
 use formwork_engine_core::{
     Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece, is_in_scope,
@@ -443,6 +443,11 @@ impl Calls {
     /// The properties that a step declares.
     pub(crate) fn declared(&self, step: StepId) -> Option<&Planned> {
         self.plan.step(step)?.after.as_ref()
+    }
+
+    /// The target whose concurrency a step's calls count against.
+    pub(crate) fn target_of(&self, step: Option<StepId>) -> TargetName {
+        step.and_then(|step| self.plan.step(step)).map_or_else(|| "".into(), |step| step.target.name.clone())
     }
 
     /// The context of a call that has no token.

@@ -2,6 +2,7 @@
 
 use crate::answer::{QueryError, RawResponse};
 use crate::calls::bounded;
+use crate::concurrency::Requester;
 use crate::observe::Observer;
 use crate::rate::Share;
 use crate::scope::Endpoint;
@@ -65,6 +66,7 @@ impl Observer {
     ) -> Result<Vec<Contents>, Failure> {
         let providers = self.providers(project, actor);
         let config = TargetLocation::of_row(Some(&target.row)).config(&providers, &target.secrets).await?;
+        let _turn = Requester::turn().await;
         self.rates.of(plugin).acquire(Share::Whole).await;
         let context =
             CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));

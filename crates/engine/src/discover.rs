@@ -4,17 +4,18 @@
 //! the reason. The other types are still scanned.
 
 use crate::calls::missing_plugin;
+use crate::concurrency::MAX_READS;
 use crate::discovery_filters::{Labels, Queries, excludes_all};
 use crate::observe::Observer;
 use crate::rate::Share;
-use crate::reads::{Listing, PAGE_SIZE, PARALLEL, QueryClient};
+use crate::reads::{Listing, PAGE_SIZE, QueryClient};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::moved::DigestsByKeys;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use crate::targets::Config;
 use formwork_core_model::{
     ActorId, Catalog, Digest, Failure, InstanceKey, Json, NativeId, Observation, Parent, Path, ProjectId,
-    Row, Stored, Timestamp, TypeName, TypeRules, WireCode, as_text,
+    Row, Stored, TargetName, Timestamp, TypeName, TypeRules, WireCode, as_text,
 };
 use formwork_plugin::{CallContext, ListRequest, ReadRequest, ResourcePlugin};
 use futures_util::StreamExt as _;
@@ -440,7 +441,7 @@ impl TypeScan<'_> {
             };
             Ok::<_, Failure>(properties.map(|properties| ReadObject { native_id, properties, parent }))
         });
-        let mut reads = stream::iter(reads).buffered(PARALLEL);
+        let mut reads = stream::iter(reads).buffered(MAX_READS);
         let mut seen = Vec::new();
         let mut failed = None;
         let mut failures = 0;
@@ -479,8 +480,9 @@ impl TypeScan<'_> {
             trace: request.trace.clone(),
             ..CallContext::observing(request.project.clone(), request.actor.clone(), now)
         };
+        let target = TargetName::new(request.target.as_ref().map_or("", |target| target.label.as_str()));
         // Discovery must not slow down a deploy that uses the same provider.
-        observer.client(self.plugin, context, self.rules.capabilities().timeout_millis, Share::Spare)
+        observer.client(self.plugin, &target, context, self.rules.capabilities().timeout_millis, Share::Spare)
     }
 }
 

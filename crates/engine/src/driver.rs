@@ -1,6 +1,7 @@
 //! The loop that executes one operation. Each turn commits its records before it starts its actions.
 
 use crate::calls::{Calls, Poll};
+use crate::concurrency::Requester;
 use crate::handle::TaskChannels;
 use crate::hooks::Ending;
 use crate::lease::{Lease, LeaseEnd};
@@ -65,6 +66,7 @@ pub(crate) struct DriverParts {
     pub(crate) stored_slots: StoredSlots,
     pub(crate) lease: Lease,
     pub(crate) start_mode: StartMode,
+    pub(crate) requester: Requester,
 }
 
 /// Whether a driver starts a new operation or resumes one.
@@ -132,6 +134,7 @@ impl Driver {
             stored_slots,
             lease,
             start_mode,
+            requester,
         } = parts;
         let options = &shared.options;
         let calls = Arc::new(Calls {
@@ -154,12 +157,7 @@ impl Driver {
             store: Arc::clone(&shared.store),
             closed: AtomicBool::new(false),
         });
-        let work = Work::new(
-            Arc::clone(&calls),
-            Arc::clone(&plan),
-            options.limits.concurrency,
-            options.missing_plugin_millis,
-        );
+        let work = Work::new(Arc::clone(&calls), Arc::clone(&plan), requester, options.missing_plugin_millis);
         let (actor, asker) = (calls.actor.clone(), Asker::run(calls.operation.clone()));
         let owners = Arc::new(crate::engine::owner_search(shared, Arc::clone(&plan), actor, asker));
         let resumed = (start_mode != StartMode::Start).then_some(&operation);
@@ -257,6 +255,10 @@ impl Driver {
     fn handle(&mut self, batch: &mut Batch, inputs: Vec<Input>) {
         let now = self.shared.clock.now();
         let open = !self.shared.is_stopping();
+        let options = &self.shared.options;
+        let usual_slots = options.limits.concurrency;
+        let slots = (usual_slots + self.work.extra_slots()).min(options.max_slots.max(usual_slots));
+        self.operation.set_slots(slots);
         let mut inputs = inputs;
         loop {
             for input in inputs {
@@ -345,7 +347,7 @@ impl Driver {
     /// The lease is first extended past the calls' deadlines, unless the store is shared. With a shared store, the
     /// next owner instead waits for each call's deadline and continues the other steps meanwhile.
     async fn start(&mut self, acts: Vec<Act>) -> Result<(), Stop> {
-        self.work.permits_used();
+        self.work.release_turns(&self.operation);
         if let Some(latest) = acts.iter().filter_map(not_after).max()
             && !self.shared.options.shares_store
         {

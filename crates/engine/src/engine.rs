@@ -1,5 +1,6 @@
 //! The engine: begins, recovers and stops operations.
 
+use crate::concurrency::Requester;
 use crate::decisions;
 use crate::discover::{DiscoverRequest, Discoveries};
 use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
@@ -17,7 +18,8 @@ use crate::{
 };
 use formwork_core_model::{
     ActorId, Entry, Failure, InstanceKey, NativeId, Observation, OperationId, OperationRecord,
-    OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, StepId, TargetName, TargetRev,
+    OperationStatus, OwnerId, Plan, ProjectId, Row, RowId, Sealed, SecretSlots, SlotId, StepId, TargetName,
+    TargetRev,
 };
 use formwork_engine_core::{Input, Operation, OperationSpec, PendingUndo};
 use formwork_plugin::{CallContext, Scope};
@@ -65,7 +67,9 @@ impl Engine {
             let run_permit = RunPermit::take(&self.shared, request.id.clone())
                 .map_err(|running| BeginError::TooMany { running })?;
             // Use a separate task, so that a cancelled caller cannot leave a stored operation without a driver.
-            let begun = tokio::spawn(begin(Arc::clone(&self.shared), run_permit, request)).await;
+            let requester = Requester::new(Requester::current().parallelism());
+            let begin = begin(Arc::clone(&self.shared), run_permit, request);
+            let begun = tokio::spawn(requester.scope(begin)).await;
             begun.unwrap_or_else(|error| match error.try_into_panic() {
                 Ok(panic) => std::panic::resume_unwind(panic),
                 Err(_) => Err(BeginError::ShuttingDown),
@@ -554,7 +558,7 @@ async fn begin(
         owner: shared.options.owner.clone(),
         ttl_millis: shared.options.lease_millis,
         plan: Arc::clone(&plan),
-        slots: seal_all(&shared.key, &id, &secrets),
+        slots: sealed_slots(&shared.key, &id, &secrets),
         new_rows: opening.new_rows,
         started: opening.started,
         events,
@@ -577,8 +581,16 @@ async fn begin(
         stored_slots,
         lease: Lease::keep(&shared, guard, asked_at),
         start_mode: StartMode::Start,
+        requester: Requester::current(),
     };
     Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts), Resumption::Whole))
+}
+
+/// The slots to store for an operation of the current requester.
+fn sealed_slots(key: &InstanceKey, id: &OperationId, secrets: &SecretSlots) -> Vec<(SlotId, Sealed)> {
+    let mut sealed = seal_all(key, id, secrets);
+    sealed.extend(seal_all(key, id, &Requester::current().to_slots()));
+    sealed
 }
 
 /// The guard of an operation that the store has begun, or the reason that it has not.

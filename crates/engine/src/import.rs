@@ -3,9 +3,9 @@
 use crate::ObserveRequest;
 use crate::answer::imported;
 use crate::calls::missing_plugin;
+use crate::concurrency::{MAX_READS, Purpose};
 use crate::observe::Observer;
 use crate::progress::{self, CallKind};
-use crate::reads::PARALLEL;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal, with_contents};
 use crate::targets::Config;
@@ -62,7 +62,7 @@ impl Observer {
             asked
                 .push(async move { (row.id.clone(), self.import_one(request, row, config, question).await) });
         }
-        stream::iter(asked).buffer_unordered(PARALLEL).collect().await
+        stream::iter(asked).buffer_unordered(MAX_READS).collect().await
     }
 
     async fn import_one(
@@ -88,10 +88,9 @@ impl Observer {
             let import = import.clone();
             async move { plugin.import(&context, import).await }
         };
-        let answer = self
-            .client(&*plugin, context, TIMEOUT_MILLIS, request.share)
-            .call_with_retries(ask, imported)
-            .await;
+        let target = row.current.as_ref().map_or_else(|| "".into(), |object| object.target.name.clone());
+        let client = self.client(&*plugin, &target, context, TIMEOUT_MILLIS, request.share);
+        let answer = client.call_with_retries(&row.type_name, Purpose::Import, ask, imported).await;
         let answer = answer.map_err(|error| error.failure(&config.redactor))?;
         let places = with_contents(row, self.registry.hints(), secret_paths.into_iter().collect());
         Ok(answer.map(|answer| {

@@ -10,6 +10,7 @@
 mod answer;
 mod calls;
 mod cancel;
+mod concurrency;
 mod contents;
 mod decisions;
 mod discover;
@@ -56,6 +57,7 @@ mod targets;
 mod type_limits;
 mod work;
 
+pub use concurrency::Requester;
 pub use contents::Transition;
 pub use discover::{DiscoverRequest, Discovered, Discoveries, FormerSecrets, Reachability, Undiscovered};
 pub use engine::Engine;

@@ -5,7 +5,7 @@
 
 use crate::calls::Calls;
 use crate::rate::Share;
-use crate::reads::{PAGE_SIZE, PARALLEL, QueryClient, TimeLimit};
+use crate::reads::{PAGE_SIZE, QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces};
@@ -25,6 +25,8 @@ use std::sync::Arc;
 /// The maximum number of objects searched. With a low rate limit, the search may reach its deadline and fail before
 /// it has read that many.
 const MAX_OBJECTS: usize = 2_000;
+/// The number of reads under way. Each step with an unknown outcome has a search of its own.
+const PARALLEL: usize = 32;
 
 /// The ids of the objects of one type that rows already own.
 #[derive(Debug, Default)]
@@ -223,6 +225,7 @@ impl Search<'_> {
     fn client(&self) -> QueryClient<'_> {
         QueryClient {
             plugin: &*self.plugin,
+            target: self.call.target.name.clone(),
             rates: &self.calls.rates,
             clock: &*self.calls.clock,
             context: self.calls.context(self.call.deadline),

@@ -5,7 +5,7 @@ use crate::calls::missing_plugin;
 use crate::private::FreshPrivate;
 use crate::progress::{self, CallKind};
 use crate::rate::{Rates, Share};
-use crate::reads::{PARALLEL, QueryClient, TimeLimit};
+use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::moved::follow_moved;
@@ -16,12 +16,10 @@ use crate::targets::{Config, ConfigCache, TargetLocation, target_row};
 use crate::{Clock, ObserveRequest, Registry};
 use formwork_core_model::{
     ActorId, Failure, InstanceKey, NativeId, Object, Observation, OperationErrorCode, Plan, ProjectId, Row,
-    RowId, SecretSlots, StackId, Step, Stored, TargetRev, TypeCapabilities, WireCode, same,
+    RowId, SecretSlots, StackId, Step, Stored, TargetName, TargetRev, TypeCapabilities, WireCode, same,
 };
 use formwork_plugin::{CallContext, ReadRequest, ResourcePlugin};
 use formwork_store_core::Store;
-use futures_util::StreamExt as _;
-use futures_util::stream;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,35 +80,35 @@ impl Observer {
         let ObserveRequest { project, actor, trace, rows, targets, types, share } = request;
         let _batch = progress::batch(CallKind::Read, progress::targets_of(&rows));
         let configs = self.configs(&self.providers(&project, &actor), &rows, &targets, known).await;
-        let readable = rows.into_iter().filter_map(|row| {
-            let object = row.current.clone()?;
-            let rules = types.get(&object.type_name);
-            if rules.as_ref().is_some_and(|rules| rules.abilities().data_source) {
-                return None;
-            }
-            let capabilities = rules.map(|rules| rules.capabilities().clone());
-            let limits = match capabilities {
-                Some(capabilities) if !capabilities.read => return None,
-                Some(TypeCapabilities { timeout_millis, settle_millis, .. }) => {
+        let mut readable: BTreeMap<TargetName, Vec<(Row, ReadLimits)>> = BTreeMap::new();
+        for row in rows {
+            let Some(object) = &row.current else { continue };
+            let limits = match types.get(&object.type_name) {
+                Some(rules) if rules.abilities().data_source || !rules.capabilities().read => continue,
+                Some(rules) => {
+                    let TypeCapabilities { timeout_millis, settle_millis, .. } = *rules.capabilities();
                     ReadLimits { timeout_millis, settle_millis, share }
                 }
                 None => ReadLimits { timeout_millis: TIMEOUT_MILLIS, settle_millis: 0, share },
             };
-            Some((row, object, limits))
-        });
-        let reads = readable.map(|(row, object, limits)| {
+            readable.entry(object.target.name.clone()).or_default().push((row, limits));
+        }
+        let configs = &configs;
+        let read = |(row, limits): (Row, ReadLimits)| {
             let context = CallContext {
                 trace: trace.clone(),
                 ..CallContext::observing(project.clone(), actor.clone(), self.clock.now())
             };
-            let config = configs.get(&(row.stack.clone(), object.target.clone())).cloned();
-            let config = config.unwrap_or_else(|| Ok(Config::default()));
             async move {
-                let seen = self.observe_object(&row, &object, config, limits, context).await;
-                (row.id, seen)
+                let object = row.current.as_ref()?;
+                let config = configs.get(&(row.stack.clone(), object.target.clone())).cloned();
+                let config = config.unwrap_or_else(|| Ok(Config::default()));
+                let seen = self.observe_object(&row, object, config, limits, context).await;
+                Some((row.id, seen))
             }
-        });
-        stream::iter(reads).buffer_unordered(PARALLEL).collect().await
+        };
+        let seen = self.rates.gates.query_all(&project, readable, &read).await;
+        seen.into_iter().flatten().collect()
     }
 
     /// Reads any object of a row, at the target that has this row.
@@ -193,7 +191,7 @@ impl Observer {
             Ok(stored) => stored.or_else(|| self.fresh.as_ref()?.get(type_name, &target.name, native_id)),
             Err(failure) => return not_queried(row, failure),
         };
-        let client = self.client(&*plugin, context, timeout_millis, share);
+        let client = self.client(&*plugin, &target.name, context, timeout_millis, share);
         match client.read_with_private(&request, private.as_ref()).await {
             Ok((Some(shown), refreshed)) => {
                 if let Some((fresh, private)) = self.fresh.as_ref().zip(refreshed.or(private)) {
@@ -258,7 +256,8 @@ impl Observer {
             prior_properties: row.intent.as_ref().map(|intent| without_secrets(&intent.sent)),
         };
         let context = CallContext { label: Some(step.label.clone()), ..context };
-        let shown = match self.client(&*plugin, context, timeout_millis, Share::Whole).read(&request).await {
+        let client = self.client(&*plugin, &step.target.name, context, timeout_millis, Share::Whole);
+        let shown = match client.read(&request).await {
             Ok(shown) => shown,
             Err(error) => return Err(self.failure(row, config.secrets, &error).await),
         };
@@ -273,13 +272,22 @@ impl Observer {
     pub(crate) fn client<'a>(
         &'a self,
         plugin: &'a dyn ResourcePlugin,
+        target: &TargetName,
         context: CallContext,
         timeout_millis: u64,
         share: Share,
     ) -> QueryClient<'a> {
         let turns = if plugin.provider_version().is_some() { PROVIDER_TURNS } else { 1 };
         let time_limit = TimeLimit::PerCall(timeout_millis.saturating_mul(turns));
-        QueryClient { plugin, rates: &self.rates, clock: &*self.clock, context, time_limit, share }
+        QueryClient {
+            plugin,
+            target: target.clone(),
+            rates: &self.rates,
+            clock: &*self.clock,
+            context,
+            time_limit,
+            share,
+        }
     }
 
     /// Resolves the configuration of each target that the rows' objects are on, once per target.

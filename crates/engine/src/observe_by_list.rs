@@ -10,7 +10,9 @@ use crate::observe::{Observer, is_unchanged};
 use crate::progress::{self, CallKind};
 use crate::reads::PAGE_SIZE;
 use crate::targets::Config;
-use formwork_core_model::{Json, NativeId, Object, Observation, Row, RowId, SecretSlots, TypeRules};
+use formwork_core_model::{
+    Json, NativeId, Object, Observation, Row, RowId, SecretSlots, TargetName, TypeRules,
+};
 use formwork_plugin::{CallContext, ListRequest};
 use std::collections::BTreeMap;
 
@@ -67,7 +69,7 @@ impl Observer {
             // Children are listed parent by parent, which saves little.
             if rules.capabilities().list && (rules.parent().is_none() || rules.abilities().reads_by_list) {
                 let call = progress::call(CallKind::Read, &target.name);
-                let seen = self.confirm_batch(request, &*rules, config, batch).await;
+                let seen = self.confirm_batch(request, &*rules, &target.name, config, batch).await;
                 call.end_with(seen.len());
                 confirmed.extend(seen.into_iter().map(|seen| (seen.row().clone(), seen)));
             }
@@ -79,6 +81,7 @@ impl Observer {
         &self,
         request: &ObserveRequest,
         rules: &dyn TypeRules,
+        target: &TargetName,
         config: &Config,
         mut batch: Batch<'_>,
     ) -> Vec<Observation> {
@@ -89,7 +92,8 @@ impl Observer {
             trace: request.trace.clone(),
             ..CallContext::observing(request.project.clone(), request.actor.clone(), self.clock.now())
         };
-        let client = self.client(&*plugin, context, rules.capabilities().timeout_millis, request.share);
+        let client =
+            self.client(&*plugin, target, context, rules.capabilities().timeout_millis, request.share);
         let mut list = ListRequest {
             resource_type,
             target_config: config.for_plugin(&*plugin),

@@ -4,6 +4,7 @@
 //! take turns.
 
 use crate::Registry;
+use crate::concurrency::Gates;
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -32,17 +33,18 @@ pub enum Share {
     Spare,
 }
 
-/// The buckets, by namespace.
+/// The buckets, by namespace, and the targets' limits of concurrency.
 #[derive(Debug)]
 pub(crate) struct Rates {
     registry: Arc<Registry>,
     buckets: Mutex<BTreeMap<String, Arc<Bucket>>>,
+    pub(crate) gates: Gates,
 }
 
 impl Rates {
     /// The rates of the plugins of a registry.
     pub(crate) fn new(registry: Arc<Registry>) -> Self {
-        Self { registry, buckets: Mutex::default() }
+        Self { registry, buckets: Mutex::default(), gates: Gates::default() }
     }
 
     /// The bucket of a plugin's namespace, which several plugins may share.

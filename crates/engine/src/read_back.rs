@@ -60,6 +60,7 @@ impl ReadBack {
         };
         let client = QueryClient {
             plugin,
+            target: calls.target_of(context.step),
             rates: &calls.rates,
             clock: &*calls.clock,
             context: CallContext { token: None, fence: None, ..context },

@@ -1,12 +1,13 @@
-//! Reads and lists that are not part of a step's call. They follow the namespace's rate limit, have a timeout, and
-//! are retried when the provider reports a temporary failure.
+//! Reads and lists that are not part of a step's call. They follow the target's concurrency and the namespace's rate
+//! limit, have a timeout, and are retried when the provider reports a temporary failure.
 
 use crate::Clock;
 use crate::answer::{LiveProperties, QueryError, RawResponse, page, read_result};
 use crate::calls::bounded;
+use crate::concurrency::{Outcome, Purpose, Requester, Subject};
 use crate::private;
 use crate::rate::{Rates, Share};
-use formwork_core_model::{Json, NativeId, OperationErrorCode, Timestamp, sha256_hex};
+use formwork_core_model::{Json, NativeId, OperationErrorCode, TargetName, Timestamp, TypeName, sha256_hex};
 use formwork_plugin::{
     CallContext, ListRequest, ListResult, PluginError, Private, ReadRequest, ResourcePlugin,
 };
@@ -17,8 +18,6 @@ use tokio::time::Instant;
 
 /// The number of ids requested per page.
 pub(crate) const PAGE_SIZE: u32 = 100;
-/// The maximum number of concurrent queries.
-pub(crate) const PARALLEL: usize = 32;
 /// The maximum number of retries after throttling or another temporary failure.
 const MAX_RETRIES: u32 = 3;
 /// The pauses before those retries.
@@ -40,6 +39,7 @@ pub(crate) enum TimeLimit {
 /// A client for read-only calls to one plugin, with rate limiting, timeouts and retries.
 pub(crate) struct QueryClient<'a> {
     pub(crate) plugin: &'a dyn ResourcePlugin,
+    pub(crate) target: TargetName,
     pub(crate) rates: &'a Rates,
     pub(crate) clock: &'a dyn Clock,
     /// The context of the calls. Its deadline and attempt are set for each call.
@@ -73,7 +73,7 @@ impl QueryClient<'_> {
             let (raw, refreshed) = private::split(raw);
             Ok((read_result(raw)?, refreshed))
         };
-        self.call_with_retries(ask, judge).await
+        self.call_with_retries(&request.resource_type, Purpose::Read, ask, judge).await
     }
 
     /// Fetches all pages of a list.
@@ -106,12 +106,14 @@ impl QueryClient<'_> {
             let request = request.clone();
             async move { self.plugin.list(&context, request).await }
         };
-        self.call_with_retries(ask, page).await
+        self.call_with_retries(&request.resource_type, Purpose::List, ask, page).await
     }
 
     /// Makes a call with `ask` and interprets the response with `judge`, retrying temporary failures.
     pub(crate) async fn call_with_retries<R, T, F>(
         &self,
+        type_name: &TypeName,
+        purpose: Purpose,
         ask: impl Fn(CallContext) -> F,
         judge: impl Fn(RawResponse<R>) -> Result<T, QueryError>,
     ) -> Result<T, QueryError>
@@ -119,17 +121,35 @@ impl QueryClient<'_> {
         F: Future<Output = Result<R, PluginError>>,
     {
         let bucket = self.rates.of(self.plugin);
+        let subject = Subject {
+            plugin: self.plugin,
+            project: &self.context.project,
+            target: &self.target,
+            type_name,
+            purpose,
+        };
         let mut attempt = 0;
         loop {
+            let asked_at = self.clock.now();
+            let mut turn =
+                self.rates.gates.request(subject, Requester::current(), self.share).granted().await;
+            let waited = self.clock.now().since(asked_at);
             bucket.acquire(self.share).await;
             let now = self.clock.now();
             let deadline = match self.time_limit {
                 TimeLimit::PerCall(millis) => now.plus(millis),
-                TimeLimit::Overall(deadline) => deadline,
+                TimeLimit::Overall(deadline) => deadline.plus(waited),
             };
             let context = CallContext { deadline, attempt: attempt + 1, ..self.context.clone() };
+            turn.sent();
             let raw = bounded(self.plugin.namespace(), deadline.since(now), ask(context)).await;
-            let error = match judge(raw) {
+            let judged = judge(raw);
+            turn.end(
+                judged
+                    .as_ref()
+                    .map_or_else(|error| Outcome::of_failure(error.code()), |_| Outcome::Succeeded),
+            );
+            let error = match judged {
                 Err(error) => error,
                 answered => return answered,
             };

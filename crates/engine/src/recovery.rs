@@ -1,6 +1,7 @@
 //! Rebuilds an operation from its stored plan, rows and journal.
 
 use crate::Resumption;
+use crate::concurrency::Requester;
 use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
 use crate::lease::Lease;
 use crate::shared::Shared;
@@ -116,7 +117,8 @@ pub(crate) async fn load(
     let lease = Lease::keep(shared, guard, asked_at);
     let Replayed { record, mut operation, stored_slots } = replay(shared, id).await?;
     let sealed = shared.store.reader().slots(id).await.map_err(|error| LoadError::of_store(id, error))?;
-    let slots = open_all(&shared.key, id, &sealed).map_err(|error| LoadError::unreadable(id, error))?;
+    let mut slots = open_all(&shared.key, id, &sealed).map_err(|error| LoadError::unreadable(id, error))?;
+    let requester = Requester::take_from(&mut slots);
     if let Resumption::WithoutDeletes { confirmed_undos } = resumption {
         operation.withhold_deletes(confirmed_undos.clone());
     }
@@ -133,6 +135,7 @@ pub(crate) async fn load(
         stored_slots,
         lease,
         start_mode: StartMode::Resume { previous_owner },
+        requester,
     };
     Ok((Driver::new(shared, parts), plan))
 }

@@ -2,6 +2,7 @@
 
 use crate::answer::RawResponse;
 use crate::calls::bounded;
+use crate::concurrency::Requester;
 use crate::observe::Observer;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
@@ -185,6 +186,7 @@ impl Observer {
         let Some(plugin) = self.registry.plugin(&subject.object.type_name) else {
             return Ok(Review::default());
         };
+        let _turn = Requester::turn().await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext {
             stack: Some(subject.row.stack.clone()),

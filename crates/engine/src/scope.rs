@@ -3,6 +3,7 @@
 use crate::Registry;
 use crate::answer::{QueryError, answered};
 use crate::calls::bounded;
+use crate::concurrency::Requester;
 use crate::observe::Observer;
 use crate::progress::{self, Phase};
 use crate::rate::Share;
@@ -46,6 +47,7 @@ impl Observer {
             Ok(config) => config,
             Err(failure) => return Some(Err(failure)),
         };
+        let _turn = Requester::turn().await;
         self.rates.of(&*plugin).acquire(share).await;
         let context =
             CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));

@@ -5,10 +5,12 @@
 
 use crate::answer::CallNotMade;
 use crate::calls::{Calls, Poll};
+use crate::concurrency::{Gate, Outcome, Purpose, Requester, Subject, Turn};
 use crate::contents::Transition;
 use crate::lookup::{OwnedIds, find};
 use crate::owners::OwnerSearch;
 use crate::owning_row::OwningRow;
+use crate::rate::Share;
 use crate::read_back::ReadBack;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::to_digests::{SecretPlaces, digest_places, places_after_write, secret_places};
@@ -18,10 +20,11 @@ use formwork_core_model::{
     Action, Failure, Fence, IntentKind, Plan, Row, RowRef, StepId, Timestamp, TypeName, WireCode,
 };
 use formwork_engine_core::{
-    Answer, AskAnswer, AskCall, Call, CallId, Found, Input, LookupCall, OwnerQuery, PermitRequest,
+    Answer, AskAnswer, AskCall, Call, CallId, Found, Input, LookupCall, Operation, OwnerQuery, PermitRequest,
     ReadAnswer, ReadCall, Timer, TimerKey,
 };
 use formwork_plugin::ResourcePlugin;
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -36,20 +39,34 @@ pub(crate) struct Work {
     plan: Arc<Plan>,
     /// The step that adopts an object, for each row that has one.
     adoptions: BTreeMap<RowRef, StepId>,
-    /// The maximum number of concurrent calls, reads and lookups.
-    concurrency: usize,
+    requester: Requester,
     missing_plugin_millis: u64,
     tasks: JoinSet<TaskOutput>,
     under_way: HashMap<Id, (TaskKind, AbortHandle)>,
     /// The number of tasks in `under_way` that only wait.
     idle: usize,
-    /// The number of granted permits whose calls have not started.
-    granted: usize,
+    /// The turns of the writes that no task has: those that are about to be sent, and those between two polls.
+    writes: BTreeMap<WriteKey, Turn>,
+    /// The limits of writes that the operation has used.
+    write_gates: Vec<Arc<Gate>>,
     lanes: BTreeMap<String, Lane>,
     /// Types whose plugin did not arrive in time.
     given_up: BTreeSet<TypeName>,
     timers: BTreeSet<(Timestamp, TimerKey)>,
     ready: VecDeque<Input>,
+}
+
+/// A step's write, or its undo.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct WriteKey {
+    step: StepId,
+    is_undo: bool,
+}
+
+impl WriteKey {
+    fn new(step: StepId, kind: IntentKind) -> Self {
+        Self { step, is_undo: kind == IntentKind::Undo }
+    }
 }
 
 /// The purpose of a spawned task.
@@ -61,25 +78,27 @@ enum TaskKind {
     Find(StepId),
     Owners(StepId, IntentKind),
     Bystanders,
-    /// Waits for the rate limit or for a plugin.
+    /// Waits for a turn, for the rate limit or for a plugin.
     Wait,
 }
 
 /// The output of a spawned task.
 enum TaskOutput {
     Input(Input),
-    /// The answer to a call, and the provider's status message if the call is in progress.
-    Answered(CallId, (Answer, Option<String>)),
+    /// The answer to a call. One that is in progress may have the provider's status message, and keep its turn.
+    Answered(CallId, (Answer, Option<String>), Option<Turn>),
+    /// A call to this namespace has got its turn.
+    Admitted(String, Box<(QueuedCall, Turn)>),
     /// The lane's reserved call is due.
     LaneDue(String),
     /// A plugin was registered, or the wait for it timed out.
     Arrived(Box<QueuedCall>),
 }
 
-/// The queued calls of one namespace, in request order.
+/// The calls of one namespace that have their turns and wait for the rate limit, in order.
 #[derive(Default)]
 struct Lane {
-    waiting: VecDeque<QueuedCall>,
+    waiting: VecDeque<(QueuedCall, Turn)>,
     reservation: Reservation,
 }
 
@@ -128,6 +147,24 @@ impl QueuedCall {
             Self::Poll { poll, .. } => &poll.type_name,
         }
     }
+
+    fn step(&self) -> StepId {
+        match self {
+            Self::Permit(request) => request.step,
+            Self::Read { call, .. } => call.step,
+            Self::Ask { call, .. } => call.step,
+            Self::Poll { poll, .. } => poll.call.step,
+        }
+    }
+
+    fn purpose(&self) -> Purpose {
+        match self {
+            Self::Permit(request) => Purpose::Write(request.kind),
+            Self::Ask { call, .. } if call.object.is_some() => Purpose::Question,
+            Self::Read { .. } | Self::Ask { .. } => Purpose::Read,
+            Self::Poll { .. } => Purpose::Poll,
+        }
+    }
 }
 
 impl Work {
@@ -135,7 +172,7 @@ impl Work {
     pub(crate) fn new(
         calls: Arc<Calls>,
         plan: Arc<Plan>,
-        concurrency: usize,
+        requester: Requester,
         missing_plugin_millis: u64,
     ) -> Self {
         let adopting = plan.steps.iter().filter(|step| matches!(step.action, Action::Adopt { .. }));
@@ -143,12 +180,13 @@ impl Work {
             adoptions: adopting.map(|step| (step.row.clone(), step.id)).collect(),
             calls,
             plan,
-            concurrency: concurrency.max(1),
+            requester,
             missing_plugin_millis,
             tasks: JoinSet::new(),
             under_way: HashMap::new(),
             idle: 0,
-            granted: 0,
+            writes: BTreeMap::new(),
+            write_gates: Vec::new(),
             lanes: BTreeMap::new(),
             given_up: BTreeSet::new(),
             timers: BTreeSet::new(),
@@ -158,7 +196,7 @@ impl Work {
 
     /// Whether any call to a provider is in flight.
     pub(crate) fn is_calling(&self) -> bool {
-        self.calling() > 0
+        self.under_way.len() > self.idle
     }
 
     /// Starts a call, unless its `check` answers in its place. Its intent must already be durable.
@@ -178,11 +216,14 @@ impl Work {
         let replaced = self.plan.step(id.step).and_then(|step| Transition::of_replaced(&self.plan, step));
         let group = self.plan.step(id.step).and_then(|step| GroupChanges::of(&self.plan, step));
         let approved = group.as_ref().map(GroupChanges::approved);
+        let mut turn = self.writes.remove(&WriteKey::new(id.step, id.kind)).unwrap_or_default();
+        // An object with a tier may become ready only through the steps that follow it, and they need the turn.
+        let keeps_turn = !self.plan.types.get(&call.type_name).is_some_and(|pinned| pinned.has_tiers);
         self.spawn(TaskKind::Call(id), async move {
             if let Some(check) = check
                 && let Some(answer) = check.await
             {
-                return TaskOutput::Answered(id, (answer, None));
+                return TaskOutput::Answered(id, (answer, None), None);
             }
             let answer = match calls.prepare(call, &location, sources, fence, places).await {
                 Ok(mut prepared) => {
@@ -191,11 +232,13 @@ impl Work {
                         prepared.approve(approved.as_deref());
                         prepared.decide(&calls.slots);
                     }
+                    turn.sent();
                     calls.make(prepared, read_back).await
                 }
                 Err(not_made) => (not_made.into(), None),
             };
-            TaskOutput::Answered(id, answer)
+            let turn = after_write(turn, &answer.0, keeps_turn);
+            TaskOutput::Answered(id, answer, turn)
         });
     }
 
@@ -208,10 +251,10 @@ impl Work {
         }
     }
 
-    /// Starts a lookup. It applies the namespace's rate limit itself, so it is not queued.
+    /// Starts a lookup. It applies the target's limits itself, so it is not queued.
     pub(crate) fn find(
         &mut self,
-        call: LookupCall,
+        mut call: LookupCall,
         row: Option<&Row>,
         location: TargetLocation,
         owned: Vec<(TargetLocation, OwnedIds)>,
@@ -219,14 +262,18 @@ impl Work {
         let calls = Arc::clone(&self.calls);
         let places = self.places_of(row);
         let step = call.step;
+        let requester = self.requester.clone();
         self.spawn(TaskKind::Find(step), async move {
+            let asked_at = calls.clock.now();
+            let _turn = requester.acquire(false).await;
+            call.deadline = call.deadline.plus(calls.clock.now().since(asked_at));
             let found = find(&calls, call, &location, places, owned).await;
             TaskOutput::Input(Input::LookupDone { step, found })
         });
     }
 
     /// Starts a search for the other owners of a row's object, and the `reads` that precede its delete. All apply the
-    /// rate limit themselves.
+    /// targets' limits themselves.
     pub(crate) fn find_owners(
         &mut self,
         query: OwnerQuery,
@@ -235,7 +282,9 @@ impl Work {
         reads: Option<BoxFuture<'static, ()>>,
     ) {
         let OwnerQuery { step, kind, native_id, .. } = query;
+        let requester = self.requester.clone();
         self.spawn(TaskKind::Owners(step, kind), async move {
+            let _turn = requester.acquire(false).await;
             let found = match &row {
                 Some(row) => search.find(row, step, &native_id).await,
                 None => Ok(Vec::new()),
@@ -249,10 +298,11 @@ impl Work {
 
     /// Starts the reads that follow an operation's deletes.
     pub(crate) fn check_bystanders(&mut self, check: BoxFuture<'static, Option<Failure>>) {
-        self.spawn(
-            TaskKind::Bystanders,
-            async move { TaskOutput::Input(Input::BystandersChecked(check.await)) },
-        );
+        let requester = self.requester.clone();
+        self.spawn(TaskKind::Bystanders, async move {
+            let _turn = requester.acquire(false).await;
+            TaskOutput::Input(Input::BystandersChecked(check.await))
+        });
     }
 
     /// Queues a request for a permit.
@@ -347,17 +397,22 @@ impl Work {
         }
     }
 
-    /// Resets the count of granted permits when their calls start.
-    pub(crate) fn permits_used(&mut self) {
-        self.granted = 0;
+    /// Releases the turns of the permits that the operation did not use, and of the calls that it has stopped polling.
+    pub(crate) fn release_turns(&mut self, operation: &Operation) {
+        self.writes.retain(|key, _| operation.has_open_call(key.step, key.is_undo));
+    }
+
+    /// The slots that the operation needs beyond its usual ones, to fill its targets' limits of writes.
+    pub(crate) fn extra_slots(&self) -> usize {
+        self.write_gates.iter().map(|gate| gate.extra_slots()).sum()
     }
 
     fn enqueue(&mut self, queued: QueuedCall) {
         let type_name = queued.type_name();
         match self.calls.registry.plugin(type_name) {
-            Some(plugin) => self.lane(&*plugin).waiting.push_back(queued),
+            Some(plugin) => self.request_turn(&*plugin, queued),
             // Do not wait again: the call itself reports the missing plugin.
-            None if self.given_up.contains(type_name) => self.begin(queued),
+            None if self.given_up.contains(type_name) => self.begin(queued, Turn::default()),
             None => {
                 let calls = Arc::clone(&self.calls);
                 let type_name = type_name.clone();
@@ -370,11 +425,46 @@ impl Work {
         }
     }
 
-    fn lane(&mut self, plugin: &dyn ResourcePlugin) -> &mut Lane {
-        self.lanes.entry(plugin.namespace().to_owned()).or_default()
+    /// Passes a call to its lane once it has its turn.
+    fn request_turn(&mut self, plugin: &dyn ResourcePlugin, queued: QueuedCall) {
+        let namespace = plugin.namespace().to_owned();
+        if let QueuedCall::Poll { poll, .. } = &queued
+            && let Some(turn) = self.writes.remove(&WriteKey::new(poll.call.step, poll.call.kind))
+        {
+            self.admit(namespace, queued, turn);
+            return;
+        }
+        let purpose = queued.purpose();
+        let target = self.calls.target_of(Some(queued.step()));
+        let subject = Subject {
+            plugin,
+            project: &self.calls.project,
+            target: &target,
+            type_name: queued.type_name(),
+            purpose,
+        };
+        let request = self.calls.rates.gates.request(subject, self.requester.clone(), Share::Whole);
+        let is_known = self.write_gates.iter().any(|gate| Arc::ptr_eq(gate, &request.gate));
+        if matches!(purpose, Purpose::Write(_)) && !is_known {
+            self.write_gates.push(Arc::clone(&request.gate));
+        }
+        // The first poll is made here, so that a free turn is granted within the current commit, and calls queue in order.
+        let mut granted = Box::pin(tokio::task::coop::unconstrained(request.granted()));
+        if let Some(turn) = granted.as_mut().now_or_never() {
+            self.admit(namespace, queued, turn);
+        } else {
+            self.spawn(TaskKind::Wait, async move {
+                let turn = granted.await;
+                TaskOutput::Admitted(namespace, Box::new((queued, turn)))
+            });
+        }
     }
 
-    /// Starts as many queued calls as the concurrency limit and each namespace's rate limit allow.
+    fn admit(&mut self, namespace: String, queued: QueuedCall, turn: Turn) {
+        self.lanes.entry(namespace).or_default().waiting.push_back((queued, turn));
+    }
+
+    /// Starts as many queued calls as each namespace's rate limit allows.
     fn start_queued(&mut self) {
         let namespaces: Vec<String> = self
             .lanes
@@ -383,25 +473,16 @@ impl Work {
             .map(|(name, _)| name.clone())
             .collect();
         for namespace in namespaces {
-            while self.has_room() {
-                let Some(queued) = self.dequeue(&namespace) else { break };
-                self.begin(queued);
+            while let Some((queued, turn)) = self.dequeue(&namespace) {
+                self.begin(queued, turn);
             }
         }
     }
 
-    fn has_room(&self) -> bool {
-        self.calling() + self.granted < self.concurrency
-    }
-
-    fn calling(&self) -> usize {
-        self.under_way.len() - self.idle
-    }
-
     /// Dequeues a lane's next call if the rate limit allows it now.
-    fn dequeue(&mut self, namespace: &str) -> Option<QueuedCall> {
+    fn dequeue(&mut self, namespace: &str) -> Option<(QueuedCall, Turn)> {
         let lane = self.lanes.get_mut(namespace)?;
-        let first = lane.waiting.front()?;
+        let (first, _) = lane.waiting.front()?;
         match lane.reservation {
             Reservation::Due => {}
             Reservation::Reserved => return None,
@@ -423,10 +504,10 @@ impl Work {
         lane.waiting.pop_front()
     }
 
-    fn begin(&mut self, queued: QueuedCall) {
+    fn begin(&mut self, queued: QueuedCall, mut turn: Turn) {
         match queued {
             QueuedCall::Permit(PermitRequest { step, kind, .. }) => {
-                self.granted += 1;
+                self.writes.insert(WriteKey::new(step, kind), turn);
                 self.ready.push_back(Input::PermitGranted { step, kind });
             }
             QueuedCall::Read { mut call, location, places, owner, asked_at } => {
@@ -434,7 +515,12 @@ impl Work {
                 let calls = Arc::clone(&self.calls);
                 let step = call.step;
                 self.spawn(TaskKind::Read(step), async move {
+                    turn.sent();
                     let answer = calls.read(*call, &location, places, owner).await;
+                    turn.end(match &answer {
+                        ReadAnswer::Failed { code, .. } => Outcome::of_failure(*code),
+                        ReadAnswer::Present { .. } | ReadAnswer::Gone => Outcome::Succeeded,
+                    });
                     TaskOutput::Input(Input::ReadDone { step, answer })
                 });
             }
@@ -443,10 +529,11 @@ impl Work {
                 let calls = Arc::clone(&self.calls);
                 let step = call.step;
                 self.spawn(TaskKind::Ask(step), async move {
-                    TaskOutput::Input(Input::AskDone {
-                        step,
-                        answer: calls.ask_provider(*call, &location, &sources).await,
-                    })
+                    turn.sent();
+                    let answer = calls.ask_provider(*call, &location, &sources).await;
+                    let has_failed = matches!(answer, AskAnswer::Failed(_));
+                    turn.end(if has_failed { Outcome::Failed } else { Outcome::Succeeded });
+                    TaskOutput::Input(Input::AskDone { step, answer })
                 });
             }
             QueuedCall::Poll { mut poll, places, read_back, asked_at } => {
@@ -458,7 +545,10 @@ impl Work {
                         Ok(prepared) => calls.make(prepared, read_back.map(|boxed| *boxed)).await,
                         Err(not_made) => (not_made.into(), None),
                     };
-                    TaskOutput::Answered(call, answer)
+                    // A turn that is not sent is the poll's own. Its latency says nothing, since a plugin may hold a poll.
+                    let keeps_turn = turn.is_sent();
+                    let turn = after_write(turn, &answer.0, keeps_turn);
+                    TaskOutput::Answered(call, answer, turn)
                 });
             }
         }
@@ -470,7 +560,7 @@ impl Work {
     }
 
     fn spawn(&mut self, task_kind: TaskKind, task: impl Future<Output = TaskOutput> + Send + 'static) {
-        let abort = self.tasks.spawn(task);
+        let abort = self.tasks.spawn(self.requester.within_turn().scope(task));
         self.idle += usize::from(matches!(task_kind, TaskKind::Wait));
         self.under_way.insert(abort.id(), (task_kind, abort));
     }
@@ -484,9 +574,14 @@ impl Work {
         self.idle -= usize::from(matches!(task_kind, Some(TaskKind::Wait)));
         match done {
             Ok((_, TaskOutput::Input(input))) => self.ready.push_back(input),
-            Ok((_, TaskOutput::Answered(call, (answer, note)))) => {
+            Ok((_, TaskOutput::Answered(call, (answer, note), turn))) => {
+                self.writes.extend(turn.map(|turn| (WriteKey::new(call.step, call.kind), turn)));
                 self.ready.extend(note.map(|note| Input::Noted { call, note }));
                 self.ready.push_back(Input::Answered { call, answer });
+            }
+            Ok((_, TaskOutput::Admitted(namespace, admitted))) => {
+                let (queued, turn) = *admitted;
+                self.admit(namespace, queued, turn);
             }
             Ok((_, TaskOutput::LaneDue(namespace))) => {
                 if let Some(lane) = self.lanes.get_mut(&namespace) {
@@ -513,6 +608,18 @@ impl Drop for Work {
         self.calls.closed.store(true, Ordering::SeqCst);
         self.tasks.detach_all();
     }
+}
+
+/// Ends a write's turn with its answer, or returns the turn if the write goes on and `keeps_turn`.
+fn after_write(turn: Turn, answer: &Answer, keeps_turn: bool) -> Option<Turn> {
+    let outcome = match answer {
+        Answer::InProgress { .. } if keeps_turn => return Some(turn),
+        Answer::InProgress { .. } | Answer::Success { .. } => Outcome::Succeeded,
+        Answer::Failure { code, .. } => Outcome::of_failure(Some(*code)),
+        Answer::Lost { .. } | Answer::Deadline => Outcome::Failed,
+    };
+    turn.end(outcome);
+    None
 }
 
 /// The input that reports a panicked task to its operation.

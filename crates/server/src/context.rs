@@ -43,6 +43,7 @@ pub(crate) fn traceparent() -> Option<String> {
 
 /// A part of a request that another task answers, in the context of this one.
 pub(crate) fn carried<F: Future>(part: F) -> impl Future<Output = F::Output> {
+    let part = formwork_control::Requester::current().scope(part);
     CURRENT.scope(current(), formwork_control::progress::carried(part)).in_current_span()
 }
 

@@ -142,7 +142,7 @@ pub(crate) fn table() -> Vec<Endpoint> {
     for endpoint in
         all.iter_mut().filter(|it| formwork_api::accepts_project_rules(it.method.as_str(), &it.path))
     {
-        endpoint.query.push(crate::project_rules::PARAMETER);
+        endpoint.query.extend([crate::project_rules::PARAMETER, crate::parallelism::PARAMETER]);
     }
     all
 }

@@ -20,6 +20,7 @@ mod guard;
 mod monitor;
 mod openapi;
 mod options;
+mod parallelism;
 mod peer;
 mod plan_views;
 mod progress;

@@ -3,7 +3,7 @@
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::progress::RecordedRequests;
-use crate::{ServerOptions, context, guard, monitor, peer, project_rules};
+use crate::{ServerOptions, context, guard, monitor, parallelism, peer, project_rules};
 use axum::Router;
 use axum::extract::Request;
 use axum::http::{Method, StatusCode, Uri};
@@ -60,6 +60,9 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
         let mut handler = endpoint.handler;
         if endpoint.query.contains(&project_rules::PARAMETER) {
             handler = handler.layer(from_fn_with_state(app.clone(), project_rules::take));
+        }
+        if endpoint.query.contains(&parallelism::PARAMETER) {
+            handler = handler.layer(from_fn(parallelism::apply));
         }
         let known = (!endpoint.any_query).then_some(known);
         let (app, pace) = (app.clone(), endpoint.pace);

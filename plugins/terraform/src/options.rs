@@ -1,5 +1,6 @@
 //! How a bridge runs its provider.
 
+use rustix::process::{Resource, getrlimit};
 use serde::Deserialize;
 use std::ffi::OsString;
 use std::num::{NonZeroU16, NonZeroU32};
@@ -54,7 +55,8 @@ pub struct Limits {
     pub idle_seconds: NonZeroU32,
     /// How long a provider process gets new work before another is started, which logs in again.
     pub renew_seconds: NonZeroU32,
-    /// How many changes one provider process applies at once, and how many other calls it gets at once.
+    /// How many changes one provider process applies at once, and how many other calls it gets at once. Below this,
+    /// the host adapts to the service.
     pub parallelism: NonZeroU16,
 }
 
@@ -67,7 +69,7 @@ impl Default for Limits {
             apply_timeout_seconds: None,
             idle_seconds: seconds(300),
             renew_seconds: seconds(300),
-            parallelism: NonZeroU16::new(10).unwrap_or(NonZeroU16::MIN),
+            parallelism: default_parallelism(),
         }
     }
 }
@@ -85,6 +87,13 @@ impl Limits {
     pub(crate) fn change(&self) -> Duration {
         self.apply_timeout_seconds.map_or(LONGEST_CHANGE, duration).min(LONGEST_CHANGE)
     }
+}
+
+/// As many calls as the host makes at most, unless the provider could not open their connections.
+fn default_parallelism() -> NonZeroU16 {
+    let open_files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let calls = u16::try_from(open_files / 4).unwrap_or(u16::MAX).clamp(10, 256);
+    NonZeroU16::new(calls).unwrap_or(NonZeroU16::MIN)
 }
 
 pub(crate) fn duration(seconds: NonZeroU32) -> Duration {

@@ -245,8 +245,18 @@ impl Call<'_> {
         }
     }
 
+    /// Adds the client's parallelism, if the route has one.
+    fn add_parallelism(&mut self) {
+        let Some(calls) = self.client.parallelism else { return };
+        if crate::accepts_project_rules(Method::from(self.method).as_str(), &self.path) {
+            self.query.push(if self.query.is_empty() { '?' } else { '&' });
+            self.query.extend([crate::PARALLELISM, "=", calls.to_string().as_str()]);
+        }
+    }
+
     fn into_request(mut self) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
         self.add_project_rules();
+        self.add_parallelism();
         let base = if self.path == "/health" { "" } else { BASE };
         let uri = format!("{}{base}{}{}", self.client.prefix, self.path, self.query);
         let mut request = Request::builder()

@@ -63,6 +63,7 @@ pub struct Client {
     source: Option<String>,
     /// The value of [`PROJECT_RULES`](crate::PROJECT_RULES), as JSON.
     project_rules: Option<std::sync::Arc<str>>,
+    parallelism: Option<std::num::NonZeroU16>,
     observer: Option<std::sync::Arc<dyn RequestObserver>>,
     timeout: Option<Duration>,
     max_answer: usize,
@@ -109,6 +110,7 @@ impl Client {
             traceparent: None,
             source: None,
             project_rules: None,
+            parallelism: None,
             observer: None,
             timeout: Some(TIMEOUT),
             max_answer: MAX_ANSWER,
@@ -143,6 +145,14 @@ impl Client {
     #[must_use]
     pub fn with_project_rules(mut self, rules: &std::collections::BTreeMap<String, String>) -> Self {
         self.project_rules = (!rules.is_empty()).then(|| serde_json::json!(rules).to_string().into());
+        self
+    }
+
+    /// The same client, whose plans and operations make at most this many calls to plugins at once. An older server rejects
+    /// such a request.
+    #[must_use]
+    pub fn with_parallelism(mut self, calls: Option<std::num::NonZeroU16>) -> Self {
+        self.parallelism = calls;
         self
     }
 

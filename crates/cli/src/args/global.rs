@@ -49,6 +49,8 @@ pub(crate) struct Global {
     pub(crate) eval_limits: formwork_config::EvalLimits,
     #[arg(skip)]
     pub(crate) lock_timeout: std::time::Duration,
+    #[arg(skip)]
+    pub(crate) parallelism: Option<std::num::NonZeroU16>,
     /// Whether the command plans or reads resources, and so has a status line and `--timings`.
     #[arg(skip)]
     pub(crate) plans: bool,

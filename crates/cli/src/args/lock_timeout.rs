@@ -40,7 +40,7 @@ fn add_below(command: Command, path: &[&str]) -> Command {
             .value_name("TEXT")
             .value_parser(parse_message)
             .help("Describe the change, for the history and for reviewers");
-        return command.arg(flag).arg(message);
+        return command.arg(flag).arg(message).args(super::parallelism::flag(path));
     }
     if !COMMANDS.iter().any(|known| known.starts_with(path)) {
         return command;

@@ -31,6 +31,7 @@ mod module;
 mod only_pkl;
 mod operator;
 mod other_tools;
+mod parallelism;
 mod parsing;
 mod pkl;
 mod plugin;

@@ -41,19 +41,21 @@ pub(super) fn of_project(file: Option<&Path>) -> Result<BTreeMap<String, String>
     Ok(project_rules::of_command(context().project()?, file)?)
 }
 
-/// Explains the error of an agent that does not know rules.
+/// Explains the error of an agent that does not know rules, or `--parallelism`.
 pub(super) fn explain_old_agent(error: CommandError) -> CommandError {
     let (CommandError::Api { error: refused, .. } | CommandError::Refused { error: refused, .. }) = &error
     else {
         return error;
     };
-    if !refused.body.known_meta().unknown_fields.is_some_and(|it| it.iter().any(|name| name == PROJECT_RULES))
-    {
+    let unknown = refused.body.known_meta().unknown_fields.unwrap_or_default();
+    let lacks = if unknown.iter().any(|name| name == PROJECT_RULES) {
+        "to check the project's rules"
+    } else if unknown.iter().any(|name| name == formwork_api::PARALLELISM) {
+        "for `--parallelism`"
+    } else {
         return error;
-    }
-    CommandError::Agent(
-        "the server is too old to check the project's rules; upgrade and restart it".to_owned(),
-    )
+    };
+    CommandError::Agent(format!("the server is too old {lacks}; upgrade and restart it"))
 }
 
 pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, CommandError> {

@@ -49,6 +49,7 @@ impl Session {
             session.leave().await;
             return Err(error);
         }
+        session.inner.set_parallelism(global.parallelism);
         if let Some(observer) = activity::observer(session.client()) {
             session.inner.observe_requests(observer);
         }

@@ -515,7 +515,9 @@ fn in_process(control: &Arc<Control>, agents: &Agents, token: Secret<String>) ->
 }
 
 fn options(owner: OwnerId) -> ControlOptions {
-    let engine = EngineOptions { monitor: telemetry::for_engine(), ..EngineOptions::new(owner) };
+    let defaults = EngineOptions::new(owner);
+    let max_slots = defaults.max_slots.min(super::open_files::raise_limit() / 4);
+    let engine = EngineOptions { monitor: telemetry::for_engine(), max_slots, ..defaults };
     ControlOptions { limits: formwork_formation::Limits::default(), engine }
 }
 

@@ -16,6 +16,7 @@ mod locator;
 mod lock;
 mod need;
 mod neighbours;
+mod open_files;
 pub mod plugins;
 mod recovery;
 pub mod remote;
@@ -207,6 +208,11 @@ impl Session {
     /// Makes its plans and operations pass the [rules of a project](crate::project::rules).
     pub fn send_rules(&mut self, rules: &std::collections::BTreeMap<String, String>) {
         self.client = self.client.clone().with_project_rules(rules);
+    }
+
+    /// Bounds the calls to plugins that its plans and operations make at once.
+    pub fn set_parallelism(&mut self, calls: Option<std::num::NonZeroU16>) {
+        self.client = self.client.clone().with_parallelism(calls);
     }
 
     /// Shows its requests to an observer, which can follow their progress.

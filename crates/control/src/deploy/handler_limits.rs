@@ -6,6 +6,7 @@
 
 use crate::ControlError;
 use formwork_core_model::{ActorId, ErrorCode};
+use formwork_engine::Requester;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Semaphore;
@@ -89,6 +90,7 @@ impl RequestSlot {
     pub(crate) async fn call<T>(&self, call: impl Future<Output = T>) -> T {
         // Take the caller's own permit first, so that waiting for it blocks no other caller. The semaphores are
         // never closed.
+        let _turn = Requester::turn().await;
         let _own = self.share.calls.acquire().await;
         let _global = self.handler_limits.global.calls.acquire().await;
         call.await

@@ -5,24 +5,24 @@ mod secrets;
 
 use crate::answer::{QueryError, answered};
 use crate::calls::missing_plugin;
+use crate::concurrency::Purpose;
 use crate::observe::Observer;
 use crate::private::FreshPrivate;
 use crate::progress::{self, CallKind};
 use crate::rate::Share;
-use crate::reads::PARALLEL;
 use crate::secrets::data::{DataSecrecy, add_declared};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{SecretPlaces, secret_places};
 use formwork_core_model::{
-    ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, Row, Segment, WireCode, depth,
-    group,
+    ActorId, Catalog, Desired, Failure, INPUT_DEPTH, Json, Path, ProjectId, Row, Segment, TargetName,
+    WireCode, depth, group,
 };
 use formwork_planner::{Opinion, ProviderChange, Question, QuestionKey, data_id};
 use formwork_plugin::{CallContext, DataRequest, PlanChangeRequest, PropertyChange, PropertyProblem};
-use futures_util::{FutureExt as _, StreamExt as _, stream};
+use futures_util::FutureExt as _;
 use secrets::Opener;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, PoisonError};
 
 /// The maximum number of problems, and of warnings, kept from one answer.
@@ -79,7 +79,11 @@ impl Observer {
             };
             asked.boxed()
         };
-        stream::iter(0..request.questions.len()).map(ask).buffer_unordered(PARALLEL).collect().await
+        let mut indices: BTreeMap<TargetName, Vec<usize>> = BTreeMap::new();
+        for (index, question) in request.questions.iter().enumerate() {
+            indices.entry(question.target.name.clone()).or_default().push(index);
+        }
+        self.rates.gates.query_all(request.project, indices, &ask).await
     }
 
     async fn ask_one(&self, opener: &Opener<'_>, question: &Question) -> Result<Opinion, Failure> {
@@ -103,7 +107,7 @@ impl Observer {
             label: Some(question.label.clone()),
             ..opener.context()
         };
-        let client = self.client(&*plugin, context, opener.timeout(type_name), Share::Whole);
+        let client = self.client(&*plugin, &target.name, context, opener.timeout(type_name), Share::Whole);
         let plugin = &*plugin;
         if plugin.abilities(type_name).data_source {
             let mut request = DataRequest::new(type_name.clone(), config.for_plugin(plugin), opened.value);
@@ -112,8 +116,8 @@ impl Observer {
                 let request = request.clone();
                 async move { plugin.read_data(&context, request).await }
             };
-            let result =
-                client.call_with_retries(ask, answered).await.map_err(|it| query_failure(&it, &redactor))?;
+            let result = client.call_with_retries(type_name, Purpose::Read, ask, answered).await;
+            let result = result.map_err(|error| query_failure(&error, &redactor))?;
             let mut opinion = messages(&result.problems, &result.warnings, &redactor);
             if result.problems.is_empty() {
                 let mut redactor = redactor;
@@ -150,8 +154,8 @@ impl Observer {
             let request = request.clone();
             async move { plugin.plan_change(&context, request).await }
         };
-        let answer =
-            client.call_with_retries(ask, answered).await.map_err(|it| query_failure(&it, &redactor))?;
+        let answer = client.call_with_retries(type_name, Purpose::Question, ask, answered).await;
+        let answer = answer.map_err(|error| query_failure(&error, &redactor))?;
         let is_group = group::is_group(type_name, plugin.abilities(type_name));
         let changes = if is_group || question.object.is_some() { answer.changes } else { Vec::new() };
         let shown = |change: PropertyChange| {

@@ -265,7 +265,8 @@ impl<'a> Opener<'a> {
             redact_sensitive: false,
             prior_properties: None,
         };
-        let client = self.observer.client(&*plugin, self.context(), self.timeout(type_name), Share::Whole);
+        let client =
+            self.observer.client(&*plugin, target, self.context(), self.timeout(type_name), Share::Whole);
         // The provider's error message is dropped, because it may contain the requested secret.
         match client.read_with_private(&request, private.as_ref()).await {
             Ok((Some(shown), _)) => Ok(Arc::new(Secret::new(shown.properties))),

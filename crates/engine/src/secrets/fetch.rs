@@ -3,6 +3,7 @@
 
 use crate::answer::RawResponse;
 use crate::calls::{bounded, missing_plugin};
+use crate::concurrency::Requester;
 use crate::rate::{Rates, Share};
 use crate::targets::{Config, TargetLocation, target_row};
 use crate::{Clock, Misplaced, Registry, ScopeRecord, Standing};
@@ -99,6 +100,7 @@ impl Providers<'_> {
         if record.scope.is_none() {
             return Ok(());
         }
+        let _turn = Requester::turn().await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
         match record.compare(crate::scope::ask(plugin, &context, config).await, &target.sent) {
@@ -131,6 +133,7 @@ impl Providers<'_> {
             let stored = crate::private::stored(self.store, self.key, row, (type_name, &object.native_id));
             private = stored.await.map_err(|error| error.failure())?;
         }
+        let _turn = Requester::turn().await;
         self.rates.of(&*plugin).acquire(Share::Whole).await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);

@@ -6,6 +6,7 @@
 use super::fetch::{Providers, part_of, path_of};
 use crate::answer::answered;
 use crate::calls::{bounded, missing_plugin};
+use crate::concurrency::Requester;
 use crate::rate::Share;
 use crate::targets::StoredTarget;
 use formwork_core_model::{
@@ -204,6 +205,7 @@ impl Providers<'_> {
         let (arguments, secret_paths) = stored.opened(&further).await?;
         let mut request = DataRequest::new(type_name.clone(), config.for_plugin(&*plugin), arguments);
         request.secret_paths = secret_paths;
+        let _turn = Requester::turn().await;
         self.rates.of(&*plugin).acquire(Share::Whole).await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);

@@ -71,6 +71,7 @@ impl SpellingRead<'_> {
         self.request.prior_properties = Some(without_secrets(response));
         let client = QueryClient {
             plugin: self.plugin,
+            target: self.calls.target_of(self.context.step),
             rates: &self.calls.rates,
             clock: &*self.calls.clock,
             context: CallContext { token: None, fence: None, ..self.context },

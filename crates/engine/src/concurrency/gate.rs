@@ -1,0 +1,214 @@
+//! The queue in front of one limit. A free place goes to the requester with the fewest calls in flight.
+
+use super::Purpose;
+use super::limit::{Bounds, Limit, Outcome};
+use crate::rate::Share;
+use formwork_core_model::TypeName;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+/// Background work gets the limit divided by this while a user has calls in flight.
+const SPARE_DIVISOR: u32 = 10;
+
+/// The limit of one target's reads or writes, and the calls that wait for it.
+#[derive(Debug)]
+pub(crate) struct Gate {
+    bounds: Bounds,
+    created_at: Instant,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    limit: Limit<(TypeName, Purpose)>,
+    queues: BTreeMap<QueueKey, Queue>,
+    used_at: Instant,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct QueueKey {
+    is_spare: bool,
+    requester: u64,
+}
+
+/// The calls of one requester. It has waiting ones only while it has admitted ones, whose end wakes them.
+#[derive(Debug, Default)]
+struct Queue {
+    admitted: u32,
+    waiting: VecDeque<oneshot::Sender<Pass>>,
+}
+
+/// A place within the limit, until it is dropped.
+#[derive(Debug)]
+pub(super) struct Pass {
+    gate: Arc<Gate>,
+    key: QueueKey,
+    /// The call's number, once it is sent.
+    number: Option<u64>,
+    pub(super) outcome: Outcome,
+}
+
+impl Gate {
+    pub(super) fn new(bounds: Bounds) -> Self {
+        let now = Instant::now();
+        let state = State { limit: Limit::new(bounds), queues: BTreeMap::new(), used_at: now };
+        Self { bounds, created_at: now, state: Mutex::new(state) }
+    }
+
+    pub(super) fn limit(&self) -> u32 {
+        self.lock().limit.current()
+    }
+
+    pub(super) fn unused_for(&self) -> Duration {
+        self.lock().used_at.elapsed()
+    }
+
+    /// See [`Limit::start_at`].
+    pub(super) fn start_at(&self, calls: u32) {
+        self.lock().limit.start_at(calls);
+    }
+
+    /// The slots that an operation needs beyond its usual ones to fill this limit of writes. The usual ones cover the
+    /// first limit of a plugin that runs no provider.
+    pub(crate) fn extra_slots(&self) -> usize {
+        let covered = if self.bounds == Bounds::PLUGIN_WRITES { self.bounds.initial } else { 0 };
+        self.limit().saturating_sub(covered) as usize
+    }
+
+    /// Waits for a place. The gate outlives the wait and so always answers.
+    pub(super) async fn enter(self: &Arc<Self>, requester: u64, share: Share) -> Option<Pass> {
+        let key = QueueKey { is_spare: share == Share::Spare, requester };
+        let (sender, receiver) = oneshot::channel();
+        self.change(|state| state.queues.entry(key).or_default().waiting.push_back(sender));
+        receiver.await.ok()
+    }
+
+    /// Changes the state, and then admits the calls for which there is room.
+    fn change(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
+        let mut state = self.lock();
+        change(&mut state);
+        let mut admitted = Vec::new();
+        while let Some(next) = state.admit_next() {
+            admitted.push(next);
+        }
+        state.queues.retain(|_, queue| queue.admitted > 0);
+        state.used_at = Instant::now();
+        // A pass that nobody receives is dropped, which takes the lock.
+        drop(state);
+        for (key, sender) in admitted {
+            let _ = sender.send(Pass { gate: Arc::clone(self), key, number: None, outcome: Outcome::Failed });
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn admit_next(&mut self) -> Option<(QueueKey, oneshot::Sender<Pass>)> {
+        let limit = self.limit.current();
+        let mut for_users = 0;
+        let mut spare = 0;
+        for (key, queue) in &mut self.queues {
+            while queue.waiting.front().is_some_and(oneshot::Sender::is_closed) {
+                queue.waiting.pop_front();
+            }
+            if key.is_spare {
+                spare += queue.admitted;
+            } else {
+                for_users += queue.admitted;
+            }
+        }
+        // Spare calls may hold their places while they wait for the rate limit, so they keep none from a user.
+        let spare_limit = if for_users == 0 { limit } else { limit / SPARE_DIVISOR };
+        let has_room = |key: &QueueKey| if key.is_spare { spare < spare_limit } else { for_users < limit };
+        // Everyone gets one call, so that nobody waits for another's hour-long writes.
+        let (key, queue) = (self.queues.iter_mut())
+            .filter(|(key, queue)| !queue.waiting.is_empty() && (queue.admitted == 0 || has_room(key)))
+            .min_by_key(|(_, queue)| queue.admitted)?;
+        queue.admitted += 1;
+        Some((*key, queue.waiting.pop_front()?))
+    }
+}
+
+impl Pass {
+    pub(super) fn sent(&mut self, kind: (TypeName, Purpose)) {
+        self.number = Some(self.gate.lock().limit.sent(kind, self.gate.created_at.elapsed()));
+    }
+}
+
+impl Drop for Pass {
+    fn drop(&mut self) {
+        self.gate.change(|state| {
+            if let Some(number) = self.number {
+                state.limit.ended(number, self.outcome, self.gate.created_at.elapsed());
+            }
+            if let Some(queue) = state.queues.get_mut(&self.key) {
+                queue.admitted -= 1;
+            }
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt as _;
+    use futures_util::future::BoxFuture;
+
+    /// Asks for `count` places. Returns those that were given at once, and the requests that wait.
+    fn enter(
+        gate: &Arc<Gate>,
+        requester: u64,
+        share: Share,
+        count: usize,
+    ) -> (Vec<Pass>, Vec<BoxFuture<'_, Option<Pass>>>) {
+        let mut waiting = Vec::new();
+        for _ in 0..count {
+            waiting.push(gate.enter(requester, share).boxed());
+        }
+        (admitted(&mut waiting), waiting)
+    }
+
+    fn admitted(waiting: &mut Vec<BoxFuture<'_, Option<Pass>>>) -> Vec<Pass> {
+        let mut passes = Vec::new();
+        waiting.retain_mut(|request| request.now_or_never().map(|pass| passes.extend(pass)).is_none());
+        passes
+    }
+
+    #[test]
+    fn requesters_share_the_limit_evenly() {
+        let gate = Arc::new(Gate::new(Bounds::PROVIDER_READS));
+        let (mut first, mut first_waiting) = enter(&gate, 1, Share::Whole, 100);
+        let (second, mut second_waiting) = enter(&gate, 2, Share::Whole, 100);
+        assert_eq!((first.len(), second.len()), (10, 1));
+        first.truncate(5);
+        assert_eq!(admitted(&mut second_waiting).len(), 4);
+        assert!(admitted(&mut first_waiting).is_empty());
+    }
+
+    #[test]
+    fn background_work_yields_to_a_user() {
+        let gate = Arc::new(Gate::new(Bounds::PROVIDER_READS));
+        let (spare, mut spare_waiting) = enter(&gate, 0, Share::Spare, 100);
+        let (user, _) = enter(&gate, 1, Share::Whole, 10);
+        assert_eq!((spare.len(), user.len()), (10, 10));
+        drop(spare);
+        assert_eq!(admitted(&mut spare_waiting).len(), 1);
+    }
+
+    #[test]
+    fn a_request_that_is_given_up_leaves_nothing() {
+        let gate = Arc::new(Gate::new(Bounds::PROVIDER_READS));
+        let (mut passes, waiting) = enter(&gate, 1, Share::Whole, 100);
+        // Five of the requests are admitted before they are dropped.
+        passes.truncate(5);
+        drop(waiting);
+        drop(passes);
+        assert!(gate.lock().queues.is_empty());
+    }
+}

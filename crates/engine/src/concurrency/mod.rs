@@ -1,0 +1,248 @@
+//! Decides how many calls run at once. A call needs a [`Turn`]: one of its command's `--parallelism`, and then one of its
+//! target's limit, which adapts to the service.
+
+mod gate;
+mod limit;
+mod requester;
+#[cfg(test)]
+mod simulation;
+
+pub(crate) use gate::Gate;
+pub(crate) use limit::Outcome;
+pub use requester::Requester;
+
+use crate::rate::Share;
+use formwork_core_model::group::is_group;
+use formwork_core_model::{IntentKind, OperationErrorCode, ProjectId, TargetName, TypeName};
+use formwork_plugin::ResourcePlugin;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{self, FuturesUnordered, StreamExt as _};
+use gate::Pass;
+use limit::Bounds;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
+
+/// The most reads that any target gets at once.
+pub(crate) const MAX_READS: usize = Bounds::PROVIDER_READS.max as usize;
+/// The number of targets that one batch of queries works on at once.
+const TARGETS_AT_ONCE: usize = 8;
+/// The time after which an unused limit starts afresh, as an idle TCP connection does. It also bounds the table.
+const FORGET_AFTER: Duration = Duration::from_secs(60);
+
+/// The purpose of a call. Latencies are compared only among calls with the same type and purpose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Purpose {
+    Read,
+    List,
+    Import,
+    Poll,
+    /// A provider's plan of a change.
+    Question,
+    Write(IntentKind),
+}
+
+/// The calls that share a limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Class {
+    Reads,
+    /// Questions mostly need the processor. Their queue says nothing about the service.
+    Questions,
+    Writes,
+}
+
+impl Purpose {
+    fn class(self) -> Class {
+        match self {
+            Self::Read | Self::List | Self::Import | Self::Poll => Class::Reads,
+            Self::Question => Class::Questions,
+            Self::Write(_) => Class::Writes,
+        }
+    }
+}
+
+impl Outcome {
+    /// The outcome of a call that failed, with the protocol's code if it has one.
+    pub(crate) fn of_failure(code: Option<OperationErrorCode>) -> Self {
+        if code == Some(OperationErrorCode::Throttling) { Self::Throttled } else { Self::Failed }
+    }
+}
+
+/// The place and the kind of a call.
+#[derive(Clone, Copy)]
+pub(crate) struct Subject<'a> {
+    pub(crate) plugin: &'a dyn ResourcePlugin,
+    pub(crate) project: &'a ProjectId,
+    pub(crate) target: &'a TargetName,
+    pub(crate) type_name: &'a TypeName,
+    pub(crate) purpose: Purpose,
+}
+
+/// The limits of all targets, shared by all commands.
+#[derive(Debug, Default)]
+pub(crate) struct Gates(Mutex<Table>);
+
+#[derive(Debug, Default)]
+struct Table {
+    targets: BTreeMap<(ProjectId, TargetName), Vec<Entry>>,
+    swept_at: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    /// A module call uses the target of another plugin.
+    namespace: String,
+    class: Class,
+    gate: Arc<Gate>,
+}
+
+/// A request for a turn.
+pub(crate) struct TurnRequest {
+    pub(crate) gate: Arc<Gate>,
+    requester: Requester,
+    share: Share,
+    kind: (TypeName, Purpose),
+    /// Whether the call makes calls of its own, as many at once as its command allows.
+    is_exclusive: bool,
+}
+
+impl TurnRequest {
+    /// Waits for the turn. The first poll takes a place in the queue.
+    pub(crate) async fn granted(self) -> Turn {
+        let of_command = self.requester.acquire(self.is_exclusive).await;
+        let pass = self.gate.enter(self.requester.id(), self.share).await;
+        Turn { pass, kind: Some(self.kind), _of_command: of_command }
+    }
+}
+
+/// The right to have one call in flight, until it is dropped. The default is that of a call which no limit counts.
+#[derive(Debug, Default)]
+pub(crate) struct Turn {
+    pass: Option<Pass>,
+    /// `None` once the call is sent.
+    kind: Option<(TypeName, Purpose)>,
+    _of_command: Option<OwnedSemaphorePermit>,
+}
+
+impl Turn {
+    /// Starts to measure the call's latency. The time before this was spent in Formwork's own queues.
+    pub(crate) fn sent(&mut self) {
+        if let (Some(pass), Some(kind)) = (&mut self.pass, self.kind.take()) {
+            pass.sent(kind);
+        }
+    }
+
+    pub(crate) fn is_sent(&self) -> bool {
+        self.kind.is_none()
+    }
+
+    /// Ends the turn, and adjusts the limit by the call's outcome and latency.
+    pub(crate) fn end(mut self, outcome: Outcome) {
+        if let Some(pass) = &mut self.pass {
+            pass.outcome = outcome;
+        }
+    }
+}
+
+impl Gates {
+    /// Prepares the request for a call's turn.
+    pub(crate) fn request(&self, subject: Subject<'_>, requester: Requester, share: Share) -> TurnRequest {
+        let Subject { plugin, type_name, purpose, .. } = subject;
+        let gate = self.gate(subject);
+        let parallelism = requester.parallelism();
+        if let Some(calls) = parallelism {
+            gate.start_at(calls.get().into());
+        }
+        let is_exclusive = parallelism.is_some() && is_group(type_name, plugin.abilities(type_name));
+        TurnRequest { gate, requester, share, kind: (type_name.clone(), purpose), is_exclusive }
+    }
+
+    /// Makes a query for each item, with as many under way for each target as its limit can use. The others are not built
+    /// yet, so they take no memory.
+    pub(crate) fn query_all<'a, Item, Query>(
+        &'a self,
+        project: &'a ProjectId,
+        items: BTreeMap<TargetName, Vec<Item>>,
+        query: &'a (impl Fn(Item) -> Query + Sync),
+    ) -> BoxFuture<'a, Vec<Query::Output>>
+    where
+        Item: Send + 'a,
+        Query: Future + Send + 'a,
+        Query::Output: Send + 'a,
+    {
+        let mut batches: Vec<BoxFuture<'a, Vec<Query::Output>>> = Vec::new();
+        for (target, items) in items {
+            batches.push(Box::pin(async move {
+                let key = (project.clone(), target);
+                let mut answers = Vec::with_capacity(items.len());
+                let mut under_way = FuturesUnordered::new();
+                for item in items {
+                    while under_way.len() >= self.window(&key) {
+                        answers.extend(under_way.next().await);
+                    }
+                    under_way.push(query(item));
+                }
+                while let Some(answer) = under_way.next().await {
+                    answers.push(answer);
+                }
+                answers
+            }));
+        }
+        Box::pin(stream::iter(batches).buffer_unordered(TARGETS_AT_ONCE).concat())
+    }
+
+    /// The number of queries to keep under way for a target.
+    fn window(&self, key: &(ProjectId, TargetName)) -> usize {
+        let asked_for = Requester::current().parallelism().map_or(0, |calls| u32::from(calls.get()));
+        let mut window = asked_for.clamp(Bounds::PLUGIN_READS.initial, Bounds::PLUGIN_READS.max);
+        for entry in self.lock().targets.get(key).into_iter().flatten() {
+            if entry.class != Class::Writes {
+                window = window.max(entry.gate.limit());
+            }
+        }
+        window as usize
+    }
+
+    fn gate(&self, subject: Subject<'_>) -> Arc<Gate> {
+        let namespace = subject.plugin.namespace();
+        let class = subject.purpose.class();
+        let mut table = self.lock();
+        table.sweep(Instant::now());
+        let entries = table.targets.entry((subject.project.clone(), subject.target.clone())).or_default();
+        if let Some(entry) = entries.iter().find(|entry| entry.class == class && entry.namespace == namespace)
+        {
+            return Arc::clone(&entry.gate);
+        }
+        let runs_provider = subject.plugin.provider_version().is_some();
+        let bounds = match class {
+            Class::Writes if runs_provider => Bounds::PROVIDER_WRITES,
+            Class::Writes => Bounds::PLUGIN_WRITES,
+            Class::Reads | Class::Questions if runs_provider => Bounds::PROVIDER_READS,
+            Class::Reads | Class::Questions => Bounds::PLUGIN_READS,
+        };
+        let gate = Arc::new(Gate::new(bounds));
+        entries.push(Entry { namespace: namespace.to_owned(), class, gate: Arc::clone(&gate) });
+        gate
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Table> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Table {
+    /// Forgets the limits that nobody has used for a while.
+    fn sweep(&mut self, now: Instant) {
+        if self.swept_at.is_some_and(|at| now.duration_since(at) < FORGET_AFTER / 4) {
+            return;
+        }
+        self.swept_at = Some(now);
+        self.targets.retain(|_, entries| {
+            entries
+                .retain(|entry| Arc::strong_count(&entry.gate) > 1 || entry.gate.unused_for() < FORGET_AFTER);
+            !entries.is_empty()
+        });
+    }
+}

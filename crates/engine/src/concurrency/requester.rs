@@ -1,0 +1,96 @@
+//! The command for which a task makes calls.
+//!
+//! It is a value of the task, so that it holds for every call of a request, whichever stage or guard makes it.
+
+use formwork_core_model::{Json, Secret, SecretSlots, SlotId};
+use std::num::NonZeroU16;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// The slot in which an operation stores its `parallelism`, so that it still holds after a crash.
+const SLOT: &str = "$parallelism";
+
+static NEXT_ID: AtomicU64 = AtomicU64::new(1);
+
+tokio::task_local! {
+    static CURRENT: Requester;
+}
+
+/// A request or an operation. Requesters share a target's limit evenly. The default stands for all other work.
+#[derive(Clone, Debug, Default)]
+pub struct Requester {
+    id: u64,
+    bound: Option<Bound>,
+}
+
+#[derive(Clone, Debug)]
+struct Bound {
+    parallelism: NonZeroU16,
+    turns: Arc<Semaphore>,
+    /// The number of permits of `turns`.
+    size: u16,
+}
+
+impl Bound {
+    fn new(parallelism: NonZeroU16, size: u16) -> Self {
+        Self { parallelism, turns: Arc::new(Semaphore::new(size.into())), size }
+    }
+}
+
+impl Requester {
+    /// A new requester that has at most `parallelism` calls in flight.
+    pub fn new(parallelism: Option<NonZeroU16>) -> Self {
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
+        Self { id, bound: parallelism.map(|calls| Bound::new(calls, calls.get())) }
+    }
+
+    /// The requester of this task.
+    pub fn current() -> Self {
+        CURRENT.try_with(Clone::clone).unwrap_or_default()
+    }
+
+    /// Runs a future as this requester. An operation that it begins inherits the `parallelism`.
+    pub fn scope<F: Future>(self, future: F) -> impl Future<Output = F::Output> {
+        CURRENT.scope(self, future)
+    }
+
+    /// Waits until this task's requester may make another call. Hold the result during the call, and no longer.
+    pub async fn turn() -> Option<OwnedSemaphorePermit> {
+        Self::current().acquire(false).await
+    }
+
+    /// Waits for one of the turns, or for all of them.
+    pub(crate) async fn acquire(&self, all: bool) -> Option<OwnedSemaphorePermit> {
+        let bound = self.bound.as_ref()?;
+        let count = if all { bound.size } else { 1 };
+        // The semaphore is never closed.
+        Arc::clone(&bound.turns).acquire_many_owned(count.into()).await.ok()
+    }
+
+    /// The requester for work that holds a turn already. Its calls share that turn, since waiting for another could
+    /// deadlock.
+    pub(crate) fn within_turn(&self) -> Self {
+        Self { id: self.id, bound: self.parallelism().map(|calls| Bound::new(calls, 1)) }
+    }
+
+    pub(super) fn id(&self) -> u64 {
+        self.id
+    }
+
+    pub(crate) fn parallelism(&self) -> Option<NonZeroU16> {
+        self.bound.as_ref().map(|bound| bound.parallelism)
+    }
+
+    /// The slots to store with an operation of this requester.
+    pub(crate) fn to_slots(&self) -> SecretSlots {
+        let slot = |calls: NonZeroU16| (SlotId::from(SLOT), Secret::new(Json::from(calls.get())));
+        self.parallelism().map(slot).into_iter().collect()
+    }
+
+    /// The requester of a recovered operation. Its slot is removed, because it is no secret.
+    pub(crate) fn take_from(slots: &mut SecretSlots) -> Self {
+        let stored = slots.remove(&SlotId::from(SLOT)).and_then(|slot| slot.expose().as_u64());
+        Self::new(stored.and_then(|calls| NonZeroU16::new(u16::try_from(calls).ok()?)))
+    }
+}
