@@ -2,6 +2,7 @@
 
 mod cancel;
 mod common;
+mod concurrency;
 mod discover;
 mod faults;
 mod operations;

@@ -49,6 +49,7 @@ pub(crate) mod named_environments;
 mod opinions;
 mod overlaps;
 mod overwriting;
+mod parallelism;
 mod patches;
 mod places;
 mod plan_files;
