@@ -1,5 +1,6 @@
 //! What the host knows of the plugin without starting it. The Pkl classes are in `@formae/terraform.pkl`.
 
+use super::proxy::Lifetime;
 use super::runner::{Runner, Surroundings};
 use super::{ABOUT, TYPE};
 use formwork_forma_model::extract::{ConfigDescriptor, ResourceDescriptor};
@@ -37,7 +38,7 @@ pub fn files() -> Vec<(String, String)> {
 
 /// What the plugin's process announces, and the optional calls that it answers.
 pub fn announcement() -> (Announcement, Description) {
-    let plugin = Runner::new(Surroundings::default(), None);
+    let plugin = Runner::new(Surroundings::default(), None, Lifetime::default());
     (Announcement::of(&plugin, ABOUT.name, ABOUT.version), Description::of(&plugin))
 }
 

@@ -1,5 +1,4 @@
-//! Plans that change nothing. The state has all that `show` would print for them, and every run of the program starts its
-//! providers again, which takes seconds with a large one.
+//! Plans that change nothing. The state has all that `show` would print for them, which saves a run.
 
 use formwork_model::Json;
 use serde_json::{Map, json};

@@ -9,6 +9,8 @@ use super::LONGEST_RUN;
 use super::call::Call;
 use super::changes;
 use super::journal::{Journal, Lock, Record};
+use super::program::Invocation;
+use super::proxy::Sharing;
 use super::root::{Module, Root};
 use super::runner::{QUIET, Runner, Subject};
 use super::stored::Stored;
@@ -156,7 +158,7 @@ impl Runner {
         let earlier = earlier.filter(|it| it.stored.run == stored.run);
         continues.extend(earlier.into_iter().flat_map(|it| it.continues).take(MOST_CONTINUED));
         let adopted = self.adopted(&request, &stored)?;
-        let mut subject = self.subject(stored, request.config).await?;
+        let mut subject = self.subject(stored, request.config, Sharing::Alone).await?;
         subject.adopted = adopted;
         let mut job = match request.declared {
             Some((properties, secret)) => {
@@ -266,6 +268,7 @@ impl Runner {
         } else {
             Err(Failure::rejected("the command ended before the module's run began, so nothing was touched"))
         };
+        self.0.proxies.renew();
         let Job { id, mut record, root, workspace, call, .. } = job;
         if outcome.is_ok() {
             record.stored.clear_doubts();
@@ -298,6 +301,12 @@ impl Runner {
         let Job { id, record, root, workspace, arguments, creates, .. } = job;
         let (program, tally, workspace, creates) =
             (self.program().await?, journal.tally(id), &*workspace, &*creates);
+        // A provisioner inherits the program's variables, and a `terraform` that it ran would attach to this run's providers.
+        let proxy = if root.module.as_ref().is_some_and(|module| module.mentions(&["provisioner"])) {
+            None
+        } else {
+            Box::pin(self.0.proxies.open(root, &Sharing::Alone, journal.directory())).await
+        };
         journal.reset_tally(id, true)?;
         let interrupt = async {
             let _ = tokio::time::timeout(LONGEST_RUN, orders.wait_for(|it| *it == Order::Stop)).await;
@@ -314,8 +323,12 @@ impl Runner {
         };
         let report = {
             let note = |event: Json| lock(creates).note(&event);
-            let command = (arguments.as_slice(), Some(tally.as_path()));
-            let mut run = std::pin::pin!(program.run(workspace, command, note, interrupt));
+            let invocation = Invocation {
+                arguments: arguments.as_slice(),
+                tally: Some(tally.as_path()),
+                proxy: proxy.as_ref(),
+            };
+            let mut run = std::pin::pin!(program.run(workspace, invocation, note, interrupt));
             let mut is_behind = false;
             loop {
                 tokio::select! {
@@ -329,6 +342,9 @@ impl Runner {
                 }
             }
         };
+        if let Some(proxy) = proxy {
+            proxy.close(report.is_orderly).await;
+        }
         if report.is_orderly && workspace.state().is_some() {
             lock(creates).note_orderly_end();
         }
@@ -382,11 +398,8 @@ impl Runner {
         let message = match (&record.outcome, record.operation) {
             (Some(Ok(())), Operation::Delete) => return ProgressResult::deleted(id.clone()),
             (Some(Ok(())), operation) => {
-                return ProgressResult::success(
-                    operation,
-                    id.clone(),
-                    record.stored.response(&self.0.providers),
-                );
+                let properties = self.marked(&record.stored, record.stored.response(&self.0.providers));
+                return ProgressResult::success(operation, id.clone(), properties);
             }
             (Some(Err(message)), _) => message.as_str(),
             (None, _) => "the module's run was killed",

@@ -1,7 +1,7 @@
 //! Runs Terraform modules with the user's `tofu` or `terraform`. See `plugins/terraform/ARCHITECTURE.md`.
 //!
 //! A call is one resource, whose private bytes hold the module's state. Each question or change gets a `workspace` with a
-//! `root` module that calls the installed one, in which the `program` runs.
+//! `root` module that calls the installed one, in which the `program` runs. It reaches its providers through a `proxy`.
 //!
 //! **Architecture invariant:** a create or update applies a saved plan, and only one whose every change Formwork's own
 //! plan showed.
@@ -15,13 +15,16 @@ mod idle;
 mod jobs;
 mod journal;
 pub mod manifest;
+mod outside;
 mod plugin;
 mod program;
 mod providers;
+mod proxy;
 mod root;
 mod runner;
 mod stored;
 mod unsaved;
+mod watchdog;
 mod workspace;
 
 pub use adoption::instance_of_call;
@@ -46,7 +49,8 @@ pub fn serve() -> ExitCode {
         eprintln!("ERROR the host did not say where modules and providers are installed");
         return ExitCode::FAILURE;
     };
-    let plugin = runner::Runner::new(surroundings, std::env::var_os("FORMWORK_TERRAFORM"));
+    let program = std::env::var_os("FORMWORK_TERRAFORM");
+    let plugin = runner::Runner::new(surroundings, program, proxy::Lifetime::default());
     formwork_plugin::run_with(ABOUT, ServeOptions::default().with_finish_within(LONGEST_RUN), plugin)
 }
 

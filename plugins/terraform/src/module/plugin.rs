@@ -4,10 +4,12 @@ use super::call::Call;
 use super::changes::{self, Change};
 use super::jobs::Request;
 use super::journal::Journal;
+use super::proxy::{self, Sharing};
 use super::runner::{LONGEST_CALL, Runner};
 use super::stored::Stored;
 use super::{LONGEST_RUN, TYPE, identity, workspace};
 use crate::failure::Failure;
+use crate::provider::orphans;
 use async_trait::async_trait;
 use formwork_model::module_call::{NAMESPACE, PLANNED, UNSAVED};
 use formwork_model::{
@@ -43,7 +45,9 @@ impl Runner {
         let call = Call::new(request.properties.expose(), &request.unknown_paths, &request.secret_paths);
         let stored =
             request.native_id.as_ref().map(|id| self.latest(id, request.private.as_ref())).transpose()?;
-        let subject = self.subject(stored.unwrap_or_else(Stored::new), &request.target_config).await?;
+        let subject = self
+            .subject(stored.unwrap_or_else(Stored::new), &request.target_config, Sharing::of(context))
+            .await?;
         let planned = self.plan(&subject, &call, context.operation.is_some()).await?;
         let mut all = match (&request.native_id, &subject.stored.call) {
             (None, _) => vec![Change::new(Path::of([PLANNED]), Json::Null, true.into())],
@@ -70,12 +74,17 @@ impl Runner {
     }
 
     /// A call's state after its objects were read. Its secret outputs need no read: they change only with an apply.
-    async fn read_call(&self, request: &ReadRequest, private: Option<&Private>) -> Result<Stored, Failure> {
+    async fn read_call(
+        &self,
+        context: &CallContext,
+        request: &ReadRequest,
+        private: Option<&Private>,
+    ) -> Result<Stored, Failure> {
         let stored = self.latest(&request.native_id, private)?;
         if !request.redact_sensitive {
             return Ok(stored);
         }
-        let mut subject = self.subject(stored, &request.target_config).await?;
+        let mut subject = self.subject(stored, &request.target_config, Sharing::of(context)).await?;
         self.refresh(&mut subject).await?;
         Ok(subject.stored)
     }
@@ -184,19 +193,20 @@ impl ResourcePlugin for Runner {
 
     async fn read_with_private(
         &self,
-        _: &CallContext,
+        context: &CallContext,
         request: ReadRequest,
         private: Option<Private>,
     ) -> Answer<WithPrivate<ReadResult>> {
-        let found = self.read_call(&request, private.as_ref()).await;
+        let found = self.read_call(context, &request, private.as_ref()).await;
         let ReadRequest { resource_type, native_id, redact_sensitive, .. } = request;
         Ok(match found {
             Ok(stored) => {
-                let mut properties = if redact_sensitive {
+                let properties = if redact_sensitive {
                     stored.response(&self.0.providers)
                 } else {
                     stored.properties(&self.0.providers, true)
                 };
+                let mut properties = self.marked(&stored, properties);
                 // A run that still goes on will save its objects.
                 if let Some(members) = properties.as_object_mut().filter(|it| it.contains_key(UNSAVED))
                     && matches!(self.journal().and_then(|it| it.try_lock(&native_id)), Ok(None))
@@ -231,7 +241,7 @@ impl ResourcePlugin for Runner {
         Ok(identity::identify(&request.resources))
     }
 
-    async fn import(&self, _: &CallContext, request: ImportRequest) -> Answer<Option<Imported>> {
+    async fn import(&self, context: &CallContext, request: ImportRequest) -> Answer<Option<Imported>> {
         let (id, found) = match &request.source {
             ImportSource::Known { native_id, private } => {
                 (native_id.clone(), Some((self.latest(native_id, private.as_ref())?, Vec::new())))
@@ -239,7 +249,7 @@ impl ResourcePlugin for Runner {
             ImportSource::TerraformState(instance) => {
                 let instance = instance.expose();
                 let id = id_for(&format!("{} {}", instance["lineage"], instance["address"]));
-                (id, self.adopt(instance, &request.target_config).await?)
+                (id, self.adopt(instance, &request.target_config, Sharing::of(context)).await?)
             }
             _ => {
                 return Err(Failure::rejected(
@@ -249,8 +259,8 @@ impl ResourcePlugin for Runner {
             }
         };
         Ok(found.map(|(stored, warnings)| {
-            let mut imported =
-                Imported::new(id, stored.properties(&self.0.providers, false), Some(stored.private()));
+            let properties = self.marked(&stored, stored.properties(&self.0.providers, false));
+            let mut imported = Imported::new(id, properties, Some(stored.private()));
             imported.warnings.extend(warnings);
             imported
         }))
@@ -258,6 +268,7 @@ impl ResourcePlugin for Runner {
 
     async fn attach_receipts(&self, given: Receipts) -> Answer<()> {
         workspace::sweep(&given.directory);
+        orphans::end_all(&proxy::records(&given.directory)).await;
         self.0.journal.get_or_init(|| Journal::new(given.directory, given.key));
         Ok(())
     }
@@ -274,6 +285,6 @@ impl ResourcePlugin for Runner {
 
     async fn shut_down(&self) {
         self.0.jobs.finish().await;
-        self.0.providers.shut_down().await;
+        tokio::join!(self.0.proxies.shut_down(), self.0.providers.shut_down());
     }
 }

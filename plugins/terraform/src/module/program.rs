@@ -1,6 +1,8 @@
 //! Finds and runs `tofu` or `terraform`.
 
 use super::providers::HOSTS;
+use super::proxy::Proxy;
+use super::watchdog::Watchdog;
 use super::workspace::Workspace;
 use super::{CALL, inner_address};
 use crate::failure::Failure;
@@ -13,7 +15,7 @@ use std::io;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::process::{ChildStdout, Command};
 
 /// The most that a run may print, in bytes.
@@ -28,8 +30,6 @@ const MOST_DIAGNOSTICS: usize = 200;
 const PROVIDER_DIED: [&str; 3] = ["Plugin did not respond", "Plugin error", "Request cancelled"];
 /// How long an interrupted run may take to save its state and stop.
 const STOP_GRACE: Duration = Duration::from_secs(120);
-/// A shell command that ends its process group when its input ends without a line: when this process dies or drops the run.
-const WATCHDOG: &str = "read -r _ || kill -s KILL 0";
 /// A shell command that passes the program's lines on, and writes the [tally](super::journal) to the file `$1`.
 const RELAY: &str = r#"trap '' PIPE
 while IFS= read -r line; do
@@ -43,6 +43,16 @@ pub(super) struct Program {
     path: OsString,
     /// The registry that it takes providers without a host from.
     pub(super) host: &'static str,
+}
+
+/// One command of the program.
+#[derive(Clone, Copy)]
+pub(super) struct Invocation<'a> {
+    pub(super) arguments: &'a [&'a str],
+    /// The file in which the changes that it begins are counted.
+    pub(super) tally: Option<&'a Path>,
+    /// The providers that it attaches to. Without a proxy it starts them.
+    pub(super) proxy: Option<&'a Proxy>,
 }
 
 /// How a run ended. Its messages are as the program printed them, with any secrets.
@@ -123,7 +133,7 @@ impl Program {
     pub(super) async fn run(
         &self,
         workspace: &Workspace,
-        (arguments, tally): (&[&str], Option<&Path>),
+        invocation: Invocation<'_>,
         mut on_document: impl FnMut(Json) + Send,
         interrupt: impl Future<Output = ()> + Send,
     ) -> Report {
@@ -142,8 +152,9 @@ impl Program {
             }
         };
         let name = self.path.to_string_lossy();
-        match self.supervise(workspace, (arguments, tally), on_line, interrupt).await {
+        match self.supervise(workspace, invocation, on_line, interrupt).await {
             Ok((status, printed)) => {
+                has_lost_provider |= invocation.proxy.is_some_and(Proxy::has_failed);
                 // A Go program that panics exits with 2, and one that notices it with 11.
                 report.is_orderly = matches!(status.code(), Some(0 | 1)) && !has_lost_provider;
                 if !status.success() && report.errors.is_empty() {
@@ -158,24 +169,24 @@ impl Program {
     async fn supervise(
         &self,
         workspace: &Workspace,
-        (arguments, tally): (&[&str], Option<&Path>),
+        invocation: Invocation<'_>,
         mut on_line: impl FnMut(&[u8]) + Send,
         interrupt: impl Future<Output = ()> + Send,
     ) -> io::Result<(ExitStatus, String)> {
-        let mut watchdog = Command::new("/bin/sh");
-        watchdog.args(["-c", WATCHDOG]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        let mut watchdog = watchdog.process_group(0).spawn()?;
-        let group = watchdog.id().and_then(|id| i32::try_from(id).ok()).ok_or(io::ErrorKind::NotFound)?;
+        let watchdog = Watchdog::start()?;
         let mut directory = OsString::from("-chdir=");
         directory.push(workspace.path());
         let mut command = Command::new(&self.path);
-        command.arg(directory).args(arguments).current_dir(&workspace.working_directory);
-        command.env_clear().envs(workspace.environment.iter().cloned()).process_group(group);
+        command.arg(directory).args(invocation.arguments).current_dir(&workspace.working_directory);
+        command.env_clear().envs(workspace.environment.iter().cloned()).process_group(watchdog.group);
+        if let Some(proxy) = invocation.proxy {
+            command.env("TF_REATTACH_PROVIDERS", &proxy.reattach);
+        }
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let id = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
         let (stdout, mut stderr) =
             child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
-        let stdout = match tally {
+        let stdout = match invocation.tally {
             Some(tally) => relayed(stdout, tally)?,
             None => stdout,
         };
@@ -206,10 +217,11 @@ impl Program {
             () = stop => return Err(io::Error::other("it did not stop when it was asked to, and was killed")),
         };
         // A program that was killed leaves its providers behind. Otherwise, what a provisioner started may go on.
-        if let Some(mut input) = watchdog.stdin.take().filter(|_| matches!(status.code(), Some(0 | 1))) {
-            let _ = input.write_all(b"\n").await;
+        if matches!(status.code(), Some(0 | 1)) {
+            watchdog.release().await;
+        } else {
+            watchdog.kill().await;
         }
-        let _ = watchdog.wait().await;
         Ok((status, printed))
     }
 }

@@ -1,5 +1,6 @@
 //! The installed providers, and the targets that configure them.
 
+use super::proxy::Schemas;
 use crate::Bridge;
 use crate::bridge::private_files;
 use crate::calls::Target;
@@ -22,6 +23,7 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use tokio::sync::OnceCell;
 
 /// The registries that serve the same providers: OpenTofu's default, then Terraform's.
 pub(super) const HOSTS: [&str; 2] = ["registry.opentofu.org", "registry.terraform.io"];
@@ -76,6 +78,8 @@ pub(super) struct Provider {
     pub(super) environment: Vec<(OsString, OsString)>,
     /// Its configuration.
     pub(super) block: Arc<Block>,
+    /// Its schema as the program reads it, once a run has needed that.
+    pub(super) schemas: OnceCell<Schemas>,
     installation: Mutex<Installation>,
     types: Mutex<HashMap<String, Option<Arc<Block>>>>,
     /// Opened when a target's scope is first needed.
@@ -190,6 +194,7 @@ impl Providers {
                 .map(|(name, value)| (name.into(), value.into()))
                 .collect(),
             installation: Mutex::new(offered.program.clone()),
+            schemas: OnceCell::new(),
             types: Mutex::default(),
             bridge: Mutex::default(),
         });

@@ -2,6 +2,7 @@
 
 use super::call::{Call, is_identifier, text};
 use super::manifest::{FILES, FORMAT, MANIFEST_FILE, Manifest};
+use super::outside::is_in_name;
 use super::providers::{Configured, HOSTS, Provider, Providers, short};
 use super::stored::Stored;
 use super::{CALL, workspace};
@@ -11,9 +12,9 @@ use crate::secrets::Secrets;
 use crate::value::Value;
 use formwork_model::Json;
 use serde_json::{Map, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The start of the name of a root output with the value of one of the module's.
 pub(super) const VALUE: &str = "value_";
@@ -25,6 +26,14 @@ pub(super) struct Module {
     pub(super) checksum: String,
     pub(super) files: PathBuf,
     pub(super) manifest: Manifest,
+    pub(super) sources: OnceLock<Vec<Source>>,
+}
+
+/// A configuration file of a module, or of one that it calls.
+pub(super) struct Source {
+    pub(super) directory: PathBuf,
+    pub(super) name: String,
+    pub(super) text: String,
 }
 
 impl Module {
@@ -41,18 +50,33 @@ impl Module {
                 call.properties["source"].as_str().unwrap_or_default()
             ))
         })?;
-        Ok(Self { checksum, files: directory.join(FILES), manifest })
+        Ok(Self { checksum, files: directory.join(FILES), manifest, sources: OnceLock::new() })
+    }
+
+    /// Its configuration files, and those of the modules that it calls.
+    pub(super) fn sources(&self) -> &[Source] {
+        self.sources.get_or_init(|| {
+            let called = self.manifest.calls.iter().map(|call| &call.directory);
+            let directories: BTreeSet<&String> = called.chain([&self.manifest.directory]).collect();
+            let mut sources = Vec::new();
+            for directory in directories.into_iter().map(|directory| self.files.join(directory)) {
+                for entry in std::fs::read_dir(&directory).into_iter().flatten().flatten() {
+                    let name = entry.file_name().to_string_lossy().into_owned();
+                    if workspace::is_configuration(&name)
+                        && let Ok(bytes) = std::fs::read(entry.path())
+                    {
+                        let text = String::from_utf8_lossy(&bytes).into_owned();
+                        sources.push(Source { directory: directory.clone(), name, text });
+                    }
+                }
+            }
+            sources
+        })
     }
 
     /// Whether its configuration, or that of a module that it calls, has one of these words.
     pub(super) fn mentions(&self, words: &[&str]) -> bool {
-        let directories =
-            self.manifest.calls.iter().map(|it| &it.directory).chain([&self.manifest.directory]);
-        let entries =
-            directories.filter_map(|it| std::fs::read_dir(self.files.join(it)).ok()).flatten().flatten();
-        let files = entries.filter(|entry| workspace::is_configuration(&entry.file_name().to_string_lossy()));
-        let mut texts = files.filter_map(|entry| std::fs::read_to_string(entry.path()).ok());
-        texts.any(|source| words.iter().any(|word| source.contains(word)))
+        self.sources().iter().any(|source| words.iter().any(|word| source.text.contains(word)))
     }
 
     /// The relative path of its files, from the root module and from where providers run.
@@ -96,6 +120,13 @@ pub(super) struct Needed {
     blocks: BTreeMap<Option<String>, Json>,
 }
 
+impl Needed {
+    /// The text of its `provider` block, unless it has several.
+    pub(super) fn sole_configuration(&self) -> Option<String> {
+        if self.blocks.len() == 1 { self.blocks.values().next().map(Json::to_string) } else { None }
+    }
+}
+
 /// Everything that is written for one run.
 pub(super) struct Root {
     pub(super) module: Option<Module>,
@@ -105,6 +136,8 @@ pub(super) struct Root {
     /// The secrets of the targets, the inputs and the state.
     pub(super) secrets: Secrets,
     pub(super) configuration: Json,
+    /// The types of the state's resources.
+    stored_types: HashSet<String>,
 }
 
 /// What a root module is made from.
@@ -132,6 +165,7 @@ impl Root {
             directory: working_directory(parts.directory, parts.targets),
             secrets: parts.stored.secrets(parts.providers),
             configuration: json!({}),
+            stored_types: parts.stored.types(),
         };
         for secret in parts.targets.iter().flat_map(|it| it.target.secrets.texts()) {
             root.secrets.add(secret);
@@ -221,6 +255,16 @@ impl Root {
         let needed = &mut self.providers[at];
         needed.blocks.insert(alias.map(str::to_owned), body.into());
         Ok(needed.name.clone())
+    }
+
+    /// The words of the module and the types of the state, which include every type that the run can need.
+    pub(super) fn words(&self) -> HashSet<String> {
+        let sources = self.module.iter().flat_map(Module::sources);
+        let written: HashSet<&str> =
+            sources.flat_map(|source| source.text.split(|character| !is_in_name(character))).collect();
+        let mut words = self.stored_types.clone();
+        words.extend(written.into_iter().map(str::to_owned));
+        words
     }
 
     /// A state with the providers' addresses of this run. The other program, or another version of the module, may have

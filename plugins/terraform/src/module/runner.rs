@@ -5,8 +5,10 @@ use super::changes::{self, Change};
 use super::idle::{self, Activity};
 use super::jobs::Jobs;
 use super::journal::Journal;
-use super::program::Program;
+use super::outside;
+use super::program::{Invocation, Program, Report};
 use super::providers::{Configured, Offered, Providers, key, short};
+use super::proxy::{Lifetime, Proxies, Sharing};
 use super::root::{Module, Parts, Root, working_directory};
 use super::stored::{Output, Stored};
 use super::workspace::{PLAN, Workspace};
@@ -19,8 +21,9 @@ use formwork_model::{Json, NativeId, Secret, canonical_bytes, sha256_hex};
 use formwork_plugin::{HostPaths, Private};
 use serde::Deserialize;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
@@ -28,8 +31,12 @@ use tokio::sync::{OnceCell, Semaphore};
 
 /// How long a read or a plan may take.
 pub(super) const LONGEST_CALL: Duration = Duration::from_secs(600);
-/// How many reads and plans run at once. Each starts its own providers.
-const PARALLEL: usize = 4;
+/// The bounds of how many reads and plans run at once; between them it is one for each processor. A run also waits for its
+/// service, and takes about 100 MB, or a gigabyte with large providers of its own.
+const FEWEST_TURNS: usize = 4;
+const MOST_TURNS: usize = 8;
+/// The property that marks a call whose plan follows from its declaration and its objects alone.
+const SELF_CONTAINED: &str = "$selfContained";
 /// How many plans are kept for their applies, and for how long.
 const KEPT_PLANS: usize = 32;
 const KEPT_FOR: Duration = Duration::from_secs(600);
@@ -56,10 +63,13 @@ pub(super) struct Shared {
     pub(super) providers: Providers,
     pub(super) journal: OnceLock<Journal>,
     pub(super) jobs: Jobs,
+    pub(super) proxies: Proxies,
     chosen_program: Option<OsString>,
     program: OnceCell<Program>,
     turns: Semaphore,
     plans: Mutex<Vec<(String, Instant, Arc<Planned>)>>,
+    /// Whether each module is self-contained, by checksum.
+    self_contained: Mutex<HashMap<String, bool>>,
 }
 
 /// A plan of the program.
@@ -79,6 +89,7 @@ pub(super) struct Subject {
     pub(super) stored: Stored,
     pub(super) targets: Vec<Configured>,
     config: Secret<Json>,
+    sharing: Sharing,
     /// The ids of the unsaved objects to import, by address.
     pub(super) adopted: BTreeMap<String, String>,
 }
@@ -99,17 +110,24 @@ fn check_plan(plan: &Json, root: &Root) -> Result<(), Failure> {
 }
 
 impl Runner {
-    pub(super) fn new(surroundings: Surroundings, chosen_program: Option<OsString>) -> Self {
+    pub(super) fn new(
+        surroundings: Surroundings,
+        chosen_program: Option<OsString>,
+        lifetime: Lifetime,
+    ) -> Self {
+        let processors = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         Self(Arc::new(Shared {
             modules: surroundings.modules,
             directory: surroundings.directory.unwrap_or_else(|| "/".into()),
             providers: Providers::new(surroundings.providers),
             journal: OnceLock::new(),
             jobs: Jobs::default(),
+            proxies: Proxies::new(lifetime),
             chosen_program,
             program: OnceCell::new(),
-            turns: Semaphore::new(PARALLEL),
+            turns: Semaphore::new(processors.clamp(FEWEST_TURNS, MOST_TURNS)),
             plans: Mutex::default(),
+            self_contained: Mutex::default(),
         }))
     }
 
@@ -137,11 +155,31 @@ impl Runner {
         }
     }
 
+    /// A call's properties, with the mark by which a plan may skip it if its module is self-contained.
+    pub(super) fn marked(&self, stored: &Stored, mut properties: Json) -> Json {
+        if stored.call.as_ref().and_then(|call| self.is_self_contained(call)) == Some(true) {
+            properties[SELF_CONTAINED] = true.into();
+        }
+        properties
+    }
+
+    /// Whether a call's module is self-contained; `None` if it is not installed.
+    fn is_self_contained(&self, call: &Call) -> Option<bool> {
+        let checksum = call.checksum().ok()?;
+        if let Some(known) = lock(&self.0.self_contained).get(checksum) {
+            return Some(*known);
+        }
+        let found = outside::is_self_contained(&Module::open(&self.0.modules, call).ok()?);
+        lock(&self.0.self_contained).insert(checksum.to_owned(), found);
+        Some(found)
+    }
+
     /// Reads a call's target, and checks that each part of it still leads to its objects.
     pub(super) async fn subject(
         &self,
         mut stored: Stored,
         config: &Secret<Json>,
+        sharing: Sharing,
     ) -> Result<Subject, Failure> {
         let targets = self.0.providers.configured(config.expose(), &self.0.directory)?;
         let used: Vec<String> =
@@ -167,7 +205,7 @@ impl Runner {
             directory.check_since(before, &stored.attributes())?;
         }
         stored.directory = Some(directory);
-        Ok(Subject { stored, targets, config: config.clone(), adopted: BTreeMap::new() })
+        Ok(Subject { stored, targets, config: config.clone(), sharing, adopted: BTreeMap::new() })
     }
 
     pub(super) async fn root(
@@ -192,17 +230,30 @@ impl Runner {
     /// Runs a command that changes no object. Passes on each document that it prints, and returns its warnings.
     async fn ask(
         &self,
+        subject: &Subject,
         root: &Root,
         workspace: &Workspace,
         arguments: &[&str],
-        on_document: impl FnMut(Json) + Send,
+        mut on_document: impl FnMut(Json) + Send,
     ) -> Result<Vec<String>, Failure> {
         let program = self.program().await?;
+        let directory = self.journal()?.directory();
         let run = async {
             let _turn = self.0.turns.acquire().await;
-            program.run(workspace, (arguments, None), on_document, std::future::pending()).await
+            let direct = Invocation { arguments, tally: None, proxy: None };
+            if let Some(proxy) = self.0.proxies.open(root, &subject.sharing, directory).await {
+                let attached = Invocation { proxy: Some(&proxy), ..direct };
+                let report = program.run(workspace, attached, &mut on_document, std::future::pending()).await;
+                let has_failed = proxy.has_failed();
+                proxy.close(report.is_orderly).await;
+                // Another run may have crashed the provider, so this one is repeated with its own.
+                if !has_failed {
+                    return report;
+                }
+            }
+            program.run(workspace, direct, &mut on_document, std::future::pending()).await
         };
-        let report = tokio::time::timeout(LONGEST_CALL, run).await.map_err(|_| {
+        let report: Report = tokio::time::timeout(LONGEST_CALL, Box::pin(run)).await.map_err(|_| {
             Failure::Broken(format!(
                 "the module's `{}` took more than {} seconds",
                 arguments[0],
@@ -232,7 +283,7 @@ impl Runner {
     async fn refresh_with(&self, subject: &mut Subject, root: &Root) -> Result<(), Failure> {
         let workspace = Workspace::new(self.journal()?.directory(), root, &subject.stored.state, &[])?;
         let arguments = [&["apply", "-refresh-only", "-auto-approve", "-backup=-"][..], &QUIET].concat();
-        self.ask(root, &workspace, &arguments, drop).await?;
+        self.ask(subject, root, &workspace, &arguments, drop).await?;
         subject.stored.state = workspace
             .state()
             .ok_or_else(|| Failure::Broken("the module's refresh left no state".to_owned()))?;
@@ -294,13 +345,16 @@ impl Runner {
         let out = format!("-out={PLAN}");
         let (arguments, mut activity) =
             ([&["plan", mode, out.as_str()][..], &QUIET].concat(), Activity::default());
-        let warnings = self.ask(&root, &workspace, &arguments, |document| activity.note(&document)).await?;
+        let warnings =
+            self.ask(subject, &root, &workspace, &arguments, |document| activity.note(&document)).await?;
         let mut plan = Json::Null;
         if activity.is_idle() {
             plan = idle::plan_of(&stored.document());
         } else {
-            self.ask(&root, &workspace, &["show", "-json", "-no-color", PLAN], |document| plan = document)
-                .await?;
+            self.ask(subject, &root, &workspace, &["show", "-json", "-no-color", PLAN], |document| {
+                plan = document
+            })
+            .await?;
         }
         check_plan(&plan, &root)?;
         let mut sent = stored.sent_secrets();
@@ -325,13 +379,14 @@ impl Runner {
         &self,
         instance: &Json,
         config: &Secret<Json>,
+        sharing: Sharing,
     ) -> Result<Option<(Stored, Vec<String>)>, Failure> {
         let call = Call::deserialize(&instance["call"]).ok().filter(|_| instance["resources"].is_array());
         let call = call.ok_or_else(|| {
             Failure::rejected("a call can be imported only with `formwork import terraform --source`")
         })?;
         let module = Module::open(&self.0.modules, &call)?;
-        let mut subject = self.subject(Stored::new(), config).await?;
+        let mut subject = self.subject(Stored::new(), config, sharing).await?;
         let mut resources = instance["resources"].clone();
         for resource in resources.as_array_mut().into_iter().flatten().filter_map(Json::as_object_mut) {
             let named = resource.get("provider").and_then(Json::as_str).and_then(ProviderConfig::parse);

@@ -17,7 +17,7 @@ use formwork_plugin::Private;
 use formwork_secret::{for_each_text, hex, random_bytes};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 /// The version of this layout.
@@ -116,6 +116,13 @@ impl Stored {
             (object.address, attributes.get("id").filter(|id| id.is_string()).unwrap_or(attributes).clone())
         };
         objects(&self.document()).into_iter().map(identity).collect()
+    }
+
+    /// The types of the state's resources, data sources included.
+    pub(super) fn types(&self) -> HashSet<String> {
+        let document = self.document();
+        let resources = document["resources"].as_array().into_iter().flatten();
+        resources.filter_map(|resource| resource["type"].as_str()).map(str::to_owned).collect()
     }
 
     /// The configurations of the providers that the state names.

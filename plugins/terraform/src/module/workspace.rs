@@ -3,10 +3,11 @@
 //! On Linux the files with secrets (the configuration, the state and the plan) are links to files in this process's memory.
 //! They are on no disk, and end with the process however that ends.
 
-use super::root::{Module, Root};
+use super::root::{Module, Needed, Root};
 use crate::failure::Failure;
 use formwork_files::{Flush, Mode};
 use formwork_rules::shell_word;
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::fs::{self, File, OpenOptions};
@@ -64,7 +65,7 @@ impl Workspace {
         let path = directory.path().to_owned();
         let lock = File::create(path.join(LOCK))?;
         lock.lock()?;
-        let environment = environment(root, &path);
+        let environment = environment(&root.providers, &path.join(SETTINGS));
         let mut workspace =
             Self { directory, working_directory: root.directory.clone(), environment, open: vec![lock] };
         fs::create_dir_all(path.join(".terraform/modules"))?;
@@ -136,31 +137,32 @@ pub(super) fn sweep(parent: &Path) {
 }
 
 /// The variables of the providers that run. Those that start with `TF_` could change the program's arguments, or make it log
-/// secrets.
-fn environment(root: &Root, path: &Path) -> Vec<(OsString, OsString)> {
+/// secrets. `settings` is the program's settings file.
+pub(super) fn environment(providers: &[Needed], settings: &Path) -> Vec<(OsString, OsString)> {
     let own = std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"FORMWORK_"));
-    let all = own.chain(root.providers.iter().flat_map(|it| it.provider.environment.iter().cloned()));
+    let all = own.chain(providers.iter().flat_map(|it| it.provider.environment.iter().cloned()));
     let is_passed = |(name, _): &(OsString, OsString)| {
         let name = name.as_encoded_bytes();
         let is_the_programs = name.starts_with(b"TF_") && !name.starts_with(b"TF_AWS_");
         !(is_the_programs || name.starts_with(b"PLUGIN_") || name == b"PWD")
     };
     let set = [
-        ("TF_CLI_CONFIG_FILE", path.join(SETTINGS).into_os_string()),
+        ("TF_CLI_CONFIG_FILE", settings.as_os_str().to_owned()),
         ("TF_IN_AUTOMATION", "1".into()),
         ("CHECKPOINT_DISABLE", "1".into()),
     ];
     // The program and a large provider spend much of each start collecting garbage. A later entry overrides this one.
     let defaults = [("GOGC".into(), "200".into())];
-    defaults
+    let variables: BTreeMap<OsString, OsString> = defaults
         .into_iter()
         .chain(all.filter(is_passed))
         .chain(set.map(|(name, value)| (name.into(), value)))
-        .collect()
+        .collect();
+    variables.into_iter().collect()
 }
 
-/// Selects the installed version of each provider. Its program is a script that starts it in its working directory, where
-/// it would run for any other resource.
+/// Selects the installed version of each provider. Its program, for a run without a proxy, is a script that starts it in
+/// its working directory, where it would run for any other resource.
 fn install_providers(root: &Root, path: &Path) -> io::Result<()> {
     let system = if cfg!(target_os = "macos") { "darwin" } else { std::env::consts::OS };
     let processor = match std::env::consts::ARCH {

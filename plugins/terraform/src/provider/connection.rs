@@ -4,17 +4,22 @@ use super::LARGEST_MESSAGE;
 use crate::wire::Protocol;
 use crate::wire::SHUTDOWN_PATH;
 use crate::wire::messages::Empty;
+use crate::wire::opaque::Opaque;
 use hyper_util::rt::TokioIo;
 use prost::Message;
+use prost::bytes::Bytes;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::net::UnixStream;
+use tonic::body::Body;
 use tonic::client::Grpc;
+use tonic::codegen::http;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status, Streaming};
 use tonic_prost::ProstCodec;
+use tower::ServiceExt as _;
 
 /// How much of an answer may be in flight, for one call and for all, in bytes.
 const STREAM_WINDOW: u32 = 4 * 1024 * 1024;
@@ -45,7 +50,7 @@ pub(super) fn parse_handshake(line: &str) -> Result<(Protocol, PathBuf), String>
 
 /// A gRPC client over one connection. It never reconnects, so no call is sent twice.
 #[derive(Clone)]
-pub(super) struct Connection(Grpc<Channel>);
+pub(crate) struct Connection(Channel);
 
 impl Connection {
     pub(super) async fn over(stream: UnixStream) -> Result<Self, tonic::transport::Error> {
@@ -62,8 +67,7 @@ impl Connection {
             .initial_connection_window_size(CONNECTION_WINDOW)
             .connect_with_connector(connector)
             .await?;
-        let client = Grpc::new(channel);
-        Ok(Self(client.max_decoding_message_size(LARGEST_MESSAGE).max_encoding_message_size(LARGEST_MESSAGE)))
+        Ok(Self(channel))
     }
 
     pub(super) async fn unary<Q, A>(&self, path: &str, request: Q) -> Result<A, Status>
@@ -84,14 +88,30 @@ impl Connection {
         Ok(client.server_streaming(Request::new(request), path, ProstCodec::default()).await?.into_inner())
     }
 
+    /// Makes a call with an encoded message, and returns the encoded answer.
+    pub(crate) async fn exchange(&self, path: &str, message: Bytes) -> Result<Bytes, Status> {
+        let (mut client, path) = self.ready(path).await?;
+        Ok(client.unary(Request::new(message), path, Opaque).await?.into_inner())
+    }
+
+    /// Passes on another client's call of any kind.
+    pub(crate) async fn forward(
+        &self,
+        request: http::Request<Body>,
+    ) -> Result<http::Response<Body>, tonic::transport::Error> {
+        self.0.clone().oneshot(request).await
+    }
+
     /// Asks the process to exit. It usually does so without answering.
     pub(super) async fn request_shutdown(&self) {
         let _: Result<Empty, Status> = self.unary(SHUTDOWN_PATH, Empty {}).await;
     }
 
     async fn ready(&self, path: &str) -> Result<(Grpc<Channel>, PathAndQuery), Status> {
-        let mut client = self.0.clone();
-        client.ready().await.map_err(|error| Status::from_error(error.into()))?;
+        let client = Grpc::new(self.0.clone());
+        let mut client =
+            client.max_decoding_message_size(LARGEST_MESSAGE).max_encoding_message_size(LARGEST_MESSAGE);
+        Grpc::ready(&mut client).await.map_err(|error| Status::from_error(error.into()))?;
         Ok((client, PathAndQuery::try_from(path).map_err(|error| Status::internal(error.to_string()))?))
     }
 }

@@ -6,7 +6,7 @@ mod output;
 pub(crate) mod pool;
 mod process;
 
-pub(crate) use process::{Process, Wanted};
+pub(crate) use process::{Process, SocketDirectory, Wanted};
 
 use crate::schema::ProviderSchema;
 use crate::wire::Method;
@@ -38,6 +38,8 @@ pub struct Launch {
     pub parallelism: usize,
     /// Where to record the process, so that it can be ended if this one dies.
     pub(crate) records: Option<PathBuf>,
+    /// The process group that it joins; by default that of this process.
+    pub(crate) process_group: Option<i32>,
 }
 
 impl Launch {
@@ -51,6 +53,7 @@ impl Launch {
             start_timeout: Duration::from_secs(60),
             parallelism: 10,
             records: None,
+            process_group: None,
         }
     }
 }

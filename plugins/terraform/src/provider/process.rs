@@ -1,7 +1,7 @@
 //! One running provider. Dropping it ends the process.
 
 use super::connection::{Connection, parse_handshake};
-use super::orphans::Record;
+use super::orphans::{Record, SOCKET_PREFIX};
 use super::output::Output;
 use super::{Launch, ProviderError, printable};
 use crate::secrets::Secrets;
@@ -10,6 +10,7 @@ use crate::wire::{Method, Protocol, STDIO_PATH};
 use formwork_model::OperationId;
 use prost::Message;
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -63,14 +64,12 @@ impl Process {
             let reason = printable(&Secrets::of_environment(&launch.environment).redact(&reason));
             ProviderError::Start { name: launch.name.clone(), reason }
         };
-        let sockets =
-            socket_directory().map_err(|error| failed(format!("no directory for its socket: {error}")))?;
-        let record =
-            launch.records.as_deref().and_then(|records| Record::create(records, sockets.path()).ok());
+        let sockets = SocketDirectory::create(launch.records.as_deref())
+            .map_err(|error| failed(format!("no directory for its socket: {error}")))?;
         let mut spawned = spawn(launch, &sockets).map_err(failed)?;
         let stdout = spawned.stdout.take();
         let output = Output::default();
-        let child = Supervised::new(spawned, &output, (sockets, record));
+        let child = Supervised::new(spawned, &output, sockets);
         let greeted = timeout(launch.start_timeout, greet(stdout)).await.unwrap_or_else(|_| {
             Err(Some(format!("it printed no handshake within {} s", launch.start_timeout.as_secs())))
         });
@@ -104,6 +103,11 @@ impl Process {
 
     pub(crate) fn protocol(&self) -> Protocol {
         self.protocol
+    }
+
+    /// The connection, for calls that wait for no turn and have no limit.
+    pub(crate) fn connection(&self) -> &Connection {
+        &self.connection
     }
 
     /// Whether new work may go to this process.
@@ -242,7 +246,8 @@ impl Process {
         self.child.kill().await;
     }
 
-    fn retire(&self) {
+    /// Keeps new work away from the process.
+    pub(crate) fn retire(&self) {
         self.retired.store(true, Ordering::SeqCst);
     }
 
@@ -300,15 +305,30 @@ impl Supervised {
     }
 }
 
-fn socket_directory() -> std::io::Result<TempDir> {
-    let usual = std::env::temp_dir();
-    let parent = if usual.as_os_str().len() > LONGEST_SOCKET_PARENT { "/tmp".into() } else { usual };
-    let private = std::fs::Permissions::from_mode(0o700);
-    tempfile::Builder::new().prefix(super::orphans::SOCKET_PREFIX).permissions(private).tempdir_in(parent)
+/// A private directory for sockets, with its record. Both are removed when it is dropped.
+pub(crate) struct SocketDirectory {
+    directory: TempDir,
+    _record: Option<Record>,
 }
 
-/// The provider stays in this process's group, so whoever kills the group kills it too.
-fn spawn(launch: &Launch, sockets: &TempDir) -> Result<Child, String> {
+impl SocketDirectory {
+    pub(crate) fn create(records: Option<&Path>) -> std::io::Result<Self> {
+        let usual = std::env::temp_dir();
+        let parent = if usual.as_os_str().len() > LONGEST_SOCKET_PARENT { "/tmp".into() } else { usual };
+        let private = std::fs::Permissions::from_mode(0o700);
+        let directory =
+            tempfile::Builder::new().prefix(SOCKET_PREFIX).permissions(private).tempdir_in(parent)?;
+        let record = records.and_then(|records| Record::create(records, directory.path()).ok());
+        Ok(Self { directory, _record: record })
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        self.directory.path()
+    }
+}
+
+/// The provider is in the launch's process group or in this process's, so whoever kills the group kills it too.
+fn spawn(launch: &Launch, sockets: &SocketDirectory) -> Result<Child, String> {
     let binary = std::path::absolute(&launch.binary).unwrap_or_else(|_| launch.binary.clone());
     let mut command = Command::new(&binary);
     if let Some(directory) = &launch.directory {
@@ -316,6 +336,9 @@ fn spawn(launch: &Launch, sockets: &TempDir) -> Result<Child, String> {
             return Err(format!("its working directory `{}` does not exist", directory.display()));
         }
         command.current_dir(directory);
+    }
+    if let Some(group) = launch.process_group {
+        command.process_group(group);
     }
     // These would make the provider write its log to a file, or expect TLS.
     let passed = launch.environment.iter().filter(|(name, _)| {
@@ -345,7 +368,7 @@ fn spawn(launch: &Launch, sockets: &TempDir) -> Result<Child, String> {
 
 /// Settings for Go's garbage collector, which the provider's environment can override. By default a small provider spends
 /// half its time collecting a heap of a few megabytes. A large provider has a large heap, which must not grow as much.
-fn collector_settings(binary: &std::path::Path) -> &'static [(&'static str, &'static str)] {
+fn collector_settings(binary: &Path) -> &'static [(&'static str, &'static str)] {
     if binary.metadata().is_ok_and(|metadata| metadata.len() < 64 * 1024 * 1024) {
         &[("GOGC", "1600"), ("GOMEMLIMIT", "1GiB")]
     } else {

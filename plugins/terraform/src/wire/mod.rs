@@ -1,6 +1,7 @@
 //! The messages and method names of the provider protocols 5 and 6. They differ only in names and in a schema's attributes.
 
 pub(crate) mod messages;
+pub(crate) mod opaque;
 pub(crate) mod schema;
 
 /// A major version of the provider protocol.

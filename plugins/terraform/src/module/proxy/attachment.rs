@@ -1,0 +1,186 @@
+//! The program's connections to a proxy. It makes one for each instance of a provider that it would have started.
+
+use super::processes::{Processes, Running, digest};
+use super::schemas::Schemas;
+use crate::provider::pool::Key;
+use crate::provider::{Launch, Process};
+use crate::schema::Capabilities;
+use crate::wire::opaque::Opaque;
+use crate::wire::{Method, STDIO_PATH};
+use prost::bytes::Bytes;
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use tokio::net::UnixListener;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::BoxFuture;
+use tonic::codegen::http::{Request, Response};
+use tonic::transport::Server;
+
+/// The calls that reach a provider's service. They must never go to a process that another connection has configured.
+const CONFIGURED_CALLS: [&str; 8] = [
+    "ApplyResourceChange",
+    "ImportResourceState",
+    "InvokeAction",
+    "OpenEphemeralResource",
+    "PlanAction",
+    "PlanResourceChange",
+    "ReadDataSource",
+    "ReadResource",
+];
+
+/// The way from one run to the processes of one provider.
+pub(super) struct Route {
+    pub(super) processes: Arc<Processes>,
+    pub(super) launch: Launch,
+    pub(super) capabilities: Capabilities,
+    /// The part of its processes' keys that all configurations have in common.
+    pub(super) family: Key,
+    /// The provider's block in the root module, if it has only one.
+    pub(super) sole_configuration: Option<String>,
+    pub(super) schemas: Schemas,
+    pub(super) is_shared: bool,
+    pub(super) has_failed: Arc<AtomicBool>,
+}
+
+/// One connection.
+struct Attachment {
+    route: Arc<Route>,
+    /// The process with the configuration that it has sent.
+    configured: OnceLock<Arc<Process>>,
+}
+
+impl Route {
+    /// Accepts connections. Each is served until the program closes it.
+    pub(super) async fn listen(self: Arc<Self>, listener: UnixListener) {
+        while let Ok((stream, _)) = listener.accept().await {
+            let attachment = Arc::new(Attachment { route: Arc::clone(&self), configured: OnceLock::new() });
+            let service =
+                tower::service_fn(move |request: Request<Body>| Arc::clone(&attachment).answer(request));
+            let only = futures_util::stream::iter([Ok::<_, Infallible>(stream)]);
+            tokio::spawn(Server::builder().serve_with_incoming(service, only));
+        }
+        // The listener is closed, so the program fails at its next connection.
+        self.note_failure();
+    }
+
+    async fn running(&self, configuration: &[u8]) -> Result<Running, Status> {
+        let key = digest(&[self.family.as_slice(), configuration]);
+        let found = self.processes.get(key, &self.launch, self.capabilities).await;
+        found.map_err(|failure| Status::unknown(failure.to_string()))
+    }
+
+    /// The process for calls without a configuration, such as a validation. With one block it is the process that gets that
+    /// block, which saves another. With several it is never configured, since a call does not say which it is meant for.
+    async fn first(&self) -> Result<Running, Status> {
+        self.running(self.sole_configuration.as_deref().unwrap_or_default().as_bytes()).await
+    }
+
+    fn note_failure(&self) {
+        self.has_failed.store(true, Ordering::SeqCst);
+    }
+}
+
+impl Attachment {
+    fn answer(self: Arc<Self>, request: Request<Body>) -> BoxFuture<Response<Body>, Infallible> {
+        // Without an open call, Go's client would drop the connection after half an hour, and with it the configuration.
+        if request.uri().path() == STDIO_PATH {
+            return Box::pin(std::future::pending());
+        }
+        Box::pin(async move { Ok(self.dispatch(request).await) })
+    }
+
+    async fn dispatch(self: Arc<Self>, request: Request<Body>) -> Response<Body> {
+        let route = Arc::clone(&self.route);
+        let path = request.uri().path().to_owned();
+        let is = |method: Method| path == method.path(route.schemas.protocol());
+        if is(Method::GetSchema) {
+            reply_with(request, route.schemas.provider.clone()).await
+        } else if is(Method::GetIdentitySchemas) {
+            match route.schemas.identities.clone() {
+                Some(identities) => reply_with(request, identities).await,
+                None => Status::unimplemented("the provider has no identities").into_http(),
+            }
+        } else if is(Method::Configure) {
+            reply(request, move |message| Box::pin(Arc::clone(&self).configure(message))).await
+        } else if is(Method::Stop) && (route.is_shared || self.configured.get().is_none()) {
+            // A stop interrupts everything in a process, the calls of other runs too.
+            reply_with(request, Bytes::new()).await
+        } else if path.starts_with("/tfplugin") {
+            self.forward(request).await.unwrap_or_else(|status| {
+                route.note_failure();
+                status.into_http()
+            })
+        } else {
+            Status::unimplemented("only the provider's own calls are passed on").into_http()
+        }
+    }
+
+    async fn configure(self: Arc<Self>, request: Bytes) -> Result<Bytes, Status> {
+        let configured = self.find_configured(&request).await;
+        let (running, response) = configured.inspect_err(|_| self.route.note_failure())?;
+        self.configured.set(running.process).map_err(|_| Status::internal("it is configured already"))?;
+        Ok(response)
+    }
+
+    /// A process with a configuration, and its response to that.
+    async fn find_configured(&self, request: &Bytes) -> Result<(Running, Bytes), Status> {
+        if self.route.sole_configuration.is_some() {
+            let running = self.route.first().await?;
+            if let Some(response) = running.configure(request).await? {
+                return Ok((running, response));
+            }
+        }
+        let running = self.route.running(request).await?;
+        let response = running.configure(request).await?;
+        Ok((running, response.ok_or_else(|| Status::internal("the provider has another configuration"))?))
+    }
+
+    async fn forward(&self, request: Request<Body>) -> Result<Response<Body>, Status> {
+        if let Some(process) = self.configured.get() {
+            return send(process, request).await;
+        }
+        let name = request.uri().path().rsplit('/').next().unwrap_or_default();
+        if CONFIGURED_CALLS.contains(&name) {
+            return Err(Status::failed_precondition("the provider was not configured on this connection"));
+        }
+        let running = self.route.first().await?;
+        let _login = running.login.read().await;
+        send(&running.process, request).await
+    }
+}
+
+/// Passes a call on as it is. The program takes `UNAVAILABLE` for the death of a provider, and does not repeat the call.
+async fn send(process: &Process, request: Request<Body>) -> Result<Response<Body>, Status> {
+    process.connection().forward(request).await.map_err(|error| {
+        process.retire();
+        Status::unavailable(error.to_string())
+    })
+}
+
+async fn reply_with(request: Request<Body>, message: Bytes) -> Response<Body> {
+    reply(request, move |_| Box::pin(std::future::ready(Ok(message.clone())))).await
+}
+
+/// Answers a call that has one message in each direction.
+fn reply(
+    request: Request<Body>,
+    answer: impl Fn(Bytes) -> BoxFuture<Bytes, Status> + Send + 'static,
+) -> futures_util::future::BoxFuture<'static, Response<Body>> {
+    let service = Unary(Box::new(answer));
+    Box::pin(async move { tonic::server::Grpc::new(Opaque).unary(service, request).await })
+}
+
+/// The handler of such a call.
+struct Unary(Box<dyn Fn(Bytes) -> BoxFuture<Bytes, Status> + Send>);
+
+impl tonic::server::UnaryService<Bytes> for Unary {
+    type Response = Bytes;
+    type Future = BoxFuture<tonic::Response<Bytes>, Status>;
+
+    fn call(&mut self, request: tonic::Request<Bytes>) -> Self::Future {
+        let answering = (self.0)(request.into_inner());
+        Box::pin(async move { answering.await.map(tonic::Response::new) })
+    }
+}

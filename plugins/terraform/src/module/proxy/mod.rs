@@ -1,0 +1,209 @@
+//! The providers of a run, as the program sees them: sockets of this process, named in `TF_REATTACH_PROVIDERS`.
+//!
+//! On its own, the program starts each provider up to three times in a run, and decodes its whole schema. The proxy answers
+//! with the part of a stored schema that the run needs, and passes the other calls to a running provider.
+//!
+//! **Architecture invariant:** a process serves several runs only if they are observations of one project, and give it the
+//! same configuration, variables and working directory. A run of an operation has processes of its own.
+
+mod attachment;
+mod processes;
+mod schemas;
+#[cfg(test)]
+mod tests;
+mod versions;
+
+pub(super) use processes::Lifetime;
+pub(super) use schemas::Schemas;
+
+use super::root::{Needed, Root};
+use super::workspace;
+use crate::failure::Failure;
+use crate::provider::pool::lock;
+use crate::provider::{Launch, SocketDirectory};
+use crate::wire::Protocol;
+use attachment::Route;
+use formwork_model::ProjectId;
+use formwork_plugin::CallContext;
+use processes::{Processes, digest};
+use serde_json::{Map, json};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use tokio::net::UnixListener;
+use tokio::task::JoinSet;
+
+/// The runs with which a run may share its providers.
+#[derive(Clone)]
+pub(super) enum Sharing {
+    /// None. A crash or a stop then hits no other run, and the provider has cached nothing from before an earlier step.
+    Alone,
+    /// The other observations of a project.
+    Project(ProjectId),
+}
+
+impl Sharing {
+    pub(super) fn of(context: &CallContext) -> Self {
+        if context.operation.is_some() { Self::Alone } else { Self::Project(context.project.clone()) }
+    }
+}
+
+/// The source of proxies, with the processes that they share.
+pub(super) struct Proxies {
+    lifetime: Lifetime,
+    shared: Mutex<Option<Arc<Processes>>>,
+}
+
+/// The providers of one run. It stops listening when it is dropped.
+pub(super) struct Proxy {
+    /// The value of `TF_REATTACH_PROVIDERS`.
+    pub(super) reattach: String,
+    /// The processes, unless they are shared.
+    own: Option<Arc<Processes>>,
+    has_failed: Arc<AtomicBool>,
+    _listeners: JoinSet<()>,
+    _sockets: SocketDirectory,
+}
+
+/// The directory with the records of sockets, in the plugin's own.
+pub(super) fn records(directory: &Path) -> PathBuf {
+    directory.join("processes")
+}
+
+impl Proxies {
+    pub(super) fn new(lifetime: Lifetime) -> Self {
+        Self { lifetime, shared: Mutex::default() }
+    }
+
+    /// A proxy for a run; `None` if the program has to start the providers itself. `directory` is the plugin's own.
+    pub(super) async fn open(&self, root: &Root, sharing: &Sharing, directory: &Path) -> Option<Proxy> {
+        // The program skips this check for a provider that it does not start, so it is left to report a mismatch.
+        if root.providers.is_empty() || !versions::are_met(root) {
+            return None;
+        }
+        let opened = self.try_open(root, sharing, directory).await;
+        opened
+            .inspect_err(|failure| tracing::debug!("a module's run starts its own providers: {failure}"))
+            .ok()
+    }
+
+    async fn try_open(&self, root: &Root, sharing: &Sharing, directory: &Path) -> Result<Proxy, Failure> {
+        let unusable = |error: std::io::Error| Failure::Unavailable(error.to_string());
+        let processes = self.processes(sharing).map_err(unusable)?;
+        let records = records(directory);
+        let sockets = SocketDirectory::create(Some(&records)).map_err(unusable)?;
+        let has_failed = Arc::new(AtomicBool::new(false));
+        let is_shared = matches!(sharing, Sharing::Project(_));
+        let words = root.words();
+        let mut listeners = JoinSet::new();
+        let mut reattach = Map::new();
+        for (index, needed) in root.providers.iter().enumerate() {
+            let installed = &needed.provider.installed;
+            let launch = Launch {
+                environment: variables(&root.providers),
+                directory: Some(needed.directory.clone()),
+                records: Some(records.clone()),
+                process_group: Some(processes.group),
+                ..Launch::new(installed.binary(), installed.settings.provider_name())
+            };
+            // The stored schema must not depend on which other providers a run has.
+            let alone = Launch { environment: variables(std::slice::from_ref(needed)), ..launch.clone() };
+            let load = || Schemas::load(directory, &installed.settings, &alone);
+            let schemas = needed.provider.schemas.get_or_try_init(load).await?.narrowed(&words)?;
+            let socket = sockets.path().join(index.to_string());
+            let listener = UnixListener::bind(&socket).map_err(unusable)?;
+            // With `Test`, the program never shuts the provider down or kills the process.
+            let entry = json!({
+                "Protocol": "grpc",
+                "ProtocolVersion": if schemas.protocol() == Protocol::V5 { 5 } else { 6 },
+                "Pid": std::process::id(),
+                "Test": true,
+                "Addr": { "Network": "unix", "String": socket.to_string_lossy() },
+            });
+            reattach.insert(needed.address.clone(), entry);
+            let route = Route {
+                processes: Arc::clone(&processes),
+                family: family(sharing, needed, &launch),
+                sole_configuration: needed.sole_configuration(),
+                capabilities: installed.index.capabilities,
+                has_failed: Arc::clone(&has_failed),
+                is_shared,
+                launch,
+                schemas,
+            };
+            listeners.spawn(Arc::new(route).listen(listener));
+        }
+        Ok(Proxy {
+            reattach: serde_json::Value::Object(reattach).to_string(),
+            own: if is_shared { None } else { Some(processes) },
+            has_failed,
+            _listeners: listeners,
+            _sockets: sockets,
+        })
+    }
+
+    fn processes(&self, sharing: &Sharing) -> std::io::Result<Arc<Processes>> {
+        if matches!(sharing, Sharing::Alone) {
+            return Processes::new(self.lifetime);
+        }
+        let mut shared = lock(&self.shared);
+        if let Some(processes) = &*shared {
+            return Ok(Arc::clone(processes));
+        }
+        let processes = Processes::new(self.lifetime)?;
+        *shared = Some(Arc::clone(&processes));
+        Ok(processes)
+    }
+
+    /// Gives later runs new processes, since a provider may have cached objects that another process has changed. The old
+    /// ones end with their last run.
+    pub(super) fn renew(&self) {
+        *lock(&self.shared) = None;
+    }
+
+    pub(super) async fn shut_down(&self) {
+        let shared = lock(&self.shared).take();
+        if let Some(processes) = shared {
+            processes.shut_down().await;
+        }
+    }
+}
+
+impl Proxy {
+    /// Whether a call went unanswered, because its provider did not start or has died.
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::SeqCst)
+    }
+
+    /// Ends the run's own providers. Unless the run was orderly, all that they started ends too.
+    pub(super) async fn close(self, is_orderly: bool) {
+        match &self.own {
+            Some(processes) if is_orderly => processes.shut_down().await,
+            Some(processes) => processes.kill().await,
+            None => {}
+        }
+    }
+}
+
+/// The variables that the program would pass to these providers. Its settings file is empty, and differs for each run.
+fn variables(providers: &[Needed]) -> Vec<(OsString, OsString)> {
+    workspace::environment(providers, Path::new("/dev/null"))
+}
+
+/// The digest of all that runs must have in common to share a process, apart from its configuration.
+fn family(sharing: &Sharing, needed: &Needed, launch: &Launch) -> [u8; 32] {
+    let project = match sharing {
+        Sharing::Alone => "",
+        Sharing::Project(project) => project.as_str(),
+    };
+    let mut parts = vec![
+        project.as_bytes(),
+        launch.binary.as_os_str().as_encoded_bytes(),
+        needed.directory.as_os_str().as_encoded_bytes(),
+    ];
+    for (name, value) in &launch.environment {
+        parts.extend([name.as_encoded_bytes(), value.as_encoded_bytes()]);
+    }
+    digest(&parts)
+}

@@ -1,0 +1,158 @@
+//! The providers' processes behind proxies. Each is configured once, and later runs get the same answer.
+
+use crate::calls::Target;
+use crate::failure::Failure;
+use crate::module::runner::LONGEST_CALL;
+use crate::module::watchdog::Watchdog;
+use crate::provider::pool::{Key, Pool, lock};
+use crate::provider::{Launch, Process};
+use crate::schema::Capabilities;
+use crate::wire::Method;
+use crate::wire::messages::{Diagnostic, DiagnosticsResponse};
+use prost::Message as _;
+use prost::bytes::Bytes;
+use sha2::{Digest as _, Sha256};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+use tokio::sync::RwLock;
+use tonic::Status;
+
+/// The times after which a process gets no new runs.
+#[derive(Clone, Copy)]
+pub(in crate::module) struct Lifetime {
+    /// The time without a run.
+    pub(super) idle: Duration,
+    /// The time since its start.
+    pub(super) longest: Duration,
+}
+
+/// Enough to bridge the runs of one command. Providers expect to live for one plan, and cache logins and lookups that long.
+impl Default for Lifetime {
+    fn default() -> Self {
+        Self { idle: Duration::from_secs(5), longest: Duration::from_secs(60) }
+    }
+}
+
+/// The state of a process's one configuration.
+#[derive(Default)]
+pub(super) enum Login {
+    #[default]
+    Unsent,
+    /// The run that sent it ended first, or the provider did.
+    Unanswered,
+    Answered {
+        request: Bytes,
+        response: Bytes,
+    },
+}
+
+/// A process with its configuration.
+pub(super) struct Running {
+    pub(super) process: Arc<Process>,
+    /// Calls that need no configuration hold it for reading: providers do not expect one while they are being configured.
+    pub(super) login: Arc<RwLock<Login>>,
+}
+
+/// The login of a process that may have ended.
+struct Remembered {
+    process: Weak<Process>,
+    login: Arc<RwLock<Login>>,
+}
+
+/// A set of processes. They are killed when it is dropped, or when the plugin dies.
+pub(super) struct Processes {
+    pool: Pool,
+    logins: Mutex<Vec<Remembered>>,
+    watchdog: Mutex<Option<Watchdog>>,
+    /// The process group to start them in.
+    pub(super) group: i32,
+}
+
+impl Processes {
+    pub(super) fn new(lifetime: Lifetime) -> std::io::Result<Arc<Self>> {
+        let watchdog = Watchdog::start()?;
+        Ok(Arc::new(Self {
+            pool: Pool::new(lifetime.idle, lifetime.longest),
+            logins: Mutex::default(),
+            group: watchdog.group,
+            watchdog: Mutex::new(Some(watchdog)),
+        }))
+    }
+
+    /// The process with a key, which is started if necessary.
+    pub(super) async fn get(
+        &self,
+        key: Key,
+        launch: &Launch,
+        capabilities: Capabilities,
+    ) -> Result<Running, Failure> {
+        let start = || {
+            let launch = launch.clone();
+            async move { Target::start_process(&launch, capabilities, LONGEST_CALL).await.map(Arc::new) }
+        };
+        let process = self.pool.get(key, start).await?;
+        let mut logins = lock(&self.logins);
+        logins.retain(|known| known.process.strong_count() > 0);
+        if let Some(known) = logins.iter().find(|known| known.process.as_ptr() == Arc::as_ptr(&process)) {
+            return Ok(Running { process, login: Arc::clone(&known.login) });
+        }
+        let login: Arc<RwLock<Login>> = Arc::default();
+        logins.push(Remembered { process: Arc::downgrade(&process), login: Arc::clone(&login) });
+        Ok(Running { process, login })
+    }
+
+    /// Ends the processes. Those that they started may go on.
+    pub(super) async fn shut_down(&self) {
+        self.pool.shut_down().await;
+        let watchdog = lock(&self.watchdog).take();
+        if let Some(watchdog) = watchdog {
+            watchdog.release().await;
+        }
+    }
+
+    /// Kills the processes, and those that they started.
+    pub(super) async fn kill(&self) {
+        let watchdog = lock(&self.watchdog).take();
+        if let Some(watchdog) = watchdog {
+            watchdog.kill().await;
+        }
+        self.pool.shut_down().await;
+    }
+}
+
+impl Running {
+    /// The provider's response to a configuration; `None` if the process has another.
+    pub(super) async fn configure(&self, wanted: &Bytes) -> Result<Option<Bytes>, Status> {
+        let mut login = self.login.write().await;
+        match &*login {
+            Login::Unsent => {}
+            Login::Unanswered => {
+                self.process.retire();
+                return Err(Status::unavailable("the provider did not answer its configuration"));
+            }
+            Login::Answered { request, response } => return Ok((request == wanted).then(|| response.clone())),
+        }
+        *login = Login::Unanswered;
+        let path = Method::Configure.path(self.process.protocol());
+        let exchanged = self.process.connection().exchange(&path, wanted.clone()).await;
+        let response = exchanged.inspect_err(|_| self.process.retire())?;
+        let decoded = DiagnosticsResponse::decode(response.clone());
+        let is_accepted = decoded.is_ok_and(|decoded| !decoded.diagnostics.iter().any(Diagnostic::is_error));
+        if !is_accepted {
+            // The next run logs in again.
+            self.process.retire();
+        }
+        *login = Login::Answered { request: wanted.clone(), response: response.clone() };
+        Ok(Some(response))
+    }
+}
+
+/// A digest that differs for any two lists.
+pub(super) fn digest(parts: &[&[u8]]) -> Key {
+    let mut digest = Sha256::new();
+    for part in parts {
+        digest.update(part.len().to_le_bytes());
+        digest.update(part);
+    }
+    digest.finalize().into()
+}

@@ -1,0 +1,244 @@
+//! Runs of the real `tofu` with a real provider, whose starts a script records.
+
+use super::Lifetime;
+use crate::installed::{Installed, Settings};
+use crate::module::TYPE;
+use crate::module::manifest::{FILES, FORMAT, MANIFEST_FILE};
+use crate::module::runner::Runner;
+use crate::{Launch, fetch_schema};
+use formwork_model::{InstanceKey, Json, Secret, Timestamp, sha256_hex};
+use formwork_plugin::{
+    CallContext, CreateRequest, OperationStatus, Opinion, PlanChangeRequest, PluginError, ReadRequest,
+    Receipts, ResourcePlugin as _, StatusRequest,
+};
+use formwork_rig::{Terraform, or_skip};
+use rustix::process::{Pid, test_kill_process};
+use serde_json::json;
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+use tempfile::TempDir;
+
+const FILE: &str = "resource \"local_file\" \"a\" {\n  filename = \"a.txt\"\n  content = \"a\"\n}\n";
+const KEY: &str = "resource \"tls_private_key\" \"a\" {\n  algorithm = \"ED25519\"\n}\n";
+
+/// A machine with one provider.
+struct Machine {
+    home: TempDir,
+    provider: &'static str,
+    program: PathBuf,
+    checksum: String,
+}
+
+impl Machine {
+    async fn with(provider: &'static str) -> Option<Self> {
+        let terraform = or_skip(Terraform::locate())?;
+        let binary = or_skip(terraform.provider(provider))?;
+        let home = tempfile::tempdir().expect("a directory");
+        for directory in ["receipts", "work/other"] {
+            fs::create_dir_all(home.path().join(directory)).expect("created");
+        }
+        let script = home.path().join("provider");
+        let text =
+            format!("#!/bin/sh\necho $$ >>'{}/pids'\nexec '{}'\n", home.path().display(), binary.display());
+        // Another process writes the script: a descriptor of ours could leak into a child and make the file busy.
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", r#"printf %s "$1" >"$0" && chmod 700 "$0""#]).arg(&script).arg(&text);
+        assert!(shell.status().expect("a shell").success());
+        let settings = Settings {
+            address: format!("registry.opentofu.org/hashicorp/{provider}"),
+            version: "2.0.0".to_owned(),
+            hash: "h1:one".to_owned(),
+            binary: script,
+            plugin: "tf".to_owned(),
+            namespace: "TF".to_owned(),
+            environment: Vec::new(),
+        };
+        let schema = fetch_schema(&Launch::new(binary, provider)).await.expect("a schema");
+        Installed::write(&home.path().join("plugin"), settings, &schema).expect("an installation");
+        Some(Self { home, provider, program: terraform.program(), checksum: sha256_hex(text.as_bytes()) })
+    }
+
+    /// A plugin, as a command would start it. Its processes stay however slow the test is.
+    async fn runner(&self) -> Runner {
+        let home = self.home.path();
+        let program = json!({ "sha256": self.checksum, "stamp": "" });
+        let surroundings = json!({
+            "modules": home.join("modules"),
+            "directory": home.join("work"),
+            "providers": [{ "directory": home.join("plugin"), "environment": {}, "program": program }],
+        });
+        let hour = Duration::from_secs(3600);
+        let runner = Runner::new(
+            serde_json::from_value(surroundings).expect("surroundings"),
+            Some(self.program.clone().into()),
+            Lifetime { idle: hour, longest: hour },
+        );
+        let receipts =
+            Receipts::new(home.join("receipts"), InstanceKey::from_bytes([7; 32]), "scope".to_owned());
+        runner.attach_receipts(receipts).await.expect("receipts");
+        runner
+    }
+
+    /// Installs a module, and returns the properties of a call.
+    fn call(&self, text: &str, aliases: &[&str]) -> Secret<Json> {
+        let checksum = sha256_hex(text.as_bytes());
+        let directory = self.home.path().join("modules").join(&checksum);
+        fs::create_dir_all(directory.join(FILES).join("main")).expect("created");
+        fs::write(directory.join(FILES).join("main/main.tf"), text).expect("written");
+        let provider = json!({ "name": self.provider, "source": self.provider, "aliases": aliases });
+        let manifest = json!({ "format": FORMAT, "directory": "main", "providers": [provider] });
+        fs::write(directory.join(MANIFEST_FILE), manifest.to_string()).expect("written");
+        Secret::new(json!({ "source": "./module", "checksum": checksum }))
+    }
+
+    fn started(&self) -> Vec<Pid> {
+        let pids = fs::read_to_string(self.home.path().join("pids")).unwrap_or_default();
+        pids.lines().filter_map(|line| Pid::from_raw(line.parse().ok()?)).collect()
+    }
+
+    fn running(&self) -> usize {
+        self.started().into_iter().filter(|pid| test_kill_process(*pid).is_ok()).count()
+    }
+}
+
+fn context(project: &str) -> CallContext {
+    CallContext::observing(project.into(), "actor".into(), Timestamp::default())
+}
+
+fn target(config: &Json) -> Secret<Json> {
+    Secret::new(json!({ "Targets": { "only": { "Namespace": "TF", "Config": config } } }))
+}
+
+async fn plan(
+    runner: &Runner,
+    project: &str,
+    target: &Secret<Json>,
+    call: &Secret<Json>,
+) -> Result<Opinion, PluginError> {
+    runner
+        .plan_change(&context(project), PlanChangeRequest::new(TYPE.into(), target.clone(), call.clone()))
+        .await
+}
+
+#[track_caller]
+fn assert_planned(answer: Result<Opinion, PluginError>) {
+    let opinion = answer.expect("an opinion");
+    assert_eq!(opinion.problems, []);
+    assert!(opinion.changes.len() > 1);
+}
+
+#[tokio::test]
+async fn runs_share_a_provider_only_within_a_project_a_configuration_and_a_directory() {
+    let Some(machine) = Machine::with("tls").await else { return };
+    let runner = machine.runner().await;
+    let plain = target(&json!({}));
+    let first = machine.call(KEY, &[]);
+    let second = machine.call(&KEY.replace("\"a\"", "\"b\""), &[]);
+    let answers = tokio::join!(plan(&runner, "one", &plain, &first), plan(&runner, "one", &plain, &second));
+    assert_planned(answers.0);
+    assert_planned(answers.1);
+    assert_eq!(machine.started().len(), 2, "one for the schema, and one for both calls");
+
+    assert_planned(plan(&runner, "two", &plain, &first).await);
+    assert_eq!(machine.started().len(), 3);
+    assert_planned(plan(&runner, "one", &target(&json!({ "proxy": { "from_env": false } })), &first).await);
+    assert_eq!(machine.started().len(), 4);
+    assert_planned(plan(&runner, "one", &target(&json!({ "workingDirectory": "other" })), &first).await);
+    assert_eq!(machine.started().len(), 5);
+    runner.shut_down().await;
+    assert_eq!(machine.running(), 0);
+
+    let next = machine.runner().await;
+    assert_planned(plan(&next, "one", &plain, &first).await);
+    assert_eq!(machine.started().len(), 6, "the schema is stored");
+    next.shut_down().await;
+}
+
+#[tokio::test]
+async fn each_configuration_in_a_run_has_its_own_process() {
+    let Some(machine) = Machine::with("tls").await else { return };
+    let runner = machine.runner().await;
+    let text = r#"
+terraform {
+  required_providers {
+    tls = { source = "hashicorp/tls", version = "~> 2.0", configuration_aliases = [tls.far] }
+  }
+}
+resource "tls_private_key" "far" {
+  provider  = tls.far
+  algorithm = "ED25519"
+}
+"#;
+    let both = Secret::new(json!({ "Targets": {
+        "tls": { "Namespace": "TF", "Config": {} },
+        "tls.far": { "Namespace": "TF", "Config": { "proxy": { "from_env": false } } },
+    } }));
+    assert_planned(plan(&runner, "one", &both, &machine.call(&format!("{text}{KEY}"), &["far"])).await);
+    assert_eq!(machine.started().len(), 4, "for the schema, for validations, and for each configuration");
+
+    let newer = machine.call(&text.replace("~> 2.0", ">= 3.0"), &["far"]);
+    let refused = plan(&runner, "one", &both, &newer).await.expect("an opinion");
+    assert!(refused.problems[0].message.contains(">= 3.0"), "{:?}", refused.problems);
+    runner.shut_down().await;
+}
+
+#[tokio::test]
+async fn a_run_that_loses_a_shared_provider_is_repeated_with_its_own() {
+    let Some(machine) = Machine::with("local").await else { return };
+    let runner = machine.runner().await;
+    let crash = r#"
+data "local_command" "crash" {
+  command   = "/bin/sh"
+  arguments = ["-c", "test -e crashed || { : >crashed; kill -s KILL $PPID; }"]
+}
+"#;
+    let call = machine.call(&format!("{crash}{FILE}"), &[]);
+    assert_planned(plan(&runner, "one", &target(&json!({})), &call).await);
+    assert!(machine.home.path().join("work/crashed").exists());
+    runner.shut_down().await;
+}
+
+#[tokio::test]
+async fn an_apply_has_its_own_provider_and_the_next_read_a_new_one() {
+    let Some(machine) = Machine::with("local").await else { return };
+    let runner = machine.runner().await;
+    let context = context("one");
+    let target_config = target(&json!({}));
+    let properties = machine.call(FILE, &[]);
+    assert_planned(plan(&runner, "one", &target_config, &properties).await);
+
+    let request = CreateRequest {
+        resource_type: TYPE.into(),
+        properties,
+        target_config: target_config.clone(),
+        secret_paths: Vec::new(),
+    };
+    let mut answer = runner.create_with_private(&context, request).await.expect("an answer");
+    while answer.result.operation_status == OperationStatus::InProgress {
+        let request = StatusRequest {
+            resource_type: TYPE.into(),
+            request_id: answer.result.request_id.expect("a request id"),
+            native_id: None,
+            target_config: target_config.clone(),
+        };
+        answer = runner.status_with_private(&context, request).await.expect("an answer");
+    }
+    assert_eq!(answer.result.status_message, None);
+    assert_eq!(answer.result.resource_properties.expect("properties")["$selfContained"], true);
+    assert_eq!(fs::read_to_string(machine.home.path().join("work/a.txt")).expect("the file"), "a");
+    assert_eq!(machine.started().len(), 3, "for the schema, the plan and the apply");
+
+    let request = ReadRequest {
+        resource_type: TYPE.into(),
+        native_id: answer.result.native_id.expect("an id"),
+        target_config,
+        redact_sensitive: true,
+        prior_properties: None,
+    };
+    let read = runner.read_with_private(&context, request, answer.private).await.expect("an answer");
+    let properties = read.result.resource_properties.expect("properties");
+    assert_eq!(properties["resources"]["local_file.a"]["content"], "a");
+    assert_eq!(machine.started().len(), 4);
+    runner.shut_down().await;
+}
