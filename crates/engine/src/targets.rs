@@ -1,6 +1,7 @@
 //! Resolves the target configuration that a plugin receives: it comes from the target's row, with its secrets
 //! decrypted.
 
+use crate::concurrency::Requester;
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::fill;
 use crate::secrets::redact::OperationRedactor;
@@ -21,6 +22,9 @@ use tokio::time::Instant;
 
 /// How long an operation uses the credentials of one read of a data source. Such tokens often last 15 minutes.
 const RENEW_AFTER: Duration = Duration::from_secs(300);
+
+/// The member of a module call's target that bounds the calls which its run makes at once.
+const PARALLELISM: &str = "$parallelism";
 
 /// The target that an object is deployed to.
 #[derive(Clone, Debug)]
@@ -163,14 +167,21 @@ impl Config {
         for secret in self.secrets.values() {
             plugin.conceal(secret);
         }
+        let runs_modules = || plugin.types().iter().any(|served| may_borrow_target(&served.name));
         // A module call may be on a provider's own target. It gets that in the form of a target with several providers.
-        let is_borrowed = !self.namespace.eq_ignore_ascii_case(plugin.namespace())
-            && plugin.types().iter().any(|served| may_borrow_target(&served.name));
-        if is_borrowed {
+        let mut config = if !self.namespace.eq_ignore_ascii_case(plugin.namespace()) && runs_modules() {
             let target = serde_json::json!({ "Namespace": &*self.namespace, "Config": self.value.expose() });
-            return Secret::new(serde_json::json!({ "Targets": { "": target } }));
+            serde_json::json!({ "Targets": { "": target } })
+        } else {
+            self.value.expose().clone()
+        };
+        if let Some(calls) = Requester::current().parallelism()
+            && config["Targets"].is_object()
+            && runs_modules()
+        {
+            config[PARALLELISM] = calls.get().into();
         }
-        self.value.clone()
+        Secret::new(config)
     }
 }
 

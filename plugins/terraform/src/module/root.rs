@@ -136,6 +136,8 @@ pub(super) struct Root {
     /// The secrets of the targets, the inputs and the state.
     pub(super) secrets: Secrets,
     pub(super) configuration: Json,
+    /// The most calls that the program makes to providers at once; `None` is its default.
+    pub(super) parallelism: Option<u64>,
     /// The types of the state's resources.
     stored_types: HashSet<String>,
 }
@@ -165,6 +167,7 @@ impl Root {
             directory: working_directory(parts.directory, parts.targets),
             secrets: parts.stored.secrets(parts.providers),
             configuration: json!({}),
+            parallelism: None,
             stored_types: parts.stored.types(),
         };
         for secret in parts.targets.iter().flat_map(|it| it.target.secrets.texts()) {

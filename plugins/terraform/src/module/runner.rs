@@ -37,6 +37,8 @@ const FEWEST_TURNS: usize = 4;
 const MOST_TURNS: usize = 8;
 /// The property that marks a call whose plan follows from its declaration and its objects alone.
 const SELF_CONTAINED: &str = "$selfContained";
+/// The member of a call's target in which the host passes its command's `--parallelism`.
+const PARALLELISM: &str = "$parallelism";
 /// How many plans are kept for their applies, and for how long.
 const KEPT_PLANS: usize = 32;
 const KEPT_FOR: Duration = Duration::from_secs(600);
@@ -220,7 +222,8 @@ impl Runner {
             directory: &self.0.directory,
             stored: &subject.stored,
         };
-        let root = Root::new(&parts, called)?;
+        let mut root = Root::new(&parts, called)?;
+        root.parallelism = subject.config.expose()[PARALLELISM].as_u64();
         for needed in &root.providers {
             needed.provider.check().await?;
         }

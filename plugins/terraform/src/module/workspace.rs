@@ -65,7 +65,12 @@ impl Workspace {
         let path = directory.path().to_owned();
         let lock = File::create(path.join(LOCK))?;
         lock.lock()?;
-        let environment = environment(&root.providers, &path.join(SETTINGS));
+        let mut environment = environment(&root.providers, &path.join(SETTINGS));
+        if let Some(calls) = root.parallelism {
+            for name in ["TF_CLI_ARGS_plan", "TF_CLI_ARGS_apply"] {
+                environment.push((name.into(), format!("-parallelism={calls}").into()));
+            }
+        }
         let mut workspace =
             Self { directory, working_directory: root.directory.clone(), environment, open: vec![lock] };
         fs::create_dir_all(path.join(".terraform/modules"))?;

@@ -158,3 +158,31 @@ fn the_unsaved_objects_of_a_killed_run_need_a_decision() {
         (Some("public/index.txt"), Vec::new())
     );
 }
+
+#[test]
+fn parallelism_bounds_the_calls_inside_modules_and_across_them() {
+    // A command fails if another runs at the same time.
+    let module = r#"resource "terraform_data" "alone" {
+  count = 3
+  provisioner "local-exec" {
+    command     = "mkdir held && sleep 0.1 && rmdir held"
+    working_dir = path.cwd
+  }
+}
+"#;
+    let forma = r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@modules/site.pkl"
+import "@tflocal/tflocal.pkl"
+
+forma {
+  new formae.Stack { label = "s" }
+  new formae.Target { label = "disk"; config = new tflocal.Config {} }
+  new site.Module { label = "one" }
+  new site.Module { label = "two" }
+}
+"#;
+    let Some(life) = with_module(module, forma) else { return };
+    let said = life.run(0, "apply --yes --parallelism 1");
+    assert!(said.contains("in modules: 6 to create"), "{said}");
+}
