@@ -521,10 +521,7 @@ impl Formations {
         let mut prepared = PreparedPlan { observed, known_places: relocations.places, ..prepared };
         self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
         self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
-        checked.warnings.extend(missing.into_iter().map(|error| {
-            Diagnostic { severity: Severity::Warning, ..error }
-                .hint("give it a value: this plan leaves it out, and a deploy without it fails")
-        }));
+        checked.warnings.extend(missing.into_iter().map(missing_parameter_warning));
         prepared.notes = super::notes::notes(
             (&checked.template, plan_input.supplied),
             (&desired, &*self.catalog),
@@ -551,6 +548,12 @@ impl FormationRecords {
                 .with_meta(serde_json::json!({ "missingFields": ["template"] }))),
         }
     }
+}
+
+/// The error for a parameter without a value, as a warning of a preview.
+fn missing_parameter_warning(error: Diagnostic) -> Diagnostic {
+    Diagnostic { severity: Severity::Warning, ..error }
+        .hint("give it a value: this plan leaves it out, and a deploy without it fails")
 }
 
 /// Replaces the placeholder id and name in the plan of a new formation with the real ones.

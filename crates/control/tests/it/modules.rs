@@ -8,7 +8,7 @@ use crate::world::{World, open_over};
 use async_trait::async_trait;
 use formwork_control::{
     ApplyForma, Control, ControlError, Decisions, DestroyForma, DestroySelector, HostAccess, OutsideTypes,
-    PluginTypes, Principal, RequestOptions, Role,
+    PluginTypes, Principal, Refresh, RequestOptions, Role,
 };
 use formwork_core_model::{
     Catalog, Json, Kind, NativeId, OperationId, Path, ProjectId, PropertySchema, Schema, TypeAbilities,
@@ -61,6 +61,9 @@ impl Runner {
         let mut properties = json!({ RESOURCES: { BUCKET: { "name": declared["name"] } } });
         if let Some(kind) = declared["name"].as_str().filter(|name| name.starts_with("aws_")) {
             properties[RESOURCES][format!("{kind}.this")] = json!({ "bucket": "site" });
+        }
+        if declared["name"] == "sealed" {
+            properties["$selfContained"] = true.into();
         }
         self.calls().runs.push(target[DECIDED].clone());
         self.calls().properties.insert(id.clone(), properties.clone());
@@ -460,4 +463,18 @@ async fn nothing_is_deleted_while_the_plugin_cannot_identify_the_objects() {
     );
     assert_eq!(server.runner.calls().runs.len(), 0);
     server.apply(&server.admin, ("b", "other"), &[]).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unchanged_call_is_run_only_if_it_may_depend_on_the_outside() {
+    let server = Server::allowing(MODULE_TYPE, &[]).await;
+    server.apply(&server.admin, ("b", "sealed"), &[]).await.unwrap();
+    for (call, is_run) in [(("a", "logs"), true), (("b", "sealed"), false), (("b", "edited"), true)] {
+        server.runner.calls().runs.clear();
+        let mut request = server.request(call);
+        request.options.refresh = Refresh::Changed;
+        let planned = server.control.formae().plan(&server.admin, &request).await.unwrap();
+        assert_eq!(planned.refresh.unwrap().unread == 0, is_run, "{call:?}");
+        assert_eq!(server.runner.calls().runs.is_empty(), !is_run, "{call:?}");
+    }
 }

@@ -13,9 +13,9 @@ use super::resolve::{Resolver, SecretSource, Sources};
 use crate::change::{Bag, Subject, Verdict, grown, provider};
 use crate::opinion::{Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue};
 use formwork_core_model::{
-    Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, NativeId, Ownership, PatchOp,
-    Path, Planned, PlannedLeaf, RefPath, Row, Segment, StackId, Stored, StoredLeaf, TARGET_TYPE, TargetName,
-    TypeName, omitted_secrets, same,
+    Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, NativeId, Ownership,
+    PatchOp, Path, Planned, PlannedLeaf, RefPath, Row, Segment, StackId, Stored, StoredLeaf, TARGET_TYPE,
+    TargetName, TypeName, omitted_secrets, same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -182,8 +182,13 @@ impl<'w, 'a> Draft<'w, 'a> {
                     step.action.has_effect() || step.has_inputs()
                 })
         };
-        let may_borrow_new_secret = declared.as_plain().is_none()
-            && self.links.nodes.of(case.index as usize).iter().any(may_have_changed);
+        let mut borrows_secret = false;
+        case.resource().properties.for_each_leaf(&mut |path, leaf| {
+            borrows_secret |= !matches!(leaf, ExprLeaf::Secret(_))
+                && declared.at(path).is_none_or(|value| value.as_plain().is_none());
+        });
+        let may_borrow_new_secret =
+            borrows_secret && self.links.nodes.of(case.index as usize).iter().any(may_have_changed);
         !may_borrow_new_secret
             && declared.comparable().is_some_and(|declared| same(&declared, &sent.comparable()))
     }

@@ -4,8 +4,8 @@ use super::Refresh;
 use crate::deploy::guards::unread::is_pending_target;
 use crate::deploy::{Consultation, each_ref};
 use formwork_core_model::{
-    Action, Diagnostics, Label, Mode, Path, Plan, RefTarget, Row, RowId, RowRef, Step, TARGET_TYPE, TypeName,
-    same,
+    Action, Diagnostics, Label, Mode, Path, Plan, RefTarget, Row, RowId, RowRef, Step, TARGET_TYPE,
+    TypeAbilities, TypeName, group, same,
 };
 use formwork_planner::{PlanOutput, PlanRequest, Question, matched_rows};
 use std::collections::{BTreeSet, HashMap};
@@ -33,8 +33,9 @@ impl Consultation {
         }
         let mut needs = Needs::new(request);
         // Until a data source has been read, all that uses it may look changed.
-        if questions.iter().any(|question| needs.is_data_source(&question.type_name)) {
-            questions.retain(|question| needs.is_data_source(&question.type_name));
+        let is_lookup = |question: &Question| needs.abilities(&question.type_name).data_source;
+        if questions.iter().any(is_lookup) {
+            questions.retain(is_lookup);
             return Next::Ask;
         }
         if let Ok(output) = result {
@@ -76,8 +77,8 @@ impl<'a> Needs<'a> {
         Self { request, by_id, rows: BTreeSet::new(), referred: BTreeSet::new() }
     }
 
-    fn is_data_source(&self, type_name: &TypeName) -> bool {
-        self.request.catalog.get(type_name).is_some_and(|rules| rules.abilities().data_source)
+    fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
+        self.request.catalog.get(type_name).map(|rules| rules.abilities()).unwrap_or_default()
     }
 
     fn row_of(&self, step: &Step) -> Option<&'a Row> {
@@ -85,17 +86,19 @@ impl<'a> Needs<'a> {
     }
 
     /// Adds rows that a change refers to. A target or a data source only passes on the values of others, so those count too.
+    /// A group gives its stored outputs: reading it would run all of it.
     fn add_referred(&mut self, referred: impl Iterator<Item = &'a RowId>) {
         let mut open: Vec<&RowId> = referred.collect();
         while let Some(id) = open.pop() {
+            let Some(row) = self.by_id.get(id).copied() else { continue };
             if !self.referred.insert(id) {
                 continue;
             }
-            self.rows.insert(id);
-            if let Some(row) = self.by_id.get(id).copied()
-                && (row.type_name.as_str() == TARGET_TYPE || self.is_data_source(&row.type_name))
-            {
+            let abilities = self.abilities(&row.type_name);
+            if row.type_name.as_str() == TARGET_TYPE || abilities.data_source {
                 open.extend(&row.references);
+            } else if !group::is_group(&row.type_name, abilities) {
+                self.rows.insert(id);
             }
         }
     }
