@@ -342,15 +342,23 @@ impl Engine {
     }
 
     /// Compares the scope of a target with its record. Without a plugin nothing can be called, so it is the same.
+    /// With a `borrower`, a type that may be on another plugin's target, that type's plugin is asked.
     pub fn standing<'a>(
         &'a self,
         project: &'a ProjectId,
         actor: &'a ActorId,
         target: &'a Endpoint,
         record: &'a ScopeRecord,
+        borrower: Option<&'a formwork_core_model::TypeName>,
     ) -> BoxFuture<'a, Standing> {
         Box::pin(async move {
-            let scope = self.observer().scope(project, actor, target, Share::Whole).await;
+            let observer = self.observer();
+            let scope = match borrower.and_then(|type_name| observer.registry.plugin(type_name)) {
+                Some(plugin) => {
+                    Some(observer.scope_from(&*plugin, project, actor, target, Share::Whole).await)
+                }
+                None => observer.scope(project, actor, target, Share::Whole).await,
+            };
             let asked = scope.zip(target.row.current.as_ref());
             asked.map_or(Standing::Same, |(now, object)| record.compare(now, &object.sent))
         })

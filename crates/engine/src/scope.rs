@@ -40,18 +40,27 @@ impl Observer {
         share: Share,
     ) -> Option<Result<Scope, Failure>> {
         let plugin = plugin_of(&self.registry, &target.row.current.as_ref()?.sent)?;
+        Some(self.scope_from(&*plugin, project, actor, target, share).await)
+    }
+
+    /// The scope that a plugin finds behind a target: the target's own plugin, or one that borrows it.
+    pub(crate) async fn scope_from(
+        &self,
+        plugin: &dyn ResourcePlugin,
+        project: &ProjectId,
+        actor: &ActorId,
+        target: &Endpoint,
+        share: Share,
+    ) -> Result<Scope, Failure> {
         let _phase = progress::enter(Phase::Connecting);
         let providers = self.providers(project, actor);
         let location = TargetLocation::of_row(Some(&target.row));
-        let config = match location.config(&providers, &target.secrets).await {
-            Ok(config) => config,
-            Err(failure) => return Some(Err(failure)),
-        };
+        let config = location.config(&providers, &target.secrets).await?;
         let _turn = Requester::turn().await;
-        self.rates.of(&*plugin).acquire(share).await;
+        self.rates.of(plugin).acquire(share).await;
         let context =
             CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));
-        Some(ask(&*plugin, &context, &config).await)
+        ask(plugin, &context, &config).await
     }
 }
 

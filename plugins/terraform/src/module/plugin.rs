@@ -124,6 +124,7 @@ impl ResourcePlugin for Runner {
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Answer<Scope> {
         let targets = self.0.providers.configured(request.target_config.expose(), &self.0.directory)?;
         match targets.first() {
+            Some(only) if only.is_borrowed => Ok(only.scope_once(&self.0.directory).await?),
             Some(first) => Ok(first.scope(&self.0.directory).await?),
             None => Ok(Scope::only_place("terraform")),
         }

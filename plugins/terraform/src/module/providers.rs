@@ -126,6 +126,8 @@ pub(super) struct Configured {
     pub(super) provider: Arc<Provider>,
     pub(super) alias: Option<String>,
     pub(super) target: Target,
+    /// Whether it is the provider's own target, and no entry of one with several providers.
+    pub(super) is_borrowed: bool,
     declared: Secret<Json>,
 }
 
@@ -141,11 +143,7 @@ impl Configured {
         let bridge = {
             let mut opened = lock(&self.provider.bridge);
             if opened.is_none() {
-                let environment = self.provider.environment.clone();
-                let options =
-                    Options { environment, directory: Some(directory.to_owned()), ..Options::default() };
-                *opened =
-                    Some(Bridge::open(&self.provider.installed.directory, options).map_err(unreadable)?);
+                *opened = Some(self.open_bridge(directory)?);
             }
             opened.clone()
         };
@@ -153,6 +151,21 @@ impl Configured {
             Some(bridge) => bridge.scope_of(&self.declared).await,
             None => Ok(Scope::default()),
         }
+    }
+
+    /// The same from a process that ends with the answer. A plan asks once, before its runs need the memory.
+    pub(super) async fn scope_once(&self, directory: &Path) -> Result<Scope, Failure> {
+        self.provider.check().await?;
+        let bridge = self.open_bridge(directory)?;
+        let scope = bridge.scope_of(&self.declared).await;
+        bridge.shut_down().await;
+        scope
+    }
+
+    fn open_bridge(&self, directory: &Path) -> Result<Bridge, Failure> {
+        let environment = self.provider.environment.clone();
+        let options = Options { environment, directory: Some(directory.to_owned()), ..Options::default() };
+        Bridge::open(&self.provider.installed.directory, options).map_err(unreadable)
     }
 }
 
@@ -238,7 +251,13 @@ impl Providers {
             let own: PathBuf = std::iter::once(directory).chain(target.directory.as_deref()).collect();
             private_files::check(&HostPaths::of_this_process(), &own, &declared)?;
             let alias = name.split_once('.').map(|(_, alias)| alias.to_owned());
-            let configured = Configured { provider, alias, target, declared: Secret::new(declared) };
+            let configured = Configured {
+                provider,
+                alias,
+                target,
+                is_borrowed: name.is_empty(),
+                declared: Secret::new(declared),
+            };
             if all.iter().any(|other| other.key() == configured.key()) {
                 return Err(Failure::rejected(format!("its target configures `{}` twice", configured.key())));
             }

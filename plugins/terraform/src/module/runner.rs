@@ -355,7 +355,7 @@ impl Runner {
             plan = idle::plan_of(&stored.document());
         } else {
             self.ask(subject, &root, &workspace, &["show", "-json", "-no-color", PLAN], |document| {
-                plan = document
+                plan = document;
             })
             .await?;
         }

@@ -9,9 +9,10 @@ use crate::deploy::Locator;
 use crate::deploy::observe::relocation::Relocations;
 use crate::deploy::target_replacement::is_target;
 use crate::{ControlError, Principal};
+use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Action, Catalog as _, Desired, Failure, InputLeaf, Json, Mode, Observation, Path, Plan, ProjectId, Row,
-    RowId, Segment, StackId, Step, Stored, TARGET_TYPE, is_target_stack,
+    RowId, Segment, StackId, Step, Stored, TARGET_TYPE, TypeName, is_target_stack,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, ScopeRecord, Share, Standing};
@@ -167,7 +168,8 @@ impl Locator {
             return Ok(None);
         }
         let record = self.scope_record(target, state.take_over).await?;
-        let mut finding = self.find(project, target, &record, declared.as_ref()).await?;
+        let borrower = only_borrower(endpoints, name);
+        let mut finding = self.find_through(project, target, &record, declared.as_ref(), borrower).await?;
         if let Finding::Redirected { recorded, now, .. } = &finding {
             let is_readdressed = match &declared {
                 // A create-only key changes, and the objects were read at the new address already.
@@ -265,9 +267,22 @@ impl Locator {
         record: &ScopeRecord,
         declared: Option<&Endpoint>,
     ) -> Result<Finding, ControlError> {
+        self.find_through(project, target, record, declared, None).await
+    }
+
+    /// Like [`find`](Self::find). With a `borrower`, that type's plugin is asked.
+    async fn find_through(
+        &self,
+        project: &ProjectId,
+        target: &Row,
+        record: &ScopeRecord,
+        declared: Option<&Endpoint>,
+        borrower: Option<&TypeName>,
+    ) -> Result<Finding, ControlError> {
         let (stored, is_reconfigured) = (Endpoint::from(target.clone()), declared.is_some());
         let actor = ACTOR.into();
-        let standing = self.engine.standing(project, &actor, declared.unwrap_or(&stored), record).await;
+        let standing =
+            self.engine.standing(project, &actor, declared.unwrap_or(&stored), record, borrower).await;
         let (recorded, now) = match (&record.scope, standing) {
             (_, Standing::Unrecorded(now)) => {
                 return Ok(arrived(record, known(&now), is_reconfigured, Reason::First));
@@ -386,6 +401,20 @@ fn named_targets<'a>(
     }
     named.remove("");
     named
+}
+
+/// The type of a target's resources, if all only borrow it, as calls of modules do, and one of them exists. The plan then has
+/// no other use for the target's own plugin, whose provider would keep hundreds of megabytes until the command ends.
+fn only_borrower<'a>(endpoints: Endpoints<'a>, name: &str) -> Option<&'a TypeName> {
+    let stored = || endpoints.rows.iter().filter(|row| targets_of(row).any(|target| target == name));
+    let type_name = &stored().next()?.type_name;
+    let resources = endpoints.desired.stacks.iter().flat_map(|stack| &stack.resources);
+    let mut declared =
+        resources.filter(|resource| resource.target.as_ref().is_some_and(|target| target.as_str() == name));
+    let is_alone = may_borrow_target(type_name)
+        && stored().all(|row| row.type_name == *type_name && row.current.is_some())
+        && declared.all(|resource| resource.type_name == *type_name);
+    is_alone.then_some(type_name)
 }
 
 /// The targets of a row's objects and of its open call.
