@@ -9,15 +9,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Whether the process was started with SIGHUP ignored, as `nohup` does. It is read before the first listener replaces
 /// that setting.
-static IGNORES_HANGUP: LazyLock<bool> = LazyLock::new(|| {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    // SIGHUP is the first signal, and so the lowest bit.
-    match mask.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok()) {
-        Some(mask) => mask & 1 == 1,
-        None => child_survives_hangup(),
-    }
-});
+static IGNORES_HANGUP: LazyLock<bool> = LazyLock::new(|| is_ignored(1));
+/// The same for SIGINT, which a script ignores for the commands that it starts in the background.
+static IGNORES_CTRL_C: LazyLock<bool> = LazyLock::new(|| is_ignored(2));
 
 static IS_LISTENING: AtomicBool = AtomicBool::new(false);
 
@@ -33,10 +27,27 @@ pub(crate) fn die_of_ctrl_c() -> ! {
     std::process::exit(Exit::Interrupted.number(false).into())
 }
 
+/// Whether the process was started with SIGINT ignored. Call it before listening for that signal.
+pub(crate) fn was_ctrl_c_ignored() -> bool {
+    *IGNORES_CTRL_C
+}
+
+/// Whether the process ignores the signal with this number.
+fn is_ignored(number: u32) -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    // The first signal has the lowest bit.
+    match mask.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok()) {
+        Some(mask) => mask & (1 << (number - 1)) != 0,
+        None => child_survives(number),
+    }
+}
+
 /// Finds the setting out on a system without `/proc`: a child inherits it.
-fn child_survives_hangup() -> bool {
+fn child_survives(number: u32) -> bool {
     let mut shell = Command::new("/bin/sh");
-    shell.args(["-c", "kill -s HUP $$"]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    shell.arg("-c").arg(format!("kill -{number} $$"));
+    shell.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     shell.status().is_ok_and(|status| status.success())
 }
 

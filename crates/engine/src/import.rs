@@ -50,7 +50,8 @@ impl Observer {
         request: ObserveRequest,
         mut questions: BTreeMap<RowId, ImportQuestion>,
     ) -> ImportAnswers {
-        let _batch = progress::batch(CallKind::Read, progress::targets_of(&request.rows));
+        let _batch =
+            progress::batch(CallKind::Read, progress::targets_to_read(&request.rows, &*request.types));
         let providers = self.providers(&request.project, &request.actor);
         let configs = self.configs(&providers, &request.rows, &request.targets, &SecretSlots::new()).await;
         let mut asked = Vec::new();

@@ -78,7 +78,7 @@ impl Observer {
         known: &SecretSlots,
     ) -> BTreeMap<RowId, Observation> {
         let ObserveRequest { project, actor, trace, rows, targets, types, share } = request;
-        let _batch = progress::batch(CallKind::Read, progress::targets_of(&rows));
+        let _batch = progress::batch(CallKind::Read, progress::targets_to_read(&rows, &*types));
         let configs = self.configs(&self.providers(&project, &actor), &rows, &targets, known).await;
         let mut readable: BTreeMap<TargetName, Vec<(Row, ReadLimits)>> = BTreeMap::new();
         for row in rows {

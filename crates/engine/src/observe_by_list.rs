@@ -30,7 +30,7 @@ type Batch<'r> = BTreeMap<&'r NativeId, (&'r Row, &'r Object)>;
 impl Observer {
     /// Observes objects for a plan: by lists where their types allow it, and the rest by reads.
     pub(crate) async fn observe_current(&self, mut request: ObserveRequest) -> BTreeMap<RowId, Observation> {
-        let _forecast = progress::forecast_reads(&request.rows);
+        let _expected = progress::expect_reads(&request.rows, &*request.types);
         let mut seen = self.confirm_where(&request, |rules| rules.abilities().reads_by_list).await;
         request.rows.retain(|row| !seen.contains_key(&row.id));
         seen.append(&mut self.observe(request, &SecretSlots::new()).await);

@@ -61,13 +61,18 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
         "request", method = %request.method(), route, request_id = id, trace_id = trace
     );
     let began = Instant::now();
+    let is_poll = crate::progress::is_poll(&request);
     let answered = CURRENT.scope(Current { id: id.clone(), traceparent }, async {
         let answered = AssertUnwindSafe(next.run(request)).catch_unwind().await;
         let mut response =
             answered.unwrap_or_else(|_| ApiFailure::internal("the handler panicked").into_response());
         add_headers(response.headers_mut(), &id);
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        tracing::info!(status = response.status().as_u16(), millis, "answered");
+        if is_poll {
+            tracing::trace!(status = response.status().as_u16(), millis, "answered");
+        } else {
+            tracing::info!(status = response.status().as_u16(), millis, "answered");
+        }
         response
     });
     answered.instrument(span).await

@@ -33,7 +33,8 @@ pub trait Extension: Send + Sync + std::fmt::Debug {
     /// Its routes. One with the method and path of a route of the server replaces that route.
     fn routes(&self) -> &'static [RouteSpec];
 
-    /// Asked before every authenticated request, whichever route it is for.
+    /// Asked before every authenticated request, whichever route it is for, unless it only asks for the progress of
+    /// another.
     fn admit<'a>(&'a self, _principal: &'a Principal) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async { Ok(()) })
     }

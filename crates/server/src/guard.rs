@@ -74,9 +74,11 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
             Err(failure) => return failure.into_response(),
         };
         caller.0.via.report = crate::client_report::read(request.headers()).map(Into::into);
-        for extension in app.options.extensions.iter() {
-            if let Err(refusal) = extension.admit(&caller.0).await {
-                return ApiFailure::from(refusal).into_response();
+        if !crate::progress::is_poll(&request) {
+            for extension in app.options.extensions.iter() {
+                if let Err(refusal) = extension.admit(&caller.0).await {
+                    return ApiFailure::from(refusal).into_response();
+                }
             }
         }
         let watch = Watch::new(app, request.method().clone(), request.headers().clone(), caller.0.clone());

@@ -3,7 +3,7 @@
 //! A record is in memory only while its request holds a place among the running ones, so those limit their number.
 
 use crate::guard::Caller;
-use axum::extract::Request;
+use axum::extract::{MatchedPath, Request};
 use axum::http::HeaderValue;
 use axum::middleware::Next;
 use axum::response::Response;
@@ -17,6 +17,8 @@ use std::collections::hash_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+/// The route that shows a record, below `/api/v1`.
+pub(crate) const ROUTE: &str = "/progress/{progress_id}";
 /// The number of hexadecimal digits in an id.
 const ID_DIGITS: usize = 32;
 /// The maximum number of targets for each kind of call, and the maximum size of a name in bytes. They keep the header
@@ -88,6 +90,13 @@ impl RecordedRequests {
     fn lock(&self) -> MutexGuard<'_, HashMap<Key, RecordedRequest>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Whether a request asks for the progress of another. A client sends several each second, so they count for no quota and
+/// are logged only as traces.
+pub(crate) fn is_poll(request: &Request) -> bool {
+    let route = request.extensions().get::<MatchedPath>();
+    route.is_some_and(|route| route.as_str().strip_prefix("/api/v1") == Some(ROUTE))
 }
 
 fn view(snapshot: Snapshot) -> RequestProgress {

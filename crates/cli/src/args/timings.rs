@@ -5,7 +5,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 const FLAG: &str = "timings";
 
 /// The commands, each by its path. They also show their progress while they plan.
-const COMMANDS: [&[&str]; 14] = [
+const COMMANDS: [&[&str]; 15] = [
     &["apply"],
     &["plan"],
     &["destroy"],
@@ -15,6 +15,7 @@ const COMMANDS: [&[&str]; 14] = [
     &["review", "apply"],
     &["state", "mv"],
     &["state", "rm"],
+    &["import", "terraform"],
     &["plan-formation"],
     &["create-formation"],
     &["update-formation"],

@@ -327,9 +327,9 @@ impl Syncer {
         group: Group<'_>,
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
-        let _forecast = formwork_engine::progress::forecast_reads(&rows);
         let request =
             self.pipeline.locator.observing(sync.p, sync.project, rows, group.targets, Share::Spare);
+        let _forecast = formwork_engine::progress::forecast_reads(&request.rows, &*request.types);
         let is_worth_it =
             sync.outage(&group.site).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
         let confirmed = if is_worth_it { self.providers.confirm(&request).await } else { BTreeMap::new() };

@@ -24,13 +24,15 @@ impl TargetCalls {
     }
 }
 
-/// The way in which calls are expected. The same call may be expected in both, and then counts once.
+/// The way in which calls are expected. A call that is both forecast and in a batch counts once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Expectation {
     /// They are about to be made.
     Batch,
     /// They will be made in several batches, or answered by lists.
     Forecast,
+    /// The same, but they may be part of an open forecast, and then add nothing to it.
+    InnerForecast,
 }
 
 #[derive(Debug, Default)]
@@ -56,11 +58,17 @@ impl Counter {
         self.expectations += 1;
         for (target, number) in calls {
             let count = self.targets.entry(target.clone()).or_default();
-            let goal = match expectation {
-                Expectation::Batch => &mut count.after_batches,
-                Expectation::Forecast => &mut count.after_forecasts,
-            };
-            *goal = count.done.max(*goal).saturating_add(number);
+            match expectation {
+                Expectation::Batch => {
+                    count.after_batches = count.after_batches.max(count.done).saturating_add(number);
+                }
+                Expectation::Forecast => {
+                    count.after_forecasts = count.after_forecasts.max(count.done).saturating_add(number);
+                }
+                Expectation::InnerForecast => {
+                    count.after_forecasts = count.after_forecasts.max(count.done.saturating_add(number));
+                }
+            }
         }
     }
 
@@ -118,14 +126,16 @@ mod tests {
     }
 
     #[test]
-    fn the_batches_of_a_forecast_do_not_add_to_its_total() {
+    fn the_parts_of_a_forecast_do_not_add_to_its_total() {
         let target = TargetName::from("prod");
         let now = Instant::now();
         let mut counter = Counter::default();
         counter.expect(Expectation::Forecast, [(&target, 10)].into());
+        counter.expect(Expectation::InnerForecast, [(&target, 10)].into());
         counter.expect(Expectation::Batch, [(&target, 4)].into());
         counter.begin_call(&target, now);
         counter.end_call(&target, 4, now);
+        counter.end_expectation();
         counter.end_expectation();
         assert_eq!(counts(&counter), [(4, 10)]);
         counter.end_expectation();

@@ -13,7 +13,7 @@ pub use counter::TargetCalls;
 pub use timeline::Timeline;
 
 use counter::{Counter, Expectation};
-use formwork_core_model::{Row, TargetName};
+use formwork_core_model::{Catalog, Row, TargetName};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -196,9 +196,14 @@ pub struct Expected {
     kind: CallKind,
 }
 
-/// Announces that these rows' objects will be read, in any number of batches.
-pub fn forecast_reads(rows: &[Row]) -> Expected {
-    announce(CallKind::Read, Expectation::Forecast, targets_of(rows))
+/// Announces that these rows' objects will be read, in several calls of the engine.
+pub fn forecast_reads(rows: &[Row], types: &dyn Catalog) -> Expected {
+    announce(CallKind::Read, Expectation::Forecast, targets_to_read(rows, types))
+}
+
+/// Announces the reads of one call of the engine, which its caller may have [forecast](forecast_reads).
+pub(crate) fn expect_reads(rows: &[Row], types: &dyn Catalog) -> Expected {
+    announce(CallKind::Read, Expectation::InnerForecast, targets_to_read(rows, types))
 }
 
 /// Announces calls that are about to be made, one for each of `targets`, and begins their phase.
@@ -215,9 +220,17 @@ pub(crate) fn batch<'t>(
     (expected, open)
 }
 
-/// The target of each row that has an object.
-pub(crate) fn targets_of(rows: &[Row]) -> Vec<&TargetName> {
-    rows.iter().filter_map(|row| row.current.as_ref()).map(|object| &object.target.name).collect()
+/// The target of each row whose object can be read. It is lazy, so a request without a recorder does not pay for it.
+pub(crate) fn targets_to_read<'r>(
+    rows: &'r [Row],
+    types: &'r dyn Catalog,
+) -> impl Iterator<Item = &'r TargetName> {
+    rows.iter().filter_map(move |row| {
+        let object = row.current.as_ref()?;
+        let rules = types.get(&object.type_name);
+        let is_read = rules.is_none_or(|rules| rules.capabilities().read && !rules.abilities().data_source);
+        is_read.then_some(&object.target.name)
+    })
 }
 
 fn announce<'t>(

@@ -15,7 +15,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(
             Method::GET,
-            "/progress/{progress_id}",
+            crate::progress::ROUTE,
             "getProgress",
             "Get the progress of the caller's running request that has this id in its header `Formwork-Progress`",
             get(progress),

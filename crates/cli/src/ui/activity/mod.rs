@@ -2,7 +2,8 @@
 //!
 //! Both are views of one timeline of [`Phase`]s, and of the server's records of the command's requests.
 //!
-//! **Architecture invariant:** all output calls [`clear_stderr`] first, so the line is never mixed with it.
+//! **Architecture invariant:** this process's output calls [`clear_stderr`] first, so the line is never mixed with it. Only an
+//! external reader of Pkl, which inherits stderr, can write over the line.
 
 mod line;
 mod phase;
@@ -65,7 +66,7 @@ pub(crate) fn finish() {
     state.has_line = false;
     let server = state.timings.take();
     let table = server.map(|server| timings::render(state.timeline.spent(Instant::now()), &server));
-    let is_drawn = state.is_drawn;
+    let is_drawn = state.drawn.is_some();
     drop(state);
     if let Some(table) = table {
         say(format_args!("\n{table}"));

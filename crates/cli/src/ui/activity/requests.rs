@@ -13,10 +13,9 @@ use tokio::runtime::Handle;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The time limit of one question.
 const POLL_TIMEOUT: Duration = Duration::from_secs(5);
-/// After this many failures in a row, the last report is dropped and the pauses are long. An older server has no such
-/// route, and behind a load balancer only one server knows the request.
+/// The number of failures in a row that ends the questions. An older server has no such route. One failure is too few,
+/// since behind a load balancer only one server knows the request.
 const MAX_FAILURES: u32 = 8;
-const LONG_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The observer for a session's client; `None` if the command shows neither a status line nor timings.
 pub(crate) fn observer(client: &Client) -> Option<Arc<dyn RequestObserver>> {
@@ -88,17 +87,17 @@ pub(super) fn start_polling(request: &mut RunningRequest) {
 
 async fn poll(client: Client, id: String) {
     let mut failures = 0;
-    loop {
+    while failures < MAX_FAILURES {
         if let Ok(progress) = client.get_progress(&id).await {
             failures = 0;
             with_request(&id, |request| request.status.update(request.since.elapsed(), progress));
-        } else if failures < MAX_FAILURES {
-            failures += 1;
         } else {
-            with_request(&id, |request| request.status = RequestStatus::default());
+            failures += 1;
         }
-        tokio::time::sleep(if failures < MAX_FAILURES { POLL_INTERVAL } else { LONG_POLL_INTERVAL }).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
+    // The last report would stay on the screen as if it were current.
+    with_request(&id, |request| request.status = RequestStatus::default());
 }
 
 fn with_request(id: &str, change: impl FnOnce(&mut RunningRequest)) {

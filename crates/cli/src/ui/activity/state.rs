@@ -16,7 +16,7 @@ static STATE: LazyLock<Mutex<State>> = LazyLock::new(|| {
         timeline: Timeline::new(Phase::Other, now),
         timings: None,
         has_line: false,
-        is_drawn: false,
+        drawn: None,
         silent_since: now,
         request: None,
     })
@@ -28,8 +28,8 @@ pub(super) struct State {
     pub(super) timings: Option<ServerTimes>,
     /// Whether the command shows a status line.
     pub(super) has_line: bool,
-    /// Whether that line is on the screen.
-    pub(super) is_drawn: bool,
+    /// The line that is on the screen.
+    pub(super) drawn: Option<String>,
     /// The time of the last output or answer.
     pub(super) silent_since: Instant,
     /// The request that the line describes.

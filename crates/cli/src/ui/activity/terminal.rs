@@ -75,21 +75,26 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
     }
     if !is_in_foreground() {
         // The shell has the terminal, and has written below the line.
-        state.is_drawn = false;
+        state.drawn = None;
         return;
     }
     let Some(text) = current_line(&state) else {
         erase(&mut stderr, &mut state);
         return;
     };
-    if ctrl_c.is_none() {
+    if ctrl_c.is_none() && !interrupt::was_ctrl_c_ignored() {
         *ctrl_c = signal(SignalKind::interrupt()).ok();
     }
     // Some terminals wrap as soon as the last column is filled.
     let room = terminal_width(io::stderr()).unwrap_or(WIDTH).saturating_sub(1);
+    let text = fitted(&text, room);
+    // A CI job may have a terminal, and logs each write.
+    if state.drawn.as_ref() == Some(&text) {
+        return;
+    }
     // The cursor rests in the first column, so that the echo of a key cannot wrap the line.
-    let _ = stderr.write_all(format!("\r{}\u{1b}[J\r", fitted(&text, room)).as_bytes());
-    state.is_drawn = true;
+    let _ = stderr.write_all(format!("\r{text}\u{1b}[J\r").as_bytes());
+    state.drawn = Some(text);
 }
 
 fn current_line(state: &State) -> Option<String> {
@@ -100,7 +105,7 @@ fn current_line(state: &State) -> Option<String> {
 }
 
 fn erase(stderr: &mut StderrLock<'_>, state: &mut State) {
-    if std::mem::take(&mut state.is_drawn) {
+    if state.drawn.take().is_some() {
         // If this write fails, there is nowhere to report it.
         let _ = stderr.write_all(ERASE.as_bytes());
     }

@@ -9,6 +9,7 @@ use crate::deploy::locate::endpoints::{Endpoints, NewEndpoint};
 use crate::deploy::locate::places::Finding;
 use crate::deploy::{Clearance, Effect, Observer, Places};
 use formwork_core_model::{Desired, Observation, ProjectId, Row, SecretSlots, SlotId, Stored, StoredLeaf};
+use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, ScopeRecord, Share};
 
 /// The most objects that are looked for with the declared credentials.
@@ -111,6 +112,7 @@ impl Observer {
         objects: &[Row],
         endpoint: &Endpoint,
     ) -> Result<Vec<Observation>, ControlError> {
+        let _phase = progress::enter(Phase::Checking);
         let request = self.locator.observing(p, project, objects.to_vec(), &[], Share::Whole);
         let slot = self.handler_limits.enter(&p.owner)?;
         let seen = slot.look(self.engine.observe_at(request, endpoint, None)).await;

@@ -97,7 +97,7 @@ impl Observer {
         (mut live, all): (Vec<Row>, &[Row]),
         fresh: &Arc<FreshPrivate>,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        let _forecast = formwork_engine::progress::forecast_reads(&live);
+        let _forecast = formwork_engine::progress::forecast_reads(&live, &*self.catalog);
         let (project, moves) = (&desired.project, &relocations.moves);
         let endpoints =
             Endpoints { desired, rows: all, moves, key: &self.key, conventions: self.conventions };

@@ -13,6 +13,7 @@ use formwork_core_model::{
     OperationKind, Path, ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName,
     is_target_stack, same,
 };
+use formwork_engine::progress::{self, Phase};
 use formwork_engine::{Endpoint, FreshPrivate, Share, addresses_differ};
 use formwork_planner::{Imports, KnownStacks, Move, MoveFacts, PlanRequest, possible_moves};
 use formwork_plugin::Scope;
@@ -298,7 +299,7 @@ impl RelocationCheck<'_> {
             return Ok(None);
         }
         let Some((endpoint, sameness)) = self.compare(old, &target, &rows).await? else { return Ok(None) };
-        let seen = self.read(endpoint, &rows).await;
+        let seen = self.read_to_check(endpoint, &rows).await;
         let ScopeMatch::Unknown(why) = sameness else { return Ok(Some(seen)) };
         let doubtful = listed(&rows, &seen, |seen| !is_gone(seen));
         if doubtful.is_empty() {
@@ -326,7 +327,7 @@ impl RelocationCheck<'_> {
             );
             return Err(self.error(Some(declared), message, Vec::new(), "create them first".to_owned()));
         };
-        let seen = self.read(endpoint, rows).await;
+        let seen = self.read_to_check(endpoint, rows).await;
         let missing = listed(rows, &seen, |seen| is_gone(seen) || is_failed(seen));
         if missing.is_empty() {
             return Ok(seen);
@@ -406,6 +407,12 @@ impl RelocationCheck<'_> {
             }
             NewEndpoint::Stored(endpoint) | NewEndpoint::Declared(endpoint) => Ok(Some(endpoint)),
         }
+    }
+
+    /// [`read`](Self::read) for objects that may be of any stack, so that their number is not shown to the caller.
+    async fn read_to_check(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
+        let _phase = progress::enter(Phase::Checking);
+        self.read(endpoint, rows).await
     }
 
     async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
