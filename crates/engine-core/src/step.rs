@@ -480,7 +480,7 @@ fn to_confirm(step: &Step, row: &Row, capabilities: &TypeCapabilities) -> Option
 pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Box<Object>> {
     let mut object = row.current.clone()?;
     object.deletion_policy = step.deletion_policy;
-    if step.records_only_policy() {
+    if step.records_only_policy() || leaves_drift(step, row, prepared) {
         return Some(Box::new(object));
     }
     if step.has_inputs() {
@@ -497,6 +497,16 @@ pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Bo
         }
     }
     Some(Box::new(object))
+}
+
+/// Whether a step changes only the settings of a row in which a sync has found drift. Its plan may not have read the object,
+/// so nobody has accepted that drift.
+fn leaves_drift(step: &Step, row: &Row, prepared: &Prepared) -> bool {
+    step.action == Action::Record
+        && !step.has_inputs()
+        && prepared.observed.is_none()
+        && row.current.as_ref().is_some_and(|object| object.drifted_since.is_some())
+        && row.declared_metadata().lifecycle().ignore_changes == step.metadata.lifecycle().ignore_changes
 }
 
 /// The record of an adopted object. Its existing properties count as sent.

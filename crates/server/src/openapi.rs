@@ -344,8 +344,10 @@ fn extend_plans(all: &mut Map<String, Json>) {
     extend::<wire::ChangeDetails>(all, "PlanChange");
     extend::<wire::ChangeEffect>(all, "PlanChange");
     extend::<wire::CauseDetails>(all, "CauseLink");
-    let refusals = all["PlanResult"]["properties"]["refusals"].clone();
-    all["SavedPlan"]["properties"]["refusals"] = refusals;
+    for name in ["refusals", "refresh"] {
+        let property = all["PlanResult"]["properties"][name].clone();
+        all["SavedPlan"]["properties"][name] = property;
+    }
 }
 
 /// The schema of the member `source_lines` of a `Detail`.

@@ -19,7 +19,9 @@ pub(crate) fn formation(planned: control::PlannedFormation) -> Json {
 /// A saved plan of a formation.
 pub(crate) fn saved(saved: &control::SavedPlanView) -> Json {
     let mut plan = serde_json::json!(views::saved_plan(saved));
-    merge(&mut plan, &refusing(&saved.refusals));
+    let mut further = refusing(&saved.refusals);
+    further.refresh = saved.refresh.as_ref().map(refresh);
+    merge(&mut plan, &further);
     plan
 }
 

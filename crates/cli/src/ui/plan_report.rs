@@ -51,8 +51,12 @@ fn markdown(planned: &FormaResult, text: &str) -> String {
             super::text::shell_word(&name)
         )
     });
-    let warnings: Vec<String> =
-        refusals.chain(drift).chain(planned.plan.warnings.iter().map(warning)).map(|it| clean(&it)).collect();
+    // The text has this line near its end, which may be cut.
+    let unread = super::unread::render(planned.plan.refresh.as_ref());
+    let unread =
+        Some(unread.trim().to_owned()).filter(|line| !line.is_empty() && !comment.contains(line.as_str()));
+    let others = refusals.chain(drift).chain(planned.plan.warnings.iter().map(warning));
+    let warnings: Vec<String> = unread.into_iter().chain(others).map(|line| clean(&line)).collect();
     if !warnings.is_empty() {
         comment += "\n#### Warnings\n";
         comment +=

@@ -27,7 +27,8 @@ pub struct RequestOptions {
     pub take_over: bool,
     /// The objects that the apply of a forma or a template reads. Other requests make their usual reads.
     pub refresh: Refresh,
-    /// The logical ids of a template's resources that [`Refresh::Changed`] reads in any case.
+    /// The logical ids of a template's resources that [`Refresh::Changed`] reads in any case. `*` stands for those with
+    /// known drift.
     pub refresh_resources: Vec<String>,
     /// The user's decisions about creates of unknown outcome.
     pub decisions: Decisions,

@@ -313,6 +313,7 @@ impl FormaPlanner {
         let mut consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
         consultation.deferred.mode = request.options.refresh;
         consultation.deferred.forced = selection::forced(&request.forma, project);
+        consultation.deferred.forces_all = request.options.force;
         consultation
     }
 

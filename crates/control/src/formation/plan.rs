@@ -14,7 +14,7 @@ use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::kept_secrecy::keep_secrecy;
 use crate::deploy::{
     AssessRequest, Clearance, Consultation, Consulted, DeniedAction, Effect, Intent, PlanChange,
-    PreparedPlan, Preview, Purpose, SavedAt, ShownPlan,
+    PreparedPlan, Preview, Purpose, SavedAt, ShownPlan, each_ref,
 };
 use crate::input::supplied;
 use crate::{
@@ -22,7 +22,7 @@ use crate::{
 };
 use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, Failure, Json, Observation, OnFailure, OperationKind, Plan,
-    PlanHash, ProjectId, ResourceDesired, Row, RowId, Severity, StackId, StackKey,
+    PlanHash, ProjectId, RefTarget, ResourceDesired, Row, RowId, Severity, StackId, StackKey,
 };
 use formwork_engine::progress::{self, Phase};
 use formwork_formation::{Supplied, missing_parameters};
@@ -273,6 +273,7 @@ impl Formations {
                 places: places.arrivals(),
                 notes: prepared.notes.saved(p),
                 after_operation,
+                refresh: prepared.refresh.clone(),
             };
             self.store_plan(kept).await?;
         }
@@ -410,9 +411,9 @@ impl Formations {
     fn consultation(
         &self,
         input: &FormationPlanInput<'_>,
-        stack: &StackId,
+        (template, desired): (&Json, &Desired),
         incomplete: bool,
-    ) -> Consultation {
+    ) -> Result<Consultation, ControlError> {
         let options = input.options;
         let mut consultation = self.pipeline.consultant.consultation(input.principal, options.plan_hash);
         consultation.opinions.restricted = !input.principal.may_connect();
@@ -420,9 +421,28 @@ impl Formations {
         if input.observe == ObservePolicy::Live && (!incomplete || options.refresh == Refresh::None) {
             consultation.deferred.mode = options.refresh;
         }
-        let forced = options.refresh_resources.iter().map(|id| (stack.clone(), id.as_str().into()));
-        consultation.deferred.forced = forced.collect();
-        consultation
+        let Some(record) = input.existing.filter(|_| options.refresh == Refresh::Changed) else {
+            return Ok(consultation);
+        };
+        let deferred = &mut consultation.deferred;
+        deferred.forces_all = options.refresh_resources.iter().any(|id| id == "*");
+        let forced = options.refresh_resources.iter().map(|id| (record.id.clone(), id.as_str().into()));
+        deferred.forced = forced.collect();
+        // An edited output is a change too, although it has no step.
+        let stored = record.template(&self.key)?;
+        let outputs = desired.stacks.iter().flat_map(|stack| &stack.outputs);
+        for (_, value) in
+            outputs.filter(|(name, _)| template["outputs"][&***name] != stored["outputs"][&***name])
+        {
+            value.for_each_leaf(&mut |_, leaf| {
+                each_ref(leaf, &mut |reference| {
+                    if let RefTarget::Resource { label, .. } = &reference.to {
+                        deferred.forced.insert((record.id.clone(), label.clone()));
+                    }
+                });
+            });
+        }
+        Ok(consultation)
     }
 
     /// Lowers, asks handlers, observes and plans.
@@ -457,7 +477,8 @@ impl Formations {
         self.mark_target_replacements(&mut desired, &rows);
         let missing = missing_parameters(&checked.template, plan_input.supplied);
         let incomplete = !plan_input.strict && !missing.is_empty();
-        let mut consultation = self.consultation(plan_input, &stack, incomplete);
+        let mut consultation =
+            self.consultation(plan_input, (checked.template.raw(), &desired), incomplete)?;
         let (relocations, mut observed) =
             self.observe_formation(plan_input, &mut desired, &rows, &mut consultation).await?;
         let imports = self

@@ -12,7 +12,7 @@ use crate::access::authorise::Permit;
 use crate::deploy::history::Notes;
 use crate::deploy::{Arrivals, AssessRequest, Intent, PreparedPlan, Purpose, SavedAt};
 use crate::input::check_name;
-use crate::{ControlError, EnvironmentName, Principal, RequestOptions, access, ids};
+use crate::{ControlError, EnvironmentName, Principal, RefreshReport, RequestOptions, access, ids};
 use formwork_core_model::{
     Digest, Failure, Json, OperationId, OperationKind, Plan, PlanHash, Row, RowState, Sealed, Secret,
     SecretSlots, SlotId, StackId, StackKey, Timestamp, WireCode, digest_of,
@@ -37,6 +37,8 @@ pub struct SavedPlanView {
     pub created_at: Timestamp,
     /// The errors that applying it now would end with.
     pub refusals: Vec<Failure>,
+    /// The resources that it has not read, unless it was to read all.
+    pub refresh: Option<RefreshReport>,
 }
 
 /// The inputs for applying a saved plan, other than the plan and its secrets.
@@ -64,6 +66,8 @@ struct ApplyInputs {
     /// The number of the project's latest operation when planning began.
     #[serde(default)]
     after_operation: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    refresh: Option<RefreshReport>,
 }
 
 /// Inputs for saving a plan.
@@ -77,13 +81,24 @@ pub(crate) struct SavePlan<'a> {
     pub(super) places: Arrivals,
     pub(super) notes: Notes,
     pub(super) after_operation: u64,
+    pub(super) refresh: Option<RefreshReport>,
 }
 
 impl Formations {
     /// Saves a plan.
     pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
-        let SavePlan { hash, secrets, plan, existing, template, environment, places, notes, after_operation } =
-            kept;
+        let SavePlan {
+            hash,
+            secrets,
+            plan,
+            existing,
+            template,
+            environment,
+            places,
+            notes,
+            after_operation,
+            refresh,
+        } = kept;
         let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
         let request = ApplyInputs {
             formation: existing.map(|record| record.id.clone()),
@@ -93,6 +108,7 @@ impl Formations {
             places,
             notes,
             after_operation: Some(after_operation),
+            refresh,
             environment,
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
@@ -139,6 +155,7 @@ impl Formations {
                 hash,
                 plan: saved.plan,
                 formation: request.formation,
+                refresh: request.refresh,
                 created_at: saved.created_at,
             })
         })

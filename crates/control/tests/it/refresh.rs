@@ -120,6 +120,22 @@ async fn known_drift_is_reported_until_it_is_overwritten_by_name() {
     run(&world, request(&world, forced, Refresh::Changed)).await.unwrap();
     assert_eq!(live(&world, "a2"), "declared");
     assert_eq!(known(Refresh::Changed).await, [gone]);
+
+    let mut forced = request(&world, valued("new"), Refresh::Changed);
+    forced.options.force = true;
+    run(&world, forced).await.unwrap();
+    assert_eq!(live(&world, "a3"), "declared");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_setting_of_an_unread_resource_does_not_accept_its_drift() {
+    let world = applied().await;
+    drift(&world, "a2");
+    world.sync().await;
+    let mut protected = forma("a", 4);
+    protected["Resources"][2]["Protect"] = true.into();
+    run(&world, request(&world, protected.clone(), Refresh::Changed)).await.unwrap();
+    assert_eq!(run(&world, world.request(protected)).await.unwrap_err().code, WireCode::Drifted);
 }
 
 #[tokio::test(start_paused = true)]

@@ -73,8 +73,12 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
         "refusals": result.plan.refusals.iter().map(refusal).collect::<Vec<_>>(),
         "not_permitted": result.plan.unauthorized_actions.iter().take(5).collect::<Vec<_>>(),
         "warnings": problems(&result.plan.warnings, SHOWN_WARNINGS),
-        "not_read": result.plan.refresh.as_ref().map(|refresh| {
-            json!({ "resources": refresh.unread, "oldest_read_at": refresh.oldest_read_at })
+        "not_read": result.plan.refresh.as_ref().filter(|refresh| refresh.unread > 0).map(|refresh| {
+            json!({
+                "resources": refresh.unread,
+                "oldest_read_at": refresh.oldest_read_at,
+                "last_read_unknown": refresh.last_read_unknown,
+            })
         }),
         "command": plan.command.as_ref().filter(|_| !may_apply && plan.submission.is_none() && plans::has_work(result)),
         "next": next,

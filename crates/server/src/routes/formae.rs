@@ -114,7 +114,7 @@ pub(crate) const REFRESH: Parameter = Parameter {
 pub(crate) const REFRESH_RESOURCES: Parameter = Parameter {
     name: "refresh_resources",
     kind: "string",
-    doc: "With `refresh=changed`: the logical ids of a template's resources to read in any case, separated by commas.",
+    doc: "With `refresh=changed`: the logical ids of a template's resources to read in any case, separated by commas. `*` stands for those with known drift.",
 };
 
 const AS_SAVED: Parameter = Parameter {

@@ -13,7 +13,8 @@ const PARAMETER: &str = "refresh";
 #[derive(Default)]
 pub(super) struct RefreshOption {
     mode: Cell<Refresh>,
-    /// The logical ids of a template's `--force=ID`, with commas between them. A forma carries its own.
+    /// The logical ids of a template's `--force=ID` with commas between them, or `*` for a plain `--force`. A forma carries
+    /// its own.
     forced: String,
 }
 
@@ -49,8 +50,9 @@ impl RefreshOption {
     }
 
     /// Also reads the resources of a template whose drift may be overwritten.
-    pub(super) fn with_forced(self, logical_ids: &[String]) -> Self {
-        Self { forced: logical_ids.join(","), ..self }
+    pub(super) fn with_forced(self, arguments: &FormaApply) -> Self {
+        let forced = if arguments.forces_all() { "*".to_owned() } else { arguments.forced().join(",") };
+        Self { forced, ..self }
     }
 
     pub(super) fn reads_all(&self) -> bool {

@@ -164,7 +164,7 @@ async fn run_apply(
             decisions: &arguments.decisions,
             source: Source::default(),
             take_over: arguments.take_over,
-            refresh: RefreshOption::of(session, arguments)?.with_forced(arguments.forced()),
+            refresh: RefreshOption::of(session, arguments)?.with_forced(arguments),
         },
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,

@@ -26,7 +26,7 @@ pub(super) async fn check(
         return Err(ControlError::new(WireCode::InternalError, message));
     }
     if let Some(report) = &prepared.refresh {
-        assessment.warn(report.warnings());
+        assessment.warn(report.warnings(context.plan));
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ mod report;
 pub(in crate::deploy) use needs::Next;
 pub use report::{KnownChange, RefreshReport};
 
+use super::describe::known_drift::KnownDrift;
 use super::locate::displacement::Displacements;
 use super::locate::scopes::is_target_named;
 use super::{Consultation, Observer, Places};
@@ -56,8 +57,10 @@ impl Refresh {
 #[derive(Debug, Default)]
 pub(crate) struct DeferredReads {
     pub(crate) mode: Refresh,
-    /// The resources whose drift the request overwrites by name. They are read, or there would be none to overwrite.
+    /// The resources that are read in any case, such as those whose drift the request overwrites by name.
     pub(crate) forced: BTreeSet<(StackId, Label)>,
+    /// Whether the request overwrites all drift. The objects in which the last sync found some are then read too.
+    pub(crate) forces_all: bool,
     /// The rows that [`Refresh::All`] would have read by now.
     rows: BTreeSet<RowId>,
     logs: BTreeMap<StackId, ReadLog>,
@@ -108,6 +111,7 @@ impl Observer {
         let displaced = self.displaced_rows(&targets).await?;
         let taken_over = places.taken_over();
         let mut bases = BTreeMap::new();
+        let mut known_drift = BTreeMap::new();
         let mut to_read = Vec::new();
         for row in candidates {
             let Some(object) = &row.current else { continue };
@@ -119,6 +123,12 @@ impl Observer {
             if !deferred.logs.contains_key(&row.stack) {
                 deferred.logs.insert(row.stack.clone(), ReadLog::of(&*self.reader, &row.stack).await?.0);
             }
+            if deferred.forces_all && !known_drift.contains_key(&row.stack) {
+                known_drift.insert(&row.stack, KnownDrift::load(&*self.reader, &row.stack).await?);
+            }
+            let is_overwritten = known_drift
+                .get(&row.stack)
+                .is_some_and(|known| object.drifted_since.is_some() || known.gone_since(row).is_some());
             let target = object.target.name.as_str();
             let basis = bases.entry((&row.stack, &object.type_name, target)).or_insert_with(|| {
                 let config = read_log::stored_config(target_of(&targets, &row.stack, target));
@@ -127,6 +137,7 @@ impl Observer {
             let is_trusted = self.is_settled(row)
                 && deferred.logs[&row.stack].vouches_for(&row.id, basis.as_ref())
                 && !displaced.contains(&row.id)
+                && !is_overwritten
                 && !taken_over.contains(target)
                 && !deferred.forced.contains(&(row.stack.clone(), row.label.clone()));
             if is_trusted {

@@ -4,8 +4,8 @@ use super::Refresh;
 use crate::deploy::guards::unread::is_pending_target;
 use crate::deploy::{Consultation, each_ref};
 use formwork_core_model::{
-    Action, Diagnostics, Label, Mode, Path, Plan, RefTarget, Row, RowId, RowRef, Step, TARGET_TYPE,
-    TypeAbilities, TypeName, group, same,
+    Action, Diagnostics, InputLeaf, Label, Mode, Path, Plan, RefTarget, Row, RowId, RowRef, Step,
+    TARGET_TYPE, TypeAbilities, TypeName, group, same,
 };
 use formwork_planner::{PlanOutput, PlanRequest, Question, matched_rows};
 use std::collections::{BTreeSet, HashMap};
@@ -180,6 +180,21 @@ fn changes_settings(step: &Step, target: &Row) -> bool {
     let Some((before, after)) = before.zip(after) else { return true };
     let is_same = after.comparable().is_some_and(|after| same(&after, &before.comparable()));
     // A token from a data source is new in every plan, which would then always read everything.
-    let only_renews_secrets = is_pending_target(step) && same(&after.masked(), &before.masked());
+    let only_renews_secrets =
+        is_pending_target(step) && same(&after.masked(), &before.masked()) && !swaps_secret(step, target);
     target.is_reaped() || !is_same && !only_renews_secrets
+}
+
+/// Whether a step declares another value for a secret of a target, rather than take it from a reference.
+fn swaps_secret(step: &Step, target: &Row) -> bool {
+    let Some(inputs) = &step.inputs else { return false };
+    let mut is_swapped = false;
+    inputs.for_each_leaf(&mut |path, leaf| {
+        if matches!(leaf, InputLeaf::Secret { .. }) {
+            let before = target.current.as_ref().and_then(|object| object.sent.at(path));
+            let after = step.after.as_ref().and_then(|after| after.at(path)?.comparable());
+            is_swapped |= before.zip(after).is_none_or(|(before, after)| !same(&after, &before.comparable()));
+        }
+    });
+    is_swapped
 }

@@ -6,11 +6,12 @@
 use super::target_of;
 use crate::ControlError;
 use crate::damaged::to_replace;
+use crate::deploy::guards::unread::is_pending_target;
 use crate::deploy::{PreparedPlan, Starter};
 use formwork_core_model::{
-    Action, Catalog, Json, Observation, OperationId, OperationKind, OperationStatus, Path, Planned, Row,
-    RowId, StackId, Step, TARGET_TYPE, Timestamp, TypeName, canonical_bytes, is_target_stack, same,
-    sha256_hex,
+    Action, Catalog, Json, Observation, OperationId, OperationKind, OperationStatus, Path, PinnedType,
+    Planned, Row, RowId, StackId, Step, TARGET_TYPE, Timestamp, TypeName, canonical_bytes, is_target_stack,
+    same, sha256_hex,
 };
 use formwork_store_core::{DomainTx, ObjectWrite, Original, Reader, Record};
 use serde::{Deserialize, Serialize};
@@ -28,6 +29,8 @@ pub(super) struct ReadLog {
     /// The rows that an operation was to change although their declarations were as applied. If it has not succeeded, only
     /// a read shows whether it got to them.
     unfinished: BTreeMap<OperationId, BTreeSet<RowId>>,
+    /// The last operation, if it deletes an object of a provider. If it has not succeeded, that may have damaged others.
+    deleting: Option<OperationId>,
 }
 
 impl Record for ReadLog {
@@ -51,8 +54,12 @@ impl Basis {
         config: &Json,
     ) -> Option<Self> {
         let rules = catalog.get(type_name).filter(|rules| rules.abilities().plans)?;
-        let facts = serde_json::json!([rules.provider_version(), config]);
-        Some(Self { key: format!("{type_name} {target}"), digest: sha256_hex(&canonical_bytes(&facts)) })
+        Some(Self::new(type_name, rules.provider_version(), target, config))
+    }
+
+    fn new(type_name: &TypeName, provider_version: Option<&str>, target: &str, config: &Json) -> Self {
+        let facts = serde_json::json!([provider_version.unwrap_or_default(), config]);
+        Self { key: format!("{type_name} {target}"), digest: sha256_hex(&canonical_bytes(&facts)) }
     }
 }
 
@@ -71,6 +78,11 @@ pub(crate) fn deletion(stack: &StackId) -> ObjectWrite {
     ObjectWrite::Delete { id: record_id(stack) }
 }
 
+async fn has_succeeded(reader: &dyn Reader, operation: &OperationId) -> bool {
+    let record = reader.operation(operation).await.ok().flatten();
+    record.is_some_and(|record| record.status == OperationStatus::Succeeded)
+}
+
 impl ReadLog {
     /// A stack's record, without the operations that have succeeded. A damaged one counts as empty.
     pub(super) async fn of(
@@ -80,10 +92,14 @@ impl ReadLog {
         let (log, original) = to_replace::<Self>(reader.object(&record_id(stack)).await?);
         let mut log = log.unwrap_or_default();
         for (operation, rows) in std::mem::take(&mut log.unfinished) {
-            let record = reader.operation(&operation).await.ok().flatten();
-            if record.is_none_or(|record| record.status != OperationStatus::Succeeded) {
+            if !has_succeeded(reader, &operation).await {
                 log.unfinished.insert(operation, rows);
             }
+        }
+        if let Some(operation) = log.deleting.take()
+            && !has_succeeded(reader, &operation).await
+        {
+            log.bases.clear();
         }
         Ok((log, original))
     }
@@ -154,6 +170,15 @@ impl<'a> StackPlan<'a> {
         self.add_reads(log);
         self.add_bases(log);
         self.add_unfinished(log);
+        let is_planned =
+            |step: &Step| self.pinned(&step.type_name).is_some_and(|pinned| pinned.abilities.plans);
+        if self.steps.iter().any(|step| step.deletes_object() && is_planned(step)) {
+            log.deleting = self.beginning.map(|beginning| beginning.operation.clone());
+        }
+    }
+
+    fn pinned(&self, type_name: &TypeName) -> Option<&'a PinnedType> {
+        self.prepared.plan.types.get(type_name)
     }
 
     fn add_reads(&self, log: &mut ReadLog) {
@@ -184,18 +209,19 @@ impl<'a> StackPlan<'a> {
 
     /// A row with a step has been planned on the present basis, or was trusted because it had been before.
     fn add_bases(&self, log: &mut ReadLog) {
-        let catalog = &*self.starter.catalog;
         let planned: HashSet<&RowId> = self.steps.iter().filter_map(|step| step.row.existing()).collect();
+        let unproven = self.unproven_targets();
         let left_out: BTreeSet<(&TypeName, &str)> = (self.rows.values())
-            .filter(|row| !planned.contains(&row.id))
-            .filter_map(|row| Some((&row.type_name, row.target()?.as_str())))
+            .filter_map(|row| Some((row, row.target()?.as_str())))
+            .filter(|(row, target)| !planned.contains(&row.id) || unproven.contains(target))
+            .map(|(row, target)| (&row.type_name, target))
             .collect();
         let kinds: BTreeSet<(&TypeName, &str)> =
             self.steps.iter().map(|step| (&step.type_name, step.target.name.as_str())).collect();
         let mut configs = BTreeMap::new();
         for (type_name, target) in kinds {
             let config = configs.entry(target).or_insert_with(|| self.planned_config(target));
-            let Some(Basis { key, digest }) = Basis::of(catalog, type_name, target, config) else { continue };
+            let Some(Basis { key, digest }) = self.basis(type_name, target, config) else { continue };
             if !left_out.contains(&(type_name, target)) {
                 log.bases.insert(key, digest);
             } else if log.bases.get(&key) != Some(&digest) {
@@ -203,6 +229,26 @@ impl<'a> StackPlan<'a> {
                 log.bases.remove(&key);
             }
         }
+    }
+
+    /// The basis on which the plan was made. A provider may have been upgraded since it was saved.
+    fn basis(&self, type_name: &TypeName, target: &str, config: &Json) -> Option<Basis> {
+        let Some(pinned) = self.pinned(type_name) else {
+            return Basis::of(&*self.starter.catalog, type_name, target, config);
+        };
+        let provider_version = pinned.provider_version.as_deref();
+        pinned.abilities.plans.then(|| Basis::new(type_name, provider_version, target, config))
+    }
+
+    /// The targets whose new settings no provider may have seen: they are not known yet, or the plan is a template's saved
+    /// one, whose author may not be allowed to connect with them.
+    fn unproven_targets(&self) -> BTreeSet<&'a str> {
+        let is_unproven = |step: &&Step| {
+            step.type_name.as_str() == TARGET_TYPE
+                && matches!(step.action, Action::Update | Action::Replace)
+                && (is_pending_target(step) || self.prepared.observed.is_empty())
+        };
+        self.prepared.plan.steps.iter().filter(is_unproven).map(|step| step.label.as_str()).collect()
     }
 
     /// The configuration of a target after the plan, with its secrets masked.

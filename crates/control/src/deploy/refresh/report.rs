@@ -4,7 +4,9 @@ use super::Refresh;
 use crate::deploy::describe::known_drift::KnownDrift;
 use crate::deploy::{Consultation, Observer, PreparedPlan};
 use crate::{ControlError, DriftFound};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Label, Path, Row, Timestamp, TypeName};
+use formwork_core_model::{
+    Diagnostic, DiagnosticCode, Label, Path, Plan, Row, Timestamp, TypeName, is_target_stack,
+};
 use formwork_rules::shell_word;
 use serde::{Deserialize, Serialize};
 
@@ -44,10 +46,11 @@ pub struct KnownChange {
 }
 
 impl RefreshReport {
-    /// The warnings of the known drift.
-    pub(in crate::deploy) fn warnings(&self) -> Vec<Diagnostic> {
-        let mut warnings: Vec<_> =
-            self.known_drift.iter().take(MAX_WARNINGS).map(KnownChange::warning).collect();
+    /// The warnings of the known drift. They name the stacks if the plan has several.
+    pub(in crate::deploy) fn warnings(&self, plan: &Plan) -> Vec<Diagnostic> {
+        let names_stack = plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)).count() > 1;
+        let shown = self.known_drift.iter().take(MAX_WARNINGS);
+        let mut warnings: Vec<_> = shown.map(|change| change.warning(names_stack)).collect();
         if self.known_drift.len() > MAX_WARNINGS {
             let more = self.known_drift.len() - MAX_WARNINGS;
             let message =
@@ -69,8 +72,9 @@ impl RefreshReport {
 }
 
 impl KnownChange {
-    fn warning(&self) -> Diagnostic {
+    fn warning(&self, names_stack: bool) -> Diagnostic {
         let label = self.label.as_str();
+        let name = if names_stack { format!("{}/{label}", self.stack) } else { label.to_owned() };
         let paths: Vec<String> = self.paths.iter().map(|path| format!("`{path}`")).collect();
         let change = if self.is_gone {
             "it was deleted".to_owned()
@@ -80,11 +84,11 @@ impl KnownChange {
             format!("{} changed", paths.join(", "))
         };
         let message = format!(
-            "The last sync found drift in `{label}`, which this plan does not read: {change} outside Formwork"
+            "The last sync found drift in `{name}`, which this plan does not read: {change} outside Formwork"
         );
         let hint = format!(
             "`--refresh all` compares it with the source, `--force={}` overwrites it",
-            shell_word(label)
+            shell_word(&name)
         );
         Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["resources", label]), message).hint(hint)
     }
