@@ -98,6 +98,13 @@ impl TypeCatalog {
         self.namespaces.iter().find(|plugin| plugin.namespace().eq_ignore_ascii_case(namespace))
     }
 
+    /// The builds of all providers, as one text.
+    pub(crate) fn provider_versions(&self) -> String {
+        let versions: BTreeSet<String> =
+            self.namespaces.iter().filter_map(|plugin| plugin.provider_version()).collect();
+        Vec::from_iter(versions).join(", ")
+    }
+
     /// The types of the plugin that serves a whole namespace, if one does.
     pub(crate) fn served_in(&self, namespace: &str) -> Option<Vec<PluginType>> {
         self.provider_of(namespace).map(|plugin| plugin.types())

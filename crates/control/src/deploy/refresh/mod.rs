@@ -132,7 +132,7 @@ impl Observer {
             let target = object.target.name.as_str();
             let basis = bases.entry((&row.stack, &object.type_name, target)).or_insert_with(|| {
                 let config = read_log::stored_config(target_of(&targets, &row.stack, target));
-                Basis::of(&*self.catalog, &object.type_name, target, &config)
+                Basis::of(&self.catalog, &object.type_name, target, &config)
             });
             let is_trusted = self.is_settled(row)
                 && deferred.logs[&row.stack].vouches_for(&row.id, basis.as_ref())

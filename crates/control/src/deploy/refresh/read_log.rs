@@ -5,11 +5,13 @@
 
 use super::target_of;
 use crate::ControlError;
+use crate::catalog::TypeCatalog;
 use crate::damaged::to_replace;
 use crate::deploy::guards::unread::is_pending_target;
 use crate::deploy::{PreparedPlan, Starter};
+use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
-    Action, Catalog, Json, Observation, OperationId, OperationKind, OperationStatus, Path, PinnedType,
+    Action, Catalog as _, Json, Observation, OperationId, OperationKind, OperationStatus, Path, PinnedType,
     Planned, Row, RowId, StackId, Step, TARGET_TYPE, Timestamp, TypeName, canonical_bytes, is_target_stack,
     same, sha256_hex,
 };
@@ -48,12 +50,16 @@ pub(super) struct Basis {
 impl Basis {
     /// `None` for a type whose provider does not plan.
     pub(super) fn of(
-        catalog: &dyn Catalog,
+        catalog: &TypeCatalog,
         type_name: &TypeName,
         target: &str,
         config: &Json,
     ) -> Option<Self> {
         let rules = catalog.get(type_name).filter(|rules| rules.abilities().plans)?;
+        if may_borrow_target(type_name) {
+            // A call of a module may run any installed provider.
+            return Some(Self::new(type_name, Some(&catalog.provider_versions()), target, config));
+        }
         Some(Self::new(type_name, rules.provider_version(), target, config))
     }
 
@@ -233,8 +239,10 @@ impl<'a> StackPlan<'a> {
 
     /// The basis on which the plan was made. A provider may have been upgraded since it was saved.
     fn basis(&self, type_name: &TypeName, target: &str, config: &Json) -> Option<Basis> {
-        let Some(pinned) = self.pinned(type_name) else {
-            return Basis::of(&*self.starter.catalog, type_name, target, config);
+        // A plan pins no provider for a call of a module.
+        let pinned = if may_borrow_target(type_name) { None } else { self.pinned(type_name) };
+        let Some(pinned) = pinned else {
+            return Basis::of(&self.starter.catalog, type_name, target, config);
         };
         let provider_version = pinned.provider_version.as_deref();
         pinned.abilities.plans.then(|| Basis::new(type_name, provider_version, target, config))
