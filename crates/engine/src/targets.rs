@@ -25,6 +25,8 @@ const RENEW_AFTER: Duration = Duration::from_secs(300);
 
 /// The member of a module call's target that bounds the calls which its run makes at once.
 const PARALLELISM: &str = "$parallelism";
+/// The member that tells one request from another. Only the calls of one request share a provider's login.
+const REQUEST: &str = "$request";
 
 /// The target that an object is deployed to.
 #[derive(Clone, Debug)]
@@ -175,11 +177,12 @@ impl Config {
         } else {
             self.value.expose().clone()
         };
-        if let Some(calls) = Requester::current().parallelism()
-            && config["Targets"].is_object()
-            && runs_modules()
-        {
-            config[PARALLELISM] = calls.get().into();
+        if config["Targets"].is_object() && runs_modules() {
+            let requester = Requester::current();
+            config[REQUEST] = requester.id().into();
+            if let Some(calls) = requester.parallelism() {
+                config[PARALLELISM] = calls.get().into();
+            }
         }
         Secret::new(config)
     }

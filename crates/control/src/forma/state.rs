@@ -128,6 +128,10 @@ pub(crate) fn shown_attributes(object: &Object, hints: &PluginHints) -> Json {
     let mut attributes = object.echo.masked();
     if let Some(members) = attributes.as_object_mut() {
         members.shift_remove(formwork_core_model::OMITTED_SECRETS);
+        if formwork_core_model::group::may_borrow_target(&object.type_name) {
+            // These keys of a module's call are marks for the planner.
+            members.retain(|name, _| !name.starts_with('$'));
+        }
     }
     let guessed = hints.guessed_contents(&member_names(&properties), &member_names(&attributes));
     for content in hints.contents(&object.type_name).iter().chain(&guessed) {

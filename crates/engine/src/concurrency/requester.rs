@@ -74,7 +74,8 @@ impl Requester {
         Self { id: self.id, bound: self.parallelism().map(|calls| Bound::new(calls, 1)) }
     }
 
-    pub(super) fn id(&self) -> u64 {
+    /// Its number, which is 0 for the default.
+    pub(crate) fn id(&self) -> u64 {
         self.id
     }
 

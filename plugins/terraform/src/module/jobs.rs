@@ -26,7 +26,7 @@ use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Mutex;
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, sleep};
 
 /// How often a run's state, and a record, is looked at.
@@ -39,6 +39,8 @@ const LOCK_WAIT: Duration = Duration::from_secs(150);
 const FIRST_POLL_WAIT: Duration = Duration::from_secs(600);
 /// How many earlier runs a record names.
 const MOST_CONTINUED: usize = 64;
+/// How many runs change objects at once. Each has its own providers, and the program alone would make ten changes at once.
+const MOST_AT_ONCE: usize = 16;
 
 type Answer = WithPrivate<ProgressResult>;
 
@@ -56,12 +58,18 @@ fn if_waiting(switch: &watch::Sender<Order>, order: Order) {
 }
 
 /// The runs of this process.
-#[derive(Default)]
 pub(super) struct Jobs {
     /// The switches of those that have not ended, by token. Each task holds a receiver until it ends.
     running: Mutex<HashMap<String, watch::Sender<Order>>>,
     /// The calls whose runs' outcomes the host has been given, by token.
     reported: Mutex<HashMap<String, NativeId>>,
+    turns: Semaphore,
+}
+
+impl Default for Jobs {
+    fn default() -> Self {
+        Self { running: Mutex::default(), reported: Mutex::default(), turns: Semaphore::new(MOST_AT_ONCE) }
+    }
 }
 
 impl Jobs {
@@ -70,6 +78,17 @@ impl Jobs {
             Ticket::parse(request_id).and_then(|it| lock(&self.running).get(&it.run).cloned())
         {
             switch.send_replace(Order::Stop);
+        }
+    }
+
+    /// Waits for a turn to run; `None` if the run is stopped first.
+    async fn turn(&self, orders: &mut watch::Receiver<Order>) -> Option<SemaphorePermit<'_>> {
+        let stopped = async {
+            let _ = orders.wait_for(|order| *order == Order::Stop).await;
+        };
+        tokio::select! {
+            turn = self.turns.acquire() => turn.ok(),
+            () = stopped => None,
         }
     }
 
@@ -263,11 +282,13 @@ impl Runner {
         let Ok(journal) = self.journal() else { return };
         let _ = tokio::time::timeout(FIRST_POLL_WAIT, orders.wait_for(|it| *it != Order::Wait)).await;
         let may_start = *orders.borrow() == Order::Go;
-        let outcome = if may_start {
+        let turn = if may_start { self.0.jobs.turn(&mut orders).await } else { None };
+        let outcome = if turn.is_some() {
             self.execute(&mut job, journal, orders.clone()).await
         } else {
             Err(Failure::rejected("the command ended before the module's run began, so nothing was touched"))
         };
+        drop(turn);
         self.0.proxies.renew();
         let Job { id, mut record, root, workspace, call, .. } = job;
         if outcome.is_ok() {

@@ -23,15 +23,23 @@ const FILE_FUNCTIONS: [&str; 10] = [
 /// The other functions whose results do not follow from their arguments. A template in a string can call any of them.
 const FUNCTIONS: [&str; 8] =
     ["abspath", "bcrypt", "fileset", "pathexpand", "plantimestamp", "templatestring", "timestamp", "uuid"];
-/// The signs of the machine's paths, of providers' functions, and of objects that become due by the clock.
-const PHRASES: [&str; 5] = ["path.cwd", "path.root", "provider::", "time_rotating", "early_renewal_hours"];
+/// The signs of the machine's paths, of providers' functions, of objects that become due by the clock, and of those whose
+/// provider reads local files while it plans.
+const PHRASES: [&str; 7] = [
+    "path.cwd",
+    "path.root",
+    "provider::",
+    "time_rotating",
+    "early_renewal_hours",
+    "archive_file",
+    "helm_release",
+];
 
 /// Whether a module, with those that it calls, has no data sources and reads neither the clock nor files other than its own.
 pub(super) fn is_self_contained(module: &Module) -> bool {
-    let sources = module.sources();
     let is_contained =
         |source: &Source| !has_block(source) && !reads_outside(&source.text, Some(source), module);
-    !sources.is_empty() && sources.iter().all(is_contained)
+    module.sources.iter().all(is_contained)
 }
 
 fn has_block(source: &Source) -> bool {
@@ -91,7 +99,6 @@ mod tests {
     use super::*;
     use crate::module::manifest::{Call, Manifest};
     use std::fs;
-    use std::sync::OnceLock;
 
     /// Whether a module is self-contained if a module that it calls has this file.
     fn is_contained(name: &str, text: &str) -> bool {
@@ -109,7 +116,8 @@ mod tests {
         }
         let calls = vec![Call { directory: "main/inner".to_owned(), ..Call::default() }];
         let manifest = Manifest { directory: "main".to_owned(), calls, ..Manifest::default() };
-        is_self_contained(&Module { checksum: String::new(), files, manifest, sources: OnceLock::new() })
+        let sources = Source::read_all(&files, &manifest).expect("they are read");
+        is_self_contained(&Module { checksum: String::new(), files, manifest, sources })
     }
 
     #[test]

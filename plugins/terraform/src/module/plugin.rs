@@ -46,7 +46,11 @@ impl Runner {
         let stored =
             request.native_id.as_ref().map(|id| self.latest(id, request.private.as_ref())).transpose()?;
         let subject = self
-            .subject(stored.unwrap_or_else(Stored::new), &request.target_config, Sharing::of(context))
+            .subject(
+                stored.unwrap_or_else(Stored::new),
+                &request.target_config,
+                Sharing::of(context, &request.target_config),
+            )
             .await?;
         let planned = self.plan(&subject, &call, context.operation.is_some()).await?;
         let mut all = match (&request.native_id, &subject.stored.call) {
@@ -84,7 +88,9 @@ impl Runner {
         if !request.redact_sensitive {
             return Ok(stored);
         }
-        let mut subject = self.subject(stored, &request.target_config, Sharing::of(context)).await?;
+        let mut subject = self
+            .subject(stored, &request.target_config, Sharing::of(context, &request.target_config))
+            .await?;
         self.refresh(&mut subject).await?;
         Ok(subject.stored)
     }
@@ -250,7 +256,15 @@ impl ResourcePlugin for Runner {
             ImportSource::TerraformState(instance) => {
                 let instance = instance.expose();
                 let id = id_for(&format!("{} {}", instance["lineage"], instance["address"]));
-                (id, self.adopt(instance, &request.target_config, Sharing::of(context)).await?)
+                (
+                    id,
+                    self.adopt(
+                        instance,
+                        &request.target_config,
+                        Sharing::of(context, &request.target_config),
+                    )
+                    .await?,
+                )
             }
             _ => {
                 return Err(Failure::rejected(

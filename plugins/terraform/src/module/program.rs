@@ -67,6 +67,10 @@ pub(super) struct Report {
 }
 
 impl Report {
+    pub(super) fn is_success(&self) -> bool {
+        self.errors.is_empty() && self.failure.is_none()
+    }
+
     /// The warnings of a run that succeeded. `secrets` must include those that the run itself has generated.
     pub(super) fn into_result(self, secrets: &Secrets) -> Result<Vec<String>, Failure> {
         let texts = |diagnostics: &[Json]| {

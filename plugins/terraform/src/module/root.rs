@@ -14,7 +14,7 @@ use formwork_model::Json;
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// The start of the name of a root output with the value of one of the module's.
 pub(super) const VALUE: &str = "value_";
@@ -26,7 +26,8 @@ pub(super) struct Module {
     pub(super) checksum: String,
     pub(super) files: PathBuf,
     pub(super) manifest: Manifest,
-    pub(super) sources: OnceLock<Vec<Source>>,
+    /// Its configuration files, and those of the modules that it calls.
+    pub(super) sources: Vec<Source>,
 }
 
 /// A configuration file of a module, or of one that it calls.
@@ -34,6 +35,26 @@ pub(super) struct Source {
     pub(super) directory: PathBuf,
     pub(super) name: String,
     pub(super) text: String,
+}
+
+impl Source {
+    /// The configuration files of an installed module, whose files are in `files`.
+    pub(super) fn read_all(files: &Path, manifest: &Manifest) -> std::io::Result<Vec<Self>> {
+        let called = manifest.calls.iter().map(|call| &call.directory);
+        let directories: BTreeSet<&String> = called.chain([&manifest.directory]).collect();
+        let mut sources = Vec::new();
+        for directory in directories.into_iter().map(|directory| files.join(directory)) {
+            for entry in std::fs::read_dir(&directory)? {
+                let entry = entry?;
+                let name = entry.file_name().to_string_lossy().into_owned();
+                if workspace::is_configuration(&name) && !entry.file_type()?.is_dir() {
+                    let text = String::from_utf8_lossy(&std::fs::read(entry.path())?).into_owned();
+                    sources.push(Self { directory: directory.clone(), name, text });
+                }
+            }
+        }
+        Ok(sources)
+    }
 }
 
 impl Module {
@@ -50,33 +71,16 @@ impl Module {
                 call.properties["source"].as_str().unwrap_or_default()
             ))
         })?;
-        Ok(Self { checksum, files: directory.join(FILES), manifest, sources: OnceLock::new() })
-    }
-
-    /// Its configuration files, and those of the modules that it calls.
-    pub(super) fn sources(&self) -> &[Source] {
-        self.sources.get_or_init(|| {
-            let called = self.manifest.calls.iter().map(|call| &call.directory);
-            let directories: BTreeSet<&String> = called.chain([&self.manifest.directory]).collect();
-            let mut sources = Vec::new();
-            for directory in directories.into_iter().map(|directory| self.files.join(directory)) {
-                for entry in std::fs::read_dir(&directory).into_iter().flatten().flatten() {
-                    let name = entry.file_name().to_string_lossy().into_owned();
-                    if workspace::is_configuration(&name)
-                        && let Ok(bytes) = std::fs::read(entry.path())
-                    {
-                        let text = String::from_utf8_lossy(&bytes).into_owned();
-                        sources.push(Source { directory: directory.clone(), name, text });
-                    }
-                }
-            }
-            sources
-        })
+        let files = directory.join(FILES);
+        let sources = Source::read_all(&files, &manifest).map_err(|error| {
+            Failure::Unavailable(format!("cannot read the module's files in `{}`: {error}", files.display()))
+        })?;
+        Ok(Self { checksum, files, manifest, sources })
     }
 
     /// Whether its configuration, or that of a module that it calls, has one of these words.
     pub(super) fn mentions(&self, words: &[&str]) -> bool {
-        self.sources().iter().any(|source| words.iter().any(|word| source.text.contains(word)))
+        self.sources.iter().any(|source| words.iter().any(|word| source.text.contains(word)))
     }
 
     /// The relative path of its files, from the root module and from where providers run.
@@ -262,7 +266,7 @@ impl Root {
 
     /// The words of the module and the types of the state, which include every type that the run can need.
     pub(super) fn words(&self) -> HashSet<String> {
-        let sources = self.module.iter().flat_map(Module::sources);
+        let sources = self.module.iter().flat_map(|module| &module.sources);
         let written: HashSet<&str> =
             sources.flat_map(|source| source.text.split(|character| !is_in_name(character))).collect();
         let mut words = self.stored_types.clone();

@@ -8,7 +8,7 @@ use super::journal::Journal;
 use super::outside;
 use super::program::{Invocation, Program, Report};
 use super::providers::{Configured, Offered, Providers, key, short};
-use super::proxy::{Lifetime, Proxies, Sharing};
+use super::proxy::{Lifetime, Proxies, REQUEST, Sharing};
 use super::root::{Module, Parts, Root, working_directory};
 use super::stored::{Output, Stored};
 use super::workspace::{PLAN, Workspace};
@@ -207,7 +207,12 @@ impl Runner {
             directory.check_since(before, &stored.attributes())?;
         }
         stored.directory = Some(directory);
-        Ok(Subject { stored, targets, config: config.clone(), sharing, adopted: BTreeMap::new() })
+        // An operation reuses a plan that another request has made.
+        let mut config = config.expose().clone();
+        if let Some(members) = config.as_object_mut() {
+            members.shift_remove(REQUEST);
+        }
+        Ok(Subject { stored, targets, config: Secret::new(config), sharing, adopted: BTreeMap::new() })
     }
 
     pub(super) async fn root(
@@ -249,10 +254,11 @@ impl Runner {
                 let report = program.run(workspace, attached, &mut on_document, std::future::pending()).await;
                 let has_failed = proxy.has_failed();
                 proxy.close(report.is_orderly).await;
-                // Another run may have crashed the provider, so this one is repeated with its own.
-                if !has_failed {
+                if !has_failed || report.is_success() {
                     return report;
                 }
+                // Another run may have crashed the provider.
+                tracing::info!("a module's run lost a provider, and is repeated with its own");
             }
             program.run(workspace, direct, &mut on_document, std::future::pending()).await
         };

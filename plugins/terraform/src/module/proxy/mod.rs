@@ -3,8 +3,8 @@
 //! On its own, the program starts each provider up to three times in a run, and decodes its whole schema. The proxy answers
 //! with the part of a stored schema that the run needs, and passes the other calls to a running provider.
 //!
-//! **Architecture invariant:** a process serves several runs only if they are observations of one project, and give it the
-//! same configuration, variables and working directory. A run of an operation has processes of its own.
+//! **Architecture invariant:** a process serves several runs only if they are observations of one request and project, and give it
+//! the same configuration, variables and working directory. A run of an operation has processes of its own.
 
 mod attachment;
 mod processes;
@@ -23,7 +23,7 @@ use crate::provider::pool::lock;
 use crate::provider::{Launch, SocketDirectory};
 use crate::wire::Protocol;
 use attachment::Route;
-use formwork_model::ProjectId;
+use formwork_model::{Json, ProjectId, Secret};
 use formwork_plugin::CallContext;
 use processes::{Processes, digest};
 use serde_json::{Map, json};
@@ -34,18 +34,25 @@ use std::sync::{Arc, Mutex};
 use tokio::net::UnixListener;
 use tokio::task::JoinSet;
 
+/// The member of a call's target in which the host numbers its requests. All its background work has one number.
+pub(super) const REQUEST: &str = "$request";
+
 /// The runs with which a run may share its providers.
 #[derive(Clone)]
 pub(super) enum Sharing {
     /// None. A crash or a stop then hits no other run, and the provider has cached nothing from before an earlier step.
     Alone,
-    /// The other observations of a project.
-    Project(ProjectId),
+    /// The other observations of a request. The next logs in again, since a profile or a context may have been switched.
+    Request { project: ProjectId, request: u64 },
 }
 
 impl Sharing {
-    pub(super) fn of(context: &CallContext) -> Self {
-        if context.operation.is_some() { Self::Alone } else { Self::Project(context.project.clone()) }
+    pub(super) fn of(context: &CallContext, config: &Secret<Json>) -> Self {
+        if context.operation.is_some() {
+            return Self::Alone;
+        }
+        let request = config.expose()[REQUEST].as_u64().unwrap_or_default();
+        Self::Request { project: context.project.clone(), request }
     }
 }
 
@@ -78,13 +85,19 @@ impl Proxies {
 
     /// A proxy for a run; `None` if the program has to start the providers itself. `directory` is the plugin's own.
     pub(super) async fn open(&self, root: &Root, sharing: &Sharing, directory: &Path) -> Option<Proxy> {
+        if root.providers.is_empty() {
+            return None;
+        }
         // The program skips this check for a provider that it does not start, so it is left to report a mismatch.
-        if root.providers.is_empty() || !versions::are_met(root) {
+        if !versions::are_met(root) {
+            tracing::info!(
+                "a module's run starts its own providers: their versions may not meet its constraints"
+            );
             return None;
         }
         let opened = self.try_open(root, sharing, directory).await;
         opened
-            .inspect_err(|failure| tracing::debug!("a module's run starts its own providers: {failure}"))
+            .inspect_err(|failure| tracing::info!("a module's run starts its own providers: {failure}"))
             .ok()
     }
 
@@ -94,7 +107,7 @@ impl Proxies {
         let records = records(directory);
         let sockets = SocketDirectory::create(Some(&records)).map_err(unusable)?;
         let has_failed = Arc::new(AtomicBool::new(false));
-        let is_shared = matches!(sharing, Sharing::Project(_));
+        let is_shared = matches!(sharing, Sharing::Request { .. });
         let words = root.words();
         let mut listeners = JoinSet::new();
         let mut reattach = Map::new();
@@ -135,7 +148,7 @@ impl Proxies {
             listeners.spawn(Arc::new(route).listen(listener));
         }
         Ok(Proxy {
-            reattach: serde_json::Value::Object(reattach).to_string(),
+            reattach: Json::Object(reattach).to_string(),
             own: if is_shared { None } else { Some(processes) },
             has_failed,
             _listeners: listeners,
@@ -193,12 +206,12 @@ fn variables(providers: &[Needed]) -> Vec<(OsString, OsString)> {
 
 /// The digest of all that runs must have in common to share a process, apart from its configuration.
 fn family(sharing: &Sharing, needed: &Needed, launch: &Launch) -> [u8; 32] {
-    let project = match sharing {
-        Sharing::Alone => "",
-        Sharing::Project(project) => project.as_str(),
+    let owner = match sharing {
+        Sharing::Alone => String::new(),
+        Sharing::Request { project, request } => format!("{request} {}", project.as_str()),
     };
     let mut parts = vec![
-        project.as_bytes(),
+        owner.as_bytes(),
         launch.binary.as_os_str().as_encoded_bytes(),
         needed.directory.as_os_str().as_encoded_bytes(),
     ];

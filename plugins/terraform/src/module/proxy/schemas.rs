@@ -11,9 +11,11 @@ use crate::wire::messages::Diagnostic;
 use crate::wire::schema::IdentitySchemasResponse;
 use crate::wire::{Method, Protocol};
 use formwork_files::{Flush, Mode};
+use formwork_secret::hex;
 use prost::Message;
 use prost::bytes::Bytes;
 use std::collections::HashSet;
+use std::fs;
 use std::path::Path;
 use tonic::{Code, Status};
 
@@ -23,6 +25,11 @@ const TYPE_FIELDS: [usize; 5] = [2, 3, 8, 9, 11];
 const IDENTITY_FIELDS: [usize; 1] = [1];
 /// The wire type of a field that has a length, as all fields of these two messages do.
 const DELIMITED: usize = 2;
+
+/// The variables that differ between shells, and that no schema depends on.
+const USUAL_VARIABLES: [&str; 4] = ["HOME", "LANG", "PATH", "TMPDIR"];
+/// How many files are kept for one provider, so that someone who switches between profiles finds each.
+const MOST_FILES: usize = 4;
 
 /// The answers, and the layout of their file.
 #[derive(Clone, Message)]
@@ -60,8 +67,9 @@ impl Schemas {
         settings: &Settings,
         launch: &Launch,
     ) -> Result<Self, Failure> {
-        let path = directory.join(format!("{}.schema", settings.plugin));
+        let directory = directory.join("schemas").join(&settings.plugin);
         let origin = origin(settings, launch);
+        let path = directory.join(hex(&origin));
         let stored =
             tokio::fs::read(&path).await.ok().and_then(|bytes| Self::decode(Bytes::from(bytes)).ok());
         if let Some(stored) = stored.filter(|stored| stored.origin == origin) {
@@ -72,12 +80,21 @@ impl Schemas {
         let fetched = tokio::time::timeout(LONGEST_CALL, Self::fetch(&process, origin)).await;
         process.shut_down().await;
         let schemas = fetched.ok().and_then(Result::ok).filter(Self::is_whole).ok_or_else(unreadable)?;
-        if let Err(error) =
-            formwork_files::write(&path, &schemas.encode_to_vec(), Mode::Private, Flush::Contents)
-        {
-            tracing::debug!("cannot keep a provider's schema in `{}`: {error}", path.display());
+        if let Err(error) = schemas.store(&directory, &path) {
+            tracing::info!("cannot keep a provider's schema in `{}`: {error}", path.display());
         }
         Ok(schemas)
+    }
+
+    /// Writes the file, and removes the oldest of the others.
+    fn store(&self, directory: &Path, path: &Path) -> std::io::Result<()> {
+        fs::create_dir_all(directory)?;
+        let mut others: Vec<fs::DirEntry> = fs::read_dir(directory)?.flatten().collect();
+        others.sort_by_cached_key(|entry| entry.metadata().and_then(|found| found.modified()).ok());
+        for old in others.iter().rev().skip(MOST_FILES - 1) {
+            let _ = fs::remove_file(old.path());
+        }
+        formwork_files::write(path, &self.encode_to_vec(), Mode::Private, Flush::Contents)
     }
 
     async fn fetch(process: &Process, origin: Vec<u8>) -> Result<Self, Status> {
@@ -124,7 +141,11 @@ fn unreadable() -> Failure {
 fn origin(settings: &Settings, launch: &Launch) -> Vec<u8> {
     let mut parts = vec![settings.hash.as_bytes(), settings.version.as_bytes()];
     for (name, value) in &launch.environment {
-        let is_credential = names_a_secret(&name.to_string_lossy()) && !value.is_empty();
+        let text = name.to_string_lossy();
+        if USUAL_VARIABLES.contains(&&*text) {
+            continue;
+        }
+        let is_credential = (names_a_secret(&text) || text.contains("EXPIRATION")) && !value.is_empty();
         let value = if is_credential { "set".as_bytes() } else { value.as_encoded_bytes() };
         parts.extend([name.as_encoded_bytes(), value]);
     }

@@ -129,7 +129,7 @@ fn assert_planned(answer: Result<Opinion, PluginError>) {
 }
 
 #[tokio::test]
-async fn runs_share_a_provider_only_within_a_project_a_configuration_and_a_directory() {
+async fn runs_share_a_provider_only_within_a_project_a_request_a_configuration_and_a_directory() {
     let Some(machine) = Machine::with("tls").await else { return };
     let runner = machine.runner().await;
     let plain = target(&json!({}));
@@ -146,12 +146,16 @@ async fn runs_share_a_provider_only_within_a_project_a_configuration_and_a_direc
     assert_eq!(machine.started().len(), 4);
     assert_planned(plan(&runner, "one", &target(&json!({ "workingDirectory": "other" })), &first).await);
     assert_eq!(machine.started().len(), 5);
+    let mut later = plain.expose().clone();
+    later[super::REQUEST] = 2.into();
+    assert_planned(plan(&runner, "one", &Secret::new(later), &first).await);
+    assert_eq!(machine.started().len(), 6);
     runner.shut_down().await;
     assert_eq!(machine.running(), 0);
 
     let next = machine.runner().await;
     assert_planned(plan(&next, "one", &plain, &first).await);
-    assert_eq!(machine.started().len(), 6, "the schema is stored");
+    assert_eq!(machine.started().len(), 7, "the schema is stored");
     next.shut_down().await;
 }
 

@@ -1,7 +1,7 @@
 //! Compares the installed providers with the versions that a module requires.
 
 use crate::module::providers::short;
-use crate::module::root::{Module, Root};
+use crate::module::root::Root;
 use formwork_hcl::{Configuration, Requirement};
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ pub(super) fn are_met(root: &Root) -> bool {
         let needed = root.providers.iter().find(|needed| needed.provider.short() == short(&required.source));
         needed.is_some_and(|needed| accepts(constraint, &needed.provider.installed.settings.version))
     };
-    let mut sources = root.module.iter().flat_map(Module::sources);
+    let mut sources = root.module.iter().flat_map(|module| &module.sources);
     sources.all(|source| {
         if !source.text.contains("required_providers") {
             return true;
