@@ -4,7 +4,6 @@
 //! the reason. The other types are still scanned.
 
 use crate::calls::missing_plugin;
-use crate::concurrency::MAX_READS;
 use crate::discovery_filters::{Labels, Queries, excludes_all};
 use crate::observe::Observer;
 use crate::rate::Share;
@@ -29,6 +28,8 @@ const MAX_OBJECTS: usize = 100_000;
 const LISTING_MILLIS: u64 = 30 * 60 * 1000;
 /// The number of failed reads after which the rest of a type is skipped.
 const MAX_FAILED_READS: usize = 32;
+/// The number of reads under way, which is the most that background work gets at any target.
+const PARALLEL: usize = 32;
 
 /// The minimum length of a value that is recognised as a secret, in bytes. Shorter ones are equal by coincidence.
 const MIN_RECOGNISED_BYTES: usize = 6;
@@ -441,7 +442,7 @@ impl TypeScan<'_> {
             };
             Ok::<_, Failure>(properties.map(|properties| ReadObject { native_id, properties, parent }))
         });
-        let mut reads = stream::iter(reads).buffered(MAX_READS);
+        let mut reads = stream::iter(reads).buffered(PARALLEL);
         let mut seen = Vec::new();
         let mut failed = None;
         let mut failures = 0;

@@ -4,6 +4,7 @@
 //! back from it. In any other case the user must decide.
 
 use crate::calls::Calls;
+use crate::concurrency::Requester;
 use crate::rate::Share;
 use crate::reads::{PAGE_SIZE, QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
@@ -223,13 +224,19 @@ impl Search<'_> {
     }
 
     fn client(&self) -> QueryClient<'_> {
+        // A user who asks for fewer calls at once accepts a longer search. `MAX_OBJECTS` still bounds it.
+        let is_slowed = Requester::current().parallelism().is_some();
+        let time_limit = match self.calls.plan.types.get(&self.call.type_name) {
+            Some(pinned) if is_slowed => TimeLimit::PerCall(pinned.capabilities.timeout_millis),
+            _ => TimeLimit::Overall(self.call.deadline),
+        };
         QueryClient {
             plugin: &*self.plugin,
             target: self.call.target.name.clone(),
             rates: &self.calls.rates,
             clock: &*self.calls.clock,
             context: self.calls.context(self.call.deadline),
-            time_limit: TimeLimit::Overall(self.call.deadline),
+            time_limit,
             share: Share::Whole,
         }
     }

@@ -144,11 +144,13 @@ impl QueryClient<'_> {
             turn.sent();
             let raw = bounded(self.plugin.namespace(), deadline.since(now), ask(context)).await;
             let judged = judge(raw);
-            turn.end(
-                judged
-                    .as_ref()
-                    .map_or_else(|error| Outcome::of_failure(error.code()), |_| Outcome::Succeeded),
-            );
+            turn.end(match &judged {
+                Ok(_) => Outcome::Succeeded,
+                Err(QueryError::Deadline | QueryError::Failed(PluginError::Deadline { .. })) => {
+                    Outcome::Overloaded
+                }
+                Err(error) => Outcome::of_failure(error.code()),
+            });
             let error = match judged {
                 Err(error) => error,
                 answered => return answered,

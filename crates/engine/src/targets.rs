@@ -1,7 +1,7 @@
 //! Resolves the target configuration that a plugin receives: it comes from the target's row, with its secrets
 //! decrypted.
 
-use crate::concurrency::Requester;
+use crate::concurrency::{CALLS_OF_GROUP, Requester};
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::fill;
 use crate::secrets::redact::OperationRedactor;
@@ -180,7 +180,7 @@ impl Config {
         if config["Targets"].is_object() && runs_modules() {
             let requester = Requester::current();
             config[REQUEST] = requester.id().into();
-            if let Some(calls) = requester.parallelism() {
+            if let Some(calls) = requester.parallelism().filter(|calls| calls.get() < CALLS_OF_GROUP) {
                 config[PARALLELISM] = calls.get().into();
             }
         }

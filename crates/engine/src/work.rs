@@ -265,7 +265,7 @@ impl Work {
         let requester = self.requester.clone();
         self.spawn(TaskKind::Find(step), async move {
             let asked_at = calls.clock.now();
-            let _turn = requester.acquire(false).await;
+            let _turn = requester.acquire(1).await;
             call.deadline = call.deadline.plus(calls.clock.now().since(asked_at));
             let found = find(&calls, call, &location, places, owned).await;
             TaskOutput::Input(Input::LookupDone { step, found })
@@ -284,7 +284,7 @@ impl Work {
         let OwnerQuery { step, kind, native_id, .. } = query;
         let requester = self.requester.clone();
         self.spawn(TaskKind::Owners(step, kind), async move {
-            let _turn = requester.acquire(false).await;
+            let _turn = requester.acquire(1).await;
             let found = match &row {
                 Some(row) => search.find(row, step, &native_id).await,
                 None => Ok(Vec::new()),
@@ -300,7 +300,7 @@ impl Work {
     pub(crate) fn check_bystanders(&mut self, check: BoxFuture<'static, Option<Failure>>) {
         let requester = self.requester.clone();
         self.spawn(TaskKind::Bystanders, async move {
-            let _turn = requester.acquire(false).await;
+            let _turn = requester.acquire(1).await;
             TaskOutput::Input(Input::BystandersChecked(check.await))
         });
     }
@@ -374,8 +374,21 @@ impl Work {
         }
         if open {
             self.start_queued();
+        } else {
+            self.drop_queued();
         }
         self.ready.drain(..).collect()
+    }
+
+    /// Gives up the calls that will not start, because calls in flight may need their turns to end.
+    fn drop_queued(&mut self) {
+        self.lanes.clear();
+        self.writes.clear();
+        for (task_kind, abort) in self.under_way.values() {
+            if matches!(task_kind, TaskKind::Wait) {
+                abort.abort();
+            }
+        }
     }
 
     /// Waits until an input may be ready.
@@ -616,7 +629,8 @@ fn after_write(turn: Turn, answer: &Answer, keeps_turn: bool) -> Option<Turn> {
         Answer::InProgress { .. } if keeps_turn => return Some(turn),
         Answer::InProgress { .. } | Answer::Success { .. } => Outcome::Succeeded,
         Answer::Failure { code, .. } => Outcome::of_failure(Some(*code)),
-        Answer::Lost { .. } | Answer::Deadline => Outcome::Failed,
+        Answer::Deadline => Outcome::Overloaded,
+        Answer::Lost { .. } => Outcome::Failed,
     };
     turn.end(outcome);
     None

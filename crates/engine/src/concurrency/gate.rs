@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// Background work gets the limit divided by this while a user has calls in flight.
+/// Background work gets at most the first limit, divided by this while a user has calls in flight.
 const SPARE_DIVISOR: u32 = 10;
 
 /// The limit of one target's reads or writes, and the calls that wait for it.
@@ -74,7 +74,8 @@ impl Gate {
     /// The slots that an operation needs beyond its usual ones to fill this limit of writes. The usual ones cover the
     /// first limit of a plugin that runs no provider.
     pub(crate) fn extra_slots(&self) -> usize {
-        let covered = if self.bounds == Bounds::PLUGIN_WRITES { self.bounds.initial } else { 0 };
+        let covered =
+            if self.bounds.initial == Bounds::PLUGIN_WRITES.initial { self.bounds.initial } else { 0 };
         self.limit().saturating_sub(covered) as usize
     }
 
@@ -91,7 +92,7 @@ impl Gate {
         let mut state = self.lock();
         change(&mut state);
         let mut admitted = Vec::new();
-        while let Some(next) = state.admit_next() {
+        while let Some(next) = state.admit_next(self.bounds.initial) {
             admitted.push(next);
         }
         state.queues.retain(|_, queue| queue.admitted > 0);
@@ -109,9 +110,10 @@ impl Gate {
 }
 
 impl State {
-    fn admit_next(&mut self) -> Option<(QueueKey, oneshot::Sender<Pass>)> {
+    fn admit_next(&mut self, initial: u32) -> Option<(QueueKey, oneshot::Sender<Pass>)> {
         let limit = self.limit.current();
         let mut for_users = 0;
+        let mut users = 0;
         let mut spare = 0;
         for (key, queue) in &mut self.queues {
             while queue.waiting.front().is_some_and(oneshot::Sender::is_closed) {
@@ -121,14 +123,19 @@ impl State {
                 spare += queue.admitted;
             } else {
                 for_users += queue.admitted;
+                users += u32::from(queue.admitted > 0 || !queue.waiting.is_empty());
             }
         }
         // Spare calls may hold their places while they wait for the rate limit, so they keep none from a user.
-        let spare_limit = if for_users == 0 { limit } else { limit / SPARE_DIVISOR };
-        let has_room = |key: &QueueKey| if key.is_spare { spare < spare_limit } else { for_users < limit };
-        // Everyone gets one call, so that nobody waits for another's hour-long writes.
+        let spare_limit = limit.min(initial) / if for_users == 0 { 1 } else { SPARE_DIVISOR };
+        // Each user gets an even share at once, so that nobody waits for another's hour-long writes.
+        let share = limit / users.max(1);
+        let has_room = |key: &QueueKey, admitted: u32| {
+            admitted == 0
+                || if key.is_spare { spare < spare_limit } else { for_users < limit || admitted < share }
+        };
         let (key, queue) = (self.queues.iter_mut())
-            .filter(|(key, queue)| !queue.waiting.is_empty() && (queue.admitted == 0 || has_room(key)))
+            .filter(|(key, queue)| !queue.waiting.is_empty() && has_room(key, queue.admitted))
             .min_by_key(|(_, queue)| queue.admitted)?;
         queue.admitted += 1;
         Some((*key, queue.waiting.pop_front()?))
@@ -185,10 +192,10 @@ mod tests {
         let gate = Arc::new(Gate::new(Bounds::PROVIDER_READS));
         let (mut first, mut first_waiting) = enter(&gate, 1, Share::Whole, 100);
         let (second, mut second_waiting) = enter(&gate, 2, Share::Whole, 100);
-        assert_eq!((first.len(), second.len()), (10, 1));
-        first.truncate(5);
-        assert_eq!(admitted(&mut second_waiting).len(), 4);
-        assert!(admitted(&mut first_waiting).is_empty());
+        assert_eq!((first.len(), second.len()), (10, 5));
+        first.truncate(4);
+        assert!(admitted(&mut second_waiting).is_empty());
+        assert_eq!(admitted(&mut first_waiting).len(), 1);
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! queue, grow while they are few, and shrink when they are many. A call counts as queued once it is *late*, by a bound of
 //! the form of Jacobson's retransmission timeout. A call need not end to be late, so a provider's back-off shows early.
 
+use super::trial::Trials;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ const JITTER: Duration = Duration::from_millis(50);
 const INSTANT: Duration = Duration::from_millis(25);
 
 /// The range and the pace of a limit.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     pub(super) initial: u32,
     /// The lowest limit that latency alone leads to, because slow calls have other causes too.
@@ -29,15 +30,25 @@ pub(super) struct Bounds {
     pub(super) max: u32,
     /// The growth for each answer during slow start. 1 doubles the limit in each round.
     pub(super) growth: f64,
+    /// The usual latency above which the limit does not grow.
+    pub(super) slowest: Duration,
 }
 
 impl Bounds {
-    pub(super) const PROVIDER_READS: Self = Self { initial: 10, floor: 6, max: 256, growth: 1.0 };
+    pub(super) const PROVIDER_READS: Self =
+        Self { initial: 10, floor: 6, max: 256, growth: 1.0, slowest: Duration::MAX };
     /// A write may take an hour, so a few slow ones must not fill the floor.
-    pub(super) const PROVIDER_WRITES: Self = Self { initial: 10, floor: 10, max: 128, growth: 0.5 };
-    /// Other plugins limit their own connections, and report throttling.
-    pub(super) const PLUGIN_READS: Self = Self { initial: 32, floor: 32, max: 256, growth: 1.0 };
-    pub(super) const PLUGIN_WRITES: Self = Self { initial: 64, floor: 64, max: 128, growth: 0.5 };
+    pub(super) const PROVIDER_WRITES: Self =
+        Self { floor: 10, max: 128, growth: 0.5, ..Self::PROVIDER_READS };
+    /// Other plugins limit their own connections. Their deadlines run in that queue, so slow calls must not lengthen it.
+    pub(super) const PLUGIN_READS: Self =
+        Self { initial: 32, floor: 10, max: 256, growth: 1.0, slowest: Duration::from_secs(5) };
+    pub(super) const PLUGIN_WRITES: Self = Self { initial: 64, max: 128, growth: 0.5, ..Self::PLUGIN_READS };
+
+    /// The same first limit, which latency does not change.
+    pub(super) fn fixed(self) -> Self {
+        Self { floor: self.initial, max: self.initial, ..self }
+    }
 }
 
 /// How a call ended.
@@ -46,6 +57,8 @@ pub(crate) enum Outcome {
     Succeeded,
     /// The plugin reported throttling.
     Throttled,
+    /// It missed its deadline, or the service was unavailable. That may be our load, or an outage.
+    Overloaded,
     /// It failed in another way, or was given up. Its latency is not that of its kind.
     Failed,
 }
@@ -66,6 +79,9 @@ pub(super) struct Limit<Kind> {
     baselines: Vec<Baseline>,
     in_flight: BTreeMap<u64, SentCall>,
     next_number: u64,
+    trials: Trials,
+    /// The time of the last call's start or end.
+    changed_at: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -89,6 +105,8 @@ impl<Kind: Ord> Limit<Kind> {
             baselines: Vec::new(),
             in_flight: BTreeMap::new(),
             next_number: 0,
+            trials: Trials::default(),
+            changed_at: Duration::ZERO,
         }
     }
 
@@ -106,6 +124,7 @@ impl<Kind: Ord> Limit<Kind> {
 
     /// Notes a call that is sent, and returns its number.
     pub(super) fn sent(&mut self, kind: Kind, now: Duration) -> u64 {
+        self.advance(now);
         let baseline = *self.kinds.entry(kind).or_insert(self.baselines.len());
         if baseline == self.baselines.len() {
             self.baselines.push(Baseline::default());
@@ -120,6 +139,7 @@ impl<Kind: Ord> Limit<Kind> {
 
     /// Notes the end of a call, and adjusts the limit.
     pub(super) fn ended(&mut self, number: u64, outcome: Outcome, now: Duration) {
+        self.advance(now);
         let load = self.load();
         let queued = self.queued_share(now);
         let Some(call) = self.in_flight.remove(&number) else { return };
@@ -128,20 +148,42 @@ impl<Kind: Ord> Limit<Kind> {
             let load = call.load.max(load).max(self.bounds.initial);
             self.baselines[call.baseline].add(Sample { load, latency: now.saturating_sub(call.sent_at) });
         }
+        let usual = self.baselines[call.baseline].usual;
+        let may_grow = (INSTANT..=self.bounds.slowest).contains(&usual);
         let is_news = number >= self.first_since_shrinking;
         if outcome == Outcome::Throttled && is_news {
+            self.trials.cancel();
             self.shrink_to((self.current / 2).max(self.bounds.initial / 8));
-        } else if queued >= 2.0 * BETA && is_news {
-            self.shrink_to((self.current.min(load) / 2).max(self.bounds.floor));
+        } else if outcome == Outcome::Overloaded && is_news {
+            self.trials.cancel();
+            self.shrink_to((self.current / 2).max(self.bounds.initial));
         } else if queued >= BETA && is_news {
-            self.shrink_to((self.current.min(load) * 3 / 4).max(self.bounds.initial));
+            let in_use = self.current.min(load);
+            let calls = if queued >= 2.0 * BETA {
+                (in_use / 2).max(self.bounds.floor)
+            } else {
+                (in_use * 3 / 4).max(self.bounds.initial)
+            };
+            self.trials.shrunk();
+            self.shrink_to(calls.max(self.trials.calls()));
         } else if outcome == Outcome::Succeeded && queued <= ALPHA {
             // A limit that is not used has not been tested.
-            let is_useful = load * 2 >= self.current && self.baselines[call.baseline].usual >= INSTANT;
-            if is_useful || self.current < self.bounds.initial {
+            if may_grow && load * 2 >= self.current || self.current < self.bounds.initial {
                 self.grow();
             }
         }
+        let bounds =
+            Bounds { max: if may_grow { self.bounds.max } else { self.bounds.initial }, ..self.bounds };
+        if outcome == Outcome::Succeeded
+            && let Some(calls) = self.trials.answered(usual, bounds)
+        {
+            self.current = calls.max(self.bounds.floor);
+        }
+    }
+
+    fn advance(&mut self, now: Duration) {
+        self.trials.elapse(now.saturating_sub(self.changed_at), self.load());
+        self.changed_at = now;
     }
 
     fn load(&self) -> u32 {

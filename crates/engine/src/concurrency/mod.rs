@@ -6,6 +6,7 @@ mod limit;
 mod requester;
 #[cfg(test)]
 mod simulation;
+mod trial;
 
 pub(crate) use gate::Gate;
 pub(crate) use limit::Outcome;
@@ -27,8 +28,10 @@ use tokio::time::Instant;
 
 /// The most reads that any target gets at once.
 pub(crate) const MAX_READS: usize = Bounds::PROVIDER_READS.max as usize;
+/// The calls that one call of a group makes at once, which is Terraform's default.
+pub(crate) const CALLS_OF_GROUP: u16 = 10;
 /// The number of targets that one batch of queries works on at once.
-const TARGETS_AT_ONCE: usize = 8;
+const TARGETS_AT_ONCE: usize = 32;
 /// The time after which an unused limit starts afresh, as an idle TCP connection does. It also bounds the table.
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 
@@ -50,13 +53,16 @@ enum Class {
     Reads,
     /// Questions mostly need the processor. Their queue says nothing about the service.
     Questions,
+    /// The polls of writes that hold no turn. A poll may go on to read, so it must not hold a place of the reads.
+    Polls,
     Writes,
 }
 
 impl Purpose {
     fn class(self) -> Class {
         match self {
-            Self::Read | Self::List | Self::Import | Self::Poll => Class::Reads,
+            Self::Read | Self::List | Self::Import => Class::Reads,
+            Self::Poll => Class::Polls,
             Self::Question => Class::Questions,
             Self::Write(_) => Class::Writes,
         }
@@ -66,7 +72,11 @@ impl Purpose {
 impl Outcome {
     /// The outcome of a call that failed, with the protocol's code if it has one.
     pub(crate) fn of_failure(code: Option<OperationErrorCode>) -> Self {
-        if code == Some(OperationErrorCode::Throttling) { Self::Throttled } else { Self::Failed }
+        match code {
+            Some(OperationErrorCode::Throttling) => Self::Throttled,
+            Some(OperationErrorCode::ServiceUnavailable) => Self::Overloaded,
+            _ => Self::Failed,
+        }
     }
 }
 
@@ -104,14 +114,14 @@ pub(crate) struct TurnRequest {
     requester: Requester,
     share: Share,
     kind: (TypeName, Purpose),
-    /// Whether the call makes calls of its own, as many at once as its command allows.
-    is_exclusive: bool,
+    /// The number of the requester's turns that it takes.
+    weight: u16,
 }
 
 impl TurnRequest {
     /// Waits for the turn. The first poll takes a place in the queue.
     pub(crate) async fn granted(self) -> Turn {
-        let of_command = self.requester.acquire(self.is_exclusive).await;
+        let of_command = self.requester.acquire(self.weight).await;
         let pass = self.gate.enter(self.requester.id(), self.share).await;
         Turn { pass, kind: Some(self.kind), _of_command: of_command }
     }
@@ -150,13 +160,13 @@ impl Gates {
     /// Prepares the request for a call's turn.
     pub(crate) fn request(&self, subject: Subject<'_>, requester: Requester, share: Share) -> TurnRequest {
         let Subject { plugin, type_name, purpose, .. } = subject;
-        let gate = self.gate(subject);
-        let parallelism = requester.parallelism();
-        if let Some(calls) = parallelism {
+        let is_group = is_group(type_name, plugin.abilities(type_name));
+        let gate = self.gate(subject, is_group);
+        if let Some(calls) = requester.parallelism() {
             gate.start_at(calls.get().into());
         }
-        let is_exclusive = parallelism.is_some() && is_group(type_name, plugin.abilities(type_name));
-        TurnRequest { gate, requester, share, kind: (type_name.clone(), purpose), is_exclusive }
+        let weight = if is_group { CALLS_OF_GROUP } else { 1 };
+        TurnRequest { gate, requester, share, kind: (type_name.clone(), purpose), weight }
     }
 
     /// Makes a query for each item, with as many under way for each target as its limit can use. The others are not built
@@ -198,14 +208,14 @@ impl Gates {
         let asked_for = Requester::current().parallelism().map_or(0, |calls| u32::from(calls.get()));
         let mut window = asked_for.clamp(Bounds::PLUGIN_READS.initial, Bounds::PLUGIN_READS.max);
         for entry in self.lock().targets.get(key).into_iter().flatten() {
-            if entry.class != Class::Writes {
+            if matches!(entry.class, Class::Reads | Class::Questions) {
                 window = window.max(entry.gate.limit());
             }
         }
         window as usize
     }
 
-    fn gate(&self, subject: Subject<'_>) -> Arc<Gate> {
+    fn gate(&self, subject: Subject<'_>, is_group: bool) -> Arc<Gate> {
         let namespace = subject.plugin.namespace();
         let class = subject.purpose.class();
         let mut table = self.lock();
@@ -218,11 +228,12 @@ impl Gates {
         let runs_provider = subject.plugin.provider_version().is_some();
         let bounds = match class {
             Class::Writes if runs_provider => Bounds::PROVIDER_WRITES,
-            Class::Writes => Bounds::PLUGIN_WRITES,
+            Class::Writes | Class::Polls => Bounds::PLUGIN_WRITES,
             Class::Reads | Class::Questions if runs_provider => Bounds::PROVIDER_READS,
             Class::Reads | Class::Questions => Bounds::PLUGIN_READS,
         };
-        let gate = Arc::new(Gate::new(bounds));
+        // Groups of one type differ in size without bound, so their latencies cannot be compared.
+        let gate = Arc::new(Gate::new(if is_group { bounds.fixed() } else { bounds }));
         entries.push(Entry { namespace: namespace.to_owned(), class, gate: Arc::clone(&gate) });
         gate
     }

@@ -28,21 +28,20 @@ pub struct Requester {
 struct Bound {
     parallelism: NonZeroU16,
     turns: Arc<Semaphore>,
-    /// The number of permits of `turns`.
-    size: u16,
-}
-
-impl Bound {
-    fn new(parallelism: NonZeroU16, size: u16) -> Self {
-        Self { parallelism, turns: Arc::new(Semaphore::new(size.into())), size }
-    }
+    /// The one turn that the work holds already.
+    held: Option<Arc<Semaphore>>,
 }
 
 impl Requester {
     /// A new requester that has at most `parallelism` calls in flight.
     pub fn new(parallelism: Option<NonZeroU16>) -> Self {
         let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
-        Self { id, bound: parallelism.map(|calls| Bound::new(calls, calls.get())) }
+        let bound = |calls: NonZeroU16| Bound {
+            parallelism: calls,
+            turns: Arc::new(Semaphore::new(calls.get().into())),
+            held: None,
+        };
+        Self { id, bound: parallelism.map(bound) }
     }
 
     /// The requester of this task.
@@ -57,21 +56,27 @@ impl Requester {
 
     /// Waits until this task's requester may make another call. Hold the result during the call, and no longer.
     pub async fn turn() -> Option<OwnedSemaphorePermit> {
-        Self::current().acquire(false).await
+        Self::current().acquire(1).await
     }
 
-    /// Waits for one of the turns, or for all of them.
-    pub(crate) async fn acquire(&self, all: bool) -> Option<OwnedSemaphorePermit> {
+    /// Waits for `count` turns, or for all if there are fewer.
+    pub(crate) async fn acquire(&self, count: u16) -> Option<OwnedSemaphorePermit> {
         let bound = self.bound.as_ref()?;
-        let count = if all { bound.size } else { 1 };
-        // The semaphore is never closed.
-        Arc::clone(&bound.turns).acquire_many_owned(count.into()).await.ok()
+        // The semaphores are never closed.
+        let free = Arc::clone(&bound.turns).acquire_many_owned(count.min(bound.parallelism.get()).into());
+        let Some(held) = &bound.held else { return free.await.ok() };
+        tokio::select! {
+            biased;
+            turn = Arc::clone(held).acquire_owned() => turn.ok(),
+            turn = free => turn.ok(),
+        }
     }
 
-    /// The requester for work that holds a turn already. Its calls share that turn, since waiting for another could
-    /// deadlock.
+    /// The requester for work that holds a turn already. Its calls can always use that turn, since waiting only for
+    /// another could deadlock.
     pub(crate) fn within_turn(&self) -> Self {
-        Self { id: self.id, bound: self.parallelism().map(|calls| Bound::new(calls, 1)) }
+        let with_held = |bound: Bound| Bound { held: Some(Arc::new(Semaphore::new(1))), ..bound };
+        Self { id: self.id, bound: self.bound.clone().map(with_held) }
     }
 
     /// Its number, which is 0 for the default.

@@ -6,7 +6,7 @@ use std::collections::BinaryHeap;
 use std::time::Duration;
 
 /// Ten calls at a time, as Terraform makes them.
-const FIXED: Bounds = Bounds { initial: 10, floor: 10, max: 10, growth: 0.0 };
+const FIXED: Bounds = Bounds { floor: 10, max: 10, ..Bounds::PROVIDER_READS };
 const SEEDS: u32 = 4;
 
 /// A service behind a provider. Times are in seconds.
@@ -19,6 +19,8 @@ struct Service {
     latency: fn(u32) -> f64,
     /// The standard deviation of the logarithm of a call's latency.
     noise: f64,
+    /// The share of the objects that are slower than others of their kind, and by what factor.
+    slow_objects: (f64, f64),
     /// The requests in a second above which it throttles, and the size of its token bucket.
     rate: Option<f64>,
     /// The time for which a request occupies the machine.
@@ -27,8 +29,16 @@ struct Service {
     start: f64,
 }
 
-const CLOUD: Service =
-    Service { calls: 1000, requests: 3, latency: |_| 0.1, noise: 0.02, rate: None, work: 0.001, start: 2.0 };
+const CLOUD: Service = Service {
+    calls: 1000,
+    requests: 3,
+    latency: |_| 0.1,
+    noise: 0.02,
+    slow_objects: (0.0, 1.0),
+    rate: None,
+    work: 0.001,
+    start: 2.0,
+};
 
 #[derive(Debug, Default)]
 struct Totals {
@@ -77,7 +87,9 @@ fn run(service: Service, bounds: Bounds, seed: u32) -> Totals {
         while started < service.calls && in_flight < limit.current() {
             let median = (service.latency)(started);
             let call = limit.sent(median.to_bits(), now);
-            let latency = seconds(median * (service.noise * random.normal()).exp());
+            let (slow_share, slow_factor) = service.slow_objects;
+            let factor = if random.next() < slow_share { slow_factor } else { 1.0 };
+            let latency = seconds(median * factor * (service.noise * random.normal()).exp());
             machine_free_at = machine_free_at.max(now) + seconds(service.work);
             let answered_at = machine_free_at + latency;
             requests.push(Reverse(Request {
@@ -148,6 +160,15 @@ fn kinds_with_other_latencies_are_not_taken_for_congestion() {
     let latency = |call| [0.03, 0.1, 0.5, 0.1, 0.2][call as usize % 5];
     let service = Service { latency, noise: 0.3, ..CLOUD };
     assert!(mean(service, Bounds::PROVIDER_READS).seconds * 5.0 < mean(service, FIXED).seconds);
+}
+
+#[test]
+fn slow_objects_among_fast_ones_of_their_kind_are_not_taken_for_congestion() {
+    for slow_objects in [(0.1, 10.0), (0.2, 10.0), (0.3, 5.0), (0.02, 20.0)] {
+        let service = Service { slow_objects, noise: 0.1, ..CLOUD };
+        let adaptive = mean(service, Bounds::PROVIDER_READS);
+        assert!(adaptive.seconds * 1.5 < mean(service, FIXED).seconds, "{slow_objects:?}: {adaptive:?}");
+    }
 }
 
 #[test]

@@ -122,3 +122,22 @@ async fn the_rate_limit_binds_whatever_the_parallelism() {
     assert_eq!(begin_with(&world.engine(), 100, plan).await.finished().await, succeeded());
     assert!(world.provider.most_under_way() <= 12, "{}", world.provider.most_under_way());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_does_not_wait_for_calls_that_have_not_started() {
+    let world = World::new();
+    let engine = world.engine();
+    assert_eq!(run(&engine, "first", creates(&world, 4, &How::Slow(SECOND)), Vec::new()).await, succeeded());
+    let rows = world.rows().await;
+    let mut plan = PlanMaker::create();
+    for row in &rows {
+        world.provider.next(Operation::Delete, row.label.as_str(), How::Slow(SECOND));
+        plan = plan.deletes(row, &[]);
+    }
+    Requester::new(NonZeroU16::new(1)).scope(begin(&engine, "op", plan.plan(), rows)).await;
+    tokio::time::sleep(SECOND / 2).await;
+    let began = Instant::now();
+    engine.shutdown(60 * SECOND).await;
+    assert!(began.elapsed() < 2 * SECOND, "{:?}", began.elapsed());
+    assert_eq!(world.provider.objects().len(), 3);
+}
