@@ -1,6 +1,7 @@
 //! Recognises the present time in a chart's output. Two renderings in one second would not show that it changes.
 
 use jiff::{SignedDuration, Timestamp};
+use std::time::Duration;
 
 /// How far a rendering's time may be from the present, and how far a time zone from UTC.
 const DELAY: SignedDuration = SignedDuration::from_hours(1);
@@ -13,6 +14,12 @@ pub(crate) fn shows_the_time(text: &str) -> bool {
     // Helm runs in UTC.
     let months = ["%Y-%m-", "%Y%m"].map(|format| now.strftime(format).to_string());
     text.contains(&seconds) || months.iter().any(|month| text.contains(month))
+}
+
+/// The wait after which a rendering shows a later second than any that has ended.
+pub(crate) fn until_the_next_second() -> Duration {
+    let passed = Duration::from_nanos(Timestamp::now().subsec_nanosecond().unsigned_abs().into());
+    Duration::from_secs(1).saturating_sub(passed)
 }
 
 /// A text without the timestamps that show `now`. Every other number stays, so that a change of it is seen.

@@ -73,6 +73,61 @@ pub(super) struct Renderings {
     pub(super) stand_in: Option<Vec<Json>>,
 }
 
+/// The bearing of the rendering for an upgrade on the random values that those for an installation have shown.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Evidence {
+    /// It shows the same ones, and so is as good as another installation.
+    Confirms,
+    /// It is missing, or differs elsewhere too.
+    Inconclusive,
+    /// It shows more of a random value to vary, or other ties between them.
+    Contradicts,
+}
+
+impl Renderings {
+    fn plain(&self) -> Vec<Json> {
+        self.objects.iter().map(|manifest| manifest.object.clone()).collect()
+    }
+
+    /// The first rendering, which is `plain`, and the repeated ones. `None` if their numbers of objects differ.
+    fn samples<'a>(&'a self, plain: &'a [Json]) -> Option<Vec<&'a [Json]>> {
+        let mut all = vec![plain];
+        all.extend(self.repeated.iter().map(Vec::as_slice));
+        all.iter().all(|objects| objects.len() == plain.len()).then_some(all)
+    }
+
+    /// Compares the random values that are found with the objects of an upgrade, and without them.
+    pub(super) fn weigh(&self, upgrade: &[Json]) -> Evidence {
+        let plain = self.plain();
+        let Some(mut all) = self.samples(&plain).filter(|_| upgrade.len() == plain.len()) else {
+            return Evidence::Inconclusive;
+        };
+        let without = Differences::of(&all);
+        all.push(upgrade);
+        let with = Differences::of(&all);
+        // `declare` rejects a chart with too many fields, whose entries would take long to make.
+        if with.fields.len() > MOST_GENERATED
+            || with.others != without.others
+            || !with.places().eq(without.places())
+        {
+            return Evidence::Inconclusive;
+        }
+        // The release's own settings would be the same on both sides.
+        let around = Surroundings {
+            objects: &plain,
+            templates: &vec![""; plain.len()],
+            namespace: "",
+            values: "",
+            regenerate: &BTreeMap::new(),
+        };
+        if entries(&with.fields, &around) == entries(&without.fields, &around) {
+            Evidence::Confirms
+        } else {
+            Evidence::Contradicts
+        }
+    }
+}
+
 /// The objects of a release, and the warnings about it.
 ///
 /// # Errors
@@ -81,12 +136,8 @@ pub(super) fn declare(
     release: &Release,
     renderings: &Renderings,
 ) -> Result<(Vec<Document>, Vec<String>), String> {
-    let plain: Vec<Json> = renderings.objects.iter().map(|it| it.object.clone()).collect();
-    let mut all: Vec<&[Json]> = vec![&plain];
-    all.extend(renderings.repeated.iter().map(Vec::as_slice));
-    if all.iter().any(|it| it.len() != plain.len()) {
-        return Err("the chart renders another number of objects each time".to_owned());
-    }
+    let plain = renderings.plain();
+    let all = renderings.samples(&plain).ok_or("the chart renders another number of objects each time")?;
     let random = Differences::of(&all);
     let stable = random.blanked(&plain);
     let mut objects: Vec<Document> =
@@ -118,34 +169,6 @@ pub(super) fn declare(
     ]);
     objects.extend(generated);
     Ok((objects, warnings))
-}
-
-/// Whether a further rendering, with as many objects, would change nothing that the others show about the random values.
-pub(super) fn confirms(renderings: &Renderings, further: &[Json]) -> bool {
-    let plain: Vec<Json> = renderings.objects.iter().map(|manifest| manifest.object.clone()).collect();
-    let mut all: Vec<&[Json]> = vec![&plain];
-    all.extend(renderings.repeated.iter().map(Vec::as_slice));
-    // `declare` rejects such a chart, as it does one with too many fields.
-    if all.iter().any(|objects| objects.len() != plain.len()) {
-        return false;
-    }
-    let without = Differences::of(&all);
-    all.push(further);
-    let with = Differences::of(&all);
-    if with.fields.len() > MOST_GENERATED
-        || with.others != without.others
-        || !with.places().eq(without.places())
-    {
-        return false;
-    }
-    let around = Surroundings {
-        objects: &plain,
-        templates: &vec![""; plain.len()],
-        namespace: "",
-        values: "",
-        regenerate: &BTreeMap::new(),
-    };
-    entries(&with.fields, &around) == entries(&without.fields, &around)
 }
 
 /// An object that outlives its release is adopted if it exists, as after an earlier installation.
@@ -442,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rendering_that_shows_another_random_part_confirms_nothing() {
+    fn an_upgrade_that_shows_another_random_part_confirms_nothing() {
         let read = |[url, pin, copy]: [&str; 3]| {
             let data = format!("{{url: '{url}', pin: '{pin}', copy: '{copy}'}}");
             let text = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {data}}}");
@@ -457,14 +480,15 @@ mod tests {
             ],
             ..Renderings::default()
         };
-        assert!(confirms(&renderings, &plain(["a:forth4@h", "7", "a:forth4@h"])));
-        for further in [
-            ["a:forth4@h", "8", "a:forth4@h"],
-            ["b:forth4@h", "7", "b:forth4@h"],
-            ["a:forth4@h", "7", "a:fifth5@h"],
+        for (upgrade, evidence) in [
+            (["a:forth4@h", "7", "a:forth4@h"], Evidence::Confirms),
+            (["a:forth4@h", "8", "a:forth4@h"], Evidence::Inconclusive),
+            (["b:forth4@h", "7", "b:forth4@h"], Evidence::Contradicts),
+            (["a:forth4@h", "7", "a:fifth5@h"], Evidence::Contradicts),
         ] {
-            assert!(!confirms(&renderings, &plain(further)), "{further:?}");
+            assert_eq!(renderings.weigh(&plain(upgrade)), evidence, "{upgrade:?}");
         }
+        assert_eq!(renderings.weigh(&[]), Evidence::Inconclusive);
     }
 
     #[test]

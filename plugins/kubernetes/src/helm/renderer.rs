@@ -1,11 +1,11 @@
 //! Renders a `Chart` of a forma.
 
 use super::annotations::{RUNNING, events, runs_at};
-use super::clock::shows_the_time;
+use super::clock::{shows_the_time, until_the_next_second};
 use super::metadata;
 use super::phase::described;
 use super::program::{HelmError, OutputReader};
-use super::release::{Release, Renderings, confirms, declare, gather_hooks, protected_hook};
+use super::release::{Evidence, Release, Renderings, declare, gather_hooks, protected_hook};
 use super::settings::{Origin, Settings};
 use super::store::{Pin, Remote, Store};
 use super::values::Values;
@@ -14,11 +14,9 @@ use crate::sources::{Document, Rendered, Renderer, Request, error, warning};
 use formwork_core_model::{Diagnostic, Json, Path, sha256_hex};
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::time::Duration;
 
-/// The further renderings of a chart that generates values. With fewer, random characters would agree too often. That for
-/// an upgrade can count as the last.
-const REPETITIONS: usize = 3;
+/// The samples of a chart that generates values. With fewer, random characters would agree too often.
+const SAMPLES: usize = 4;
 
 /// The charts in a project's lock.
 pub trait Pins: Send + Sync {
@@ -182,25 +180,10 @@ impl Template<'_> {
         Ok(self.running(all).into_iter().map(|manifest| manifest.object).collect())
     }
 
-    /// Adds the further renderings of a chart that generates values, of which there is one already.
-    fn repeat(
-        &mut self,
-        renderings: &mut Renderings,
-        upgrade: Option<Vec<Manifest>>,
-    ) -> Result<(), HelmError> {
+    /// Renders the chart until there are this many installations, the first one included.
+    fn repeat(&mut self, renderings: &mut Renderings, installations: usize) -> Result<(), HelmError> {
         let values = self.values;
-        while renderings.repeated.len() < REPETITIONS - 1 {
-            renderings.repeated.push(self.plain(&values.real)?);
-        }
-        let missing = match upgrade.filter(|upgrade| upgrade.len() == renderings.objects.len()) {
-            None => 1,
-            Some(upgrade) => {
-                let upgrade: Vec<Json> = upgrade.into_iter().map(|manifest| manifest.object).collect();
-                // A difference is due to the upgrade, or to chance. One more rendering alone would give chance a second try.
-                if confirms(renderings, &upgrade) { 0 } else { 2 }
-            }
-        };
-        for _ in 0..missing {
+        for _ in 1 + renderings.repeated.len()..installations {
             renderings.repeated.push(self.plain(&values.real)?);
         }
         Ok(())
@@ -212,7 +195,7 @@ impl Template<'_> {
         let real = &values.real;
         let output = self.run(Some("--include-crds"), real)?;
         if shows_the_time(&output) {
-            std::thread::sleep(Duration::from_secs(1));
+            std::thread::sleep(until_the_next_second());
         }
         let mut all = self.reader.objects(&output)?;
         // A chart may refuse an upgrade, for lack of the passwords that `lookup` would find.
@@ -240,7 +223,15 @@ impl Template<'_> {
         warnings.extend(upgrade.as_ref().and_then(|upgrade| upgrade_warning(&renderings.objects, upgrade)));
         let is_random = |again: &Vec<Json>| !again.iter().eq(renderings.objects.iter().map(|it| &it.object));
         if renderings.repeated.first().is_some_and(is_random) {
-            self.repeat(&mut renderings, upgrade)?;
+            self.repeat(&mut renderings, SAMPLES - 1)?;
+            let upgrade: Vec<Json> = upgrade.into_iter().flatten().map(|manifest| manifest.object).collect();
+            let installations = match renderings.weigh(&upgrade) {
+                Evidence::Confirms => SAMPLES - 1,
+                Evidence::Inconclusive => SAMPLES,
+                // The three may have agreed on a character by chance, which a fourth alone would repeat too often.
+                Evidence::Contradicts => SAMPLES + 1,
+            };
+            self.repeat(&mut renderings, installations)?;
         }
         if let Some(stand_in) = &values.stand_in {
             renderings.stand_in = Some(self.plain(stand_in).map_err(|_| {

@@ -90,13 +90,15 @@ fn a_chart_is_rendered_only_as_often_as_its_random_values_need() {
     let at_install = "b: x{{ if .Release.IsInstall }}{{ randAlphaNum 16 }}{{ end }}";
     let by_mode = "c: x{{ .Release.IsUpgrade }}";
     let refusal = "d: x{{ if .Release.IsUpgrade }}{{ fail \"no\" }}{{ end }}";
-    let cases: [(&[&str], usize, &[&str]); 6] = [
+    let around = "e: x{{ .Release.IsUpgrade }}@x{{ randAlphaNum 16 }}";
+    let cases: [(&[&str], usize, &[&str]); 7] = [
         (&["a: x"], 2, &[]),
         (&[by_mode], 3, &[]),
         (&[random], 4, &["data.a"]),
         (&[at_install], 4, &["data.b"]),
         (&[random, refusal], 5, &["data.a"]),
-        (&[random, by_mode], 6, &["data.a"]),
+        (&[random, by_mode], 5, &["data.a"]),
+        (&[around], 6, &["data.e"]),
     ];
     for (data, runs, expected) in cases {
         site.declare(data);
