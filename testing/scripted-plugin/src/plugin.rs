@@ -33,6 +33,8 @@ pub enum How {
     Answer(Json),
     /// It stays in progress for this many polls.
     Polls(u32),
+    /// It succeeds at its first poll, which returns no properties.
+    PolledWithoutProperties,
     /// It takes effect, and its first poll reports that the object did not become ready.
     NotReady,
     /// The plugin dies after the effect.
@@ -214,6 +216,14 @@ impl ScriptedPlugin {
                 let request_id = format!("request-{}", state.unfinished.len());
                 state.unfinished.insert(request_id.clone(), (0, late));
                 return Ok(ProgressResult::in_progress(operation, request_id, result.native_id));
+            }
+            Some(How::PolledWithoutProperties) => {
+                let mut state = self.state();
+                let request_id = format!("request-{}", state.unfinished.len());
+                state
+                    .unfinished
+                    .insert(request_id.clone(), (0, ProgressResult { resource_properties: None, ..result }));
+                return Ok(ProgressResult::in_progress(operation, request_id, None));
             }
             Some(How::Polls(polls)) => {
                 let mut state = self.state();

@@ -74,6 +74,16 @@ async fn a_write_that_others_only_follow_gives_up_its_turn_once_it_is_accepted()
 }
 
 #[tokio::test(start_paused = true)]
+async fn polls_leave_room_for_the_reads_that_follow_them() {
+    let world = World::new();
+    let mut plan = creates(&world, 60, &How::PolledWithoutProperties);
+    plan.types.get_mut("T").expect("a known type").has_tiers = true;
+    let finished = tokio::time::timeout(60 * SECOND, run(&world.engine(), "op", plan, Vec::new())).await;
+    assert_eq!(finished.expect("it ends"), succeeded());
+    assert_eq!(world.provider.calls(Operation::Read), 60);
+}
+
+#[tokio::test(start_paused = true)]
 async fn steps_that_wait_for_a_turn_are_dropped_by_a_failure_and_leave_it_to_the_rollback() {
     let world = World::new();
     world.provider.next(
