@@ -139,9 +139,34 @@ impl World {
         Expected::Leaves(self.live.clone())
     }
 
+    /// The further ways in which a command may end if it reads no unchanged object. The place is checked in any case.
+    pub(crate) fn predict_unread(&self, command: &Command, context: Context) -> Vec<Expected> {
+        let is_apply = matches!(command, Command::Apply | Command::ApplyWithForce);
+        let declared = self.source.objects();
+        let only_adds = self.live.iter().all(|(address, value)| declared.get(address) == Some(value));
+        let mut outcomes = Vec::new();
+        match context {
+            Context::Normal if is_apply => outcomes.extend(self.objects_with_drift().map(Expected::Leaves)),
+            // A create needs its target.
+            Context::Unreadable if is_apply && declared == self.live => {
+                outcomes.push(Expected::Leaves(declared))
+            }
+            Context::Unreadable if *command == Command::Plan && only_adds => {
+                if declared == self.live {
+                    outcomes.push(Expected::Reports(0));
+                }
+                if self.source != self.applied {
+                    outcomes.push(Expected::Reports(CHANGES));
+                }
+            }
+            _ => {}
+        }
+        outcomes
+    }
+
     /// The objects after an apply that misses the drift. `None` unless there is drift, and only in objects whose
     /// declared address and value are those that were applied.
-    pub(crate) fn objects_with_drift(&self) -> Option<Objects> {
+    fn objects_with_drift(&self) -> Option<Objects> {
         let declared = self.source.objects();
         let mut objects = declared.clone();
         for (address, applied) in self.applied.objects() {
@@ -267,6 +292,17 @@ mod tests {
         assert_eq!(world.objects_with_drift(), None);
         world.source.resources.pop();
         assert_eq!(world.objects_with_drift(), None);
+    }
+
+    #[test]
+    fn only_a_command_that_changes_no_object_can_miss_an_unreadable_target() {
+        let mut world = applied();
+        assert_eq!(world.predict_unread(&Command::Plan, Context::Unreadable), [Expected::Reports(0)]);
+        assert_eq!(world.predict_unread(&Command::Plan, Context::Switched), []);
+        world.source.resources[1].value = "2".to_owned();
+        for command in [Command::Plan, Command::Apply] {
+            assert_eq!(world.predict_unread(&command, Context::Unreadable), []);
+        }
     }
 
     #[test]

@@ -128,8 +128,8 @@ impl Player<'_> {
         let mut replaced = run.objects_of(&replaced);
         replaced.extend(run.retyped());
         let outcome = Outcome { exit_code: ran.exit_code, replaced, before: &self.listing, after: &after };
-        let alternative = run.if_drift_is_missed().filter(|expected| faults(expected, &outcome).is_empty());
-        let expected = alternative.as_ref().unwrap_or(&run.expected);
+        let alternative = run.alternatives().iter().find(|expected| faults(expected, &outcome).is_empty());
+        let expected = alternative.unwrap_or(&run.expected);
         self.report.faults.extend(faults(expected, &outcome));
         if fs::read_to_string(self.project.file(run.environment.file()))? != forma {
             self.report.faults.push("the command changed the forma".to_owned());

@@ -1,9 +1,10 @@
 //! Gives the plans and applies of a sequence a random `--refresh`.
 //!
-//! It changes one prediction: with `changed`, an apply may miss drift in an object that the forma leaves as it was. It must
-//! then leave that drift alone.
+//! With `changed`, a command may miss what only the read of an unchanged object shows: its drift, which it must then leave
+//! alone, or that its target cannot be read. Every other prediction stays.
 
 use crate::dice::Dice;
+use crate::model::Context;
 use crate::oracle::{Command, Expected};
 use crate::sequence::{Manner, Run, Step};
 
@@ -36,7 +37,7 @@ pub(crate) fn with_random_refresh(steps: Vec<Step>, seed: u64) -> Vec<Step> {
         {
             run.refresh = dice.pick([Refresh::All, Refresh::Changed]);
             // The later predictions assume that the drift is gone.
-            if run.command == Command::ApplyWithForce && run.if_drift_is_missed().is_some() {
+            if run.command == Command::ApplyWithForce && run.may_miss_drift() {
                 repetition =
                     Some(Run { refresh: Some(Refresh::All), manner: Manner::Plain, ..Run::clone(run) });
             }
@@ -66,14 +67,13 @@ fn takes_refresh(command: &Command) -> bool {
 }
 
 impl Run {
-    /// The second way in which it may end, if it need not read the drifted objects.
-    pub(crate) fn if_drift_is_missed(&self) -> Option<Expected> {
-        let is_apply = matches!(self.command, Command::Apply | Command::ApplyWithForce);
-        if is_apply && self.refresh == Some(Refresh::Changed) {
-            self.objects_with_drift.clone().map(Expected::Leaves)
-        } else {
-            None
-        }
+    /// The ways in which it may end besides the predicted one.
+    pub(crate) fn alternatives(&self) -> &[Expected] {
+        if self.refresh == Some(Refresh::Changed) { &self.if_unread } else { &[] }
+    }
+
+    fn may_miss_drift(&self) -> bool {
+        self.context == Context::Normal && !self.alternatives().is_empty()
     }
 }
 
@@ -99,9 +99,7 @@ mod tests {
         let mut drifted = runs(1..=50);
         drifted.retain(|run| run.expected == Expected::Refused(Refusal::Drift));
         let has = |refresh, may_miss| {
-            drifted
-                .iter()
-                .any(|run| run.refresh == Some(refresh) && run.if_drift_is_missed().is_some() == may_miss)
+            drifted.iter().any(|run| run.refresh == Some(refresh) && run.may_miss_drift() == may_miss)
         };
         assert!(has(Refresh::Changed, true));
         assert!(has(Refresh::Changed, false));
@@ -112,8 +110,7 @@ mod tests {
     #[test]
     fn a_forced_apply_that_may_miss_drift_is_repeated_with_every_read() {
         let runs = runs(1..=50);
-        let may_miss =
-            |run: &Run| run.command == Command::ApplyWithForce && run.if_drift_is_missed().is_some();
+        let may_miss = |run: &Run| run.command == Command::ApplyWithForce && run.may_miss_drift();
         let repetitions: Vec<&Run> =
             runs.windows(2).filter(|pair| may_miss(&pair[0])).map(|pair| &pair[1]).collect();
         assert!(!repetitions.is_empty());

@@ -2,7 +2,7 @@
 
 use crate::edit::{Edit, Editor, drop_items};
 use crate::episode::Episode;
-use crate::model::{Address, Backend, Context, Environment, Name, Objects, Resource, Source};
+use crate::model::{Address, Backend, Context, Environment, Name, Resource, Source};
 use crate::oracle::{Command, Expected, World};
 use crate::refresh::Refresh;
 use std::collections::BTreeSet;
@@ -47,8 +47,8 @@ pub(crate) struct Run {
     pub(crate) applied: Source,
     pub(crate) expected: Expected,
     pub(crate) refresh: Option<Refresh>,
-    /// See [`World::objects_with_drift`].
-    pub(crate) objects_with_drift: Option<Objects>,
+    /// The other ways in which it may end with `--refresh changed`.
+    pub(crate) if_unread: Vec<Expected>,
 }
 
 impl Run {
@@ -256,8 +256,9 @@ impl Writer {
 
     fn push(&mut self, command: Command, context: Context, manner: Manner) {
         let run = self.unpredicted(command);
+        let if_unread = self.editor.world.predict_unread(&run.command, context);
         let expected = self.editor.world.run(&run.command, context);
-        self.steps.push(Step::Run(Box::new(Run { context, manner, expected, ..run })));
+        self.steps.push(Step::Run(Box::new(Run { context, manner, expected, if_unread, ..run })));
     }
 
     /// A plain run of prod's forma as it is. Its caller replaces the prediction.
@@ -272,7 +273,7 @@ impl Writer {
             applied: world.applied.clone(),
             expected: Expected::Reports(0),
             refresh: None,
-            objects_with_drift: world.objects_with_drift(),
+            if_unread: Vec::new(),
         }
     }
 }
@@ -280,6 +281,7 @@ impl Writer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::Objects;
     use crate::oracle::Refusal;
 
     fn runs(steps: &[Step]) -> impl Iterator<Item = &Run> {
