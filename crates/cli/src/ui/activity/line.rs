@@ -29,6 +29,10 @@ impl RequestStatus {
         self.latest = Some(progress);
     }
 
+    pub(super) fn latest(&self) -> Option<&RequestProgress> {
+        self.latest.as_ref()
+    }
+
     /// The description of the server's work, safe for a terminal; `None` without a report.
     pub(super) fn text(&self) -> Option<String> {
         let progress = self.latest.as_ref()?;

@@ -55,8 +55,8 @@ pub(crate) fn choose(global: &Global) {
     state.has_line = has_line;
     state.timings = global.timings.then(timings::ServerTimes::default);
     drop(state);
-    if has_line {
-        terminal::start();
+    if has_line || global.timings {
+        terminal::start(finish);
     }
 }
 
@@ -64,7 +64,13 @@ pub(crate) fn choose(global: &Global) {
 pub(crate) fn finish() {
     let mut state = state::lock();
     state.has_line = false;
-    let server = state.timings.take();
+    let mut server = state.timings.take();
+    // An interrupted request has no final record.
+    if let Some(server) = &mut server
+        && let Some(progress) = state.request.as_ref().and_then(|request| request.status.latest())
+    {
+        server.add(progress);
+    }
     let table = server.map(|server| timings::render(state.timeline.spent(Instant::now()), &server));
     let is_drawn = state.drawn.is_some();
     drop(state);

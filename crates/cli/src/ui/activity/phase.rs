@@ -35,7 +35,7 @@ impl Phase {
             Self::Opening => Some("opening the state"),
             Self::Evaluating => Some("evaluating"),
             Self::Expanding => Some("rendering charts and manifests"),
-            Self::Requesting => Some("waiting for the server"),
+            Self::Requesting => Some("working"),
             _ => None,
         }
     }

@@ -38,18 +38,18 @@ pub(crate) fn clear_stderr() -> StderrLock<'static> {
     stderr
 }
 
-/// Starts the thread. The command does without the line if that fails.
-pub(super) fn start() {
-    let _ = std::thread::Builder::new().name("status line".to_owned()).spawn(|| {
+/// Starts the thread. The command does without the line if that fails. `finish` runs before Ctrl-C ends the process.
+pub(super) fn start(finish: fn()) {
+    let _ = std::thread::Builder::new().name("status line".to_owned()).spawn(move || {
         // Most commands have ended by then, and so pay for no runtime.
         std::thread::sleep(POLL_DELAY);
         if let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() {
-            runtime.block_on(redraw_forever());
+            runtime.block_on(redraw_forever(finish));
         }
     });
 }
 
-async fn redraw_forever() {
+async fn redraw_forever(finish: fn()) {
     let mut ctrl_c = None;
     loop {
         redraw(&mut ctrl_c);
@@ -59,6 +59,7 @@ async fn redraw_forever() {
                 let _stderr = clear_stderr();
                 // Without this listener, the signal would have ended the process.
                 if !interrupt::is_listening() {
+                    finish();
                     interrupt::die_of_ctrl_c();
                 }
             }
@@ -66,12 +67,15 @@ async fn redraw_forever() {
     }
 }
 
-/// Draws the line or erases it. Ctrl-C is caught from the first drawing on, so that it leaves no line behind.
+/// Draws the line or erases it. Ctrl-C is caught once there is a line to erase, or there are timings to print.
 fn redraw(ctrl_c: &mut Option<Signal>) {
     let mut stderr = io::stderr().lock();
     let mut state = state::lock();
     if let Some(request) = state.request.as_mut().filter(|request| request.since.elapsed() >= POLL_DELAY) {
         start_polling(request);
+    }
+    if state.timings.is_some() {
+        catch(ctrl_c);
     }
     if !is_in_foreground() {
         // The shell has the terminal, and has written below the line.
@@ -82,9 +86,7 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
         erase(&mut stderr, &mut state);
         return;
     };
-    if ctrl_c.is_none() && !interrupt::was_ctrl_c_ignored() {
-        *ctrl_c = signal(SignalKind::interrupt()).ok();
-    }
+    catch(ctrl_c);
     // Some terminals wrap as soon as the last column is filled.
     let room = terminal_width(io::stderr()).unwrap_or(WIDTH).saturating_sub(1);
     let text = fitted(&text, room);
@@ -95,6 +97,12 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
     // The cursor rests in the first column, so that the echo of a key cannot wrap the line.
     let _ = stderr.write_all(format!("\r{text}\u{1b}[J\r").as_bytes());
     state.drawn = Some(text);
+}
+
+fn catch(ctrl_c: &mut Option<Signal>) {
+    if ctrl_c.is_none() && !interrupt::was_ctrl_c_ignored() {
+        *ctrl_c = signal(SignalKind::interrupt()).ok();
+    }
 }
 
 fn current_line(state: &State) -> Option<String> {

@@ -70,7 +70,9 @@ fn a_slow_plan_shows_its_reads_and_leaves_only_its_output_and_its_timings() {
 
     let in_process = SlowPlan::start(&world, "first");
     signal(&in_process.child, Signal::INT);
-    assert_eq!(in_process.finish(), (None, String::new()), "the signal kills it, and nothing is left");
+    let (code, output) = in_process.finish();
+    assert_eq!(code, None, "the signal kills it: {output}");
+    assert!(output.trim_start().starts_with("Timings") && output.contains("  1 resource"), "{output}");
 
     let _agent = world.home.agent();
     let through_server = SlowPlan::start(&world, "second");
