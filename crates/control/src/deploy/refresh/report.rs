@@ -87,7 +87,7 @@ impl KnownChange {
             "The last sync found drift in `{name}`, which this plan does not read: {change} outside Formwork"
         );
         let hint = format!(
-            "`--refresh all` compares it with the source, `--force={}` overwrites it",
+            "`--refresh all` compares it with the source, `--force={}` overwrites it, `formwork sync` checks it again",
             shell_word(&name)
         );
         Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["resources", label]), message).hint(hint)
