@@ -28,6 +28,7 @@ use formwork_plugin::CallContext;
 use processes::{Processes, digest};
 use serde_json::{Map, json};
 use std::ffi::OsString;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -210,7 +211,10 @@ fn family(sharing: &Sharing, needed: &Needed, launch: &Launch) -> [u8; 32] {
         Sharing::Alone => String::new(),
         Sharing::Request { project, request } => format!("{request} {}", project.as_str()),
     };
+    // A process stays in its directory when another takes the path, as a fresh checkout does.
+    let inode = needed.directory.metadata().map(|found| found.ino()).unwrap_or_default().to_le_bytes();
     let mut parts = vec![
+        inode.as_slice(),
         owner.as_bytes(),
         launch.binary.as_os_str().as_encoded_bytes(),
         needed.directory.as_os_str().as_encoded_bytes(),
