@@ -98,8 +98,11 @@ impl Renderings {
 
     /// Compares the random values that are found with the objects of an upgrade, and without them.
     pub(super) fn weigh(&self, upgrade: &[Json]) -> Evidence {
+        if upgrade.len() != self.objects.len() {
+            return Evidence::Inconclusive;
+        }
         let plain = self.plain();
-        let Some(mut all) = self.samples(&plain).filter(|_| upgrade.len() == plain.len()) else {
+        let Some(mut all) = self.samples(&plain) else {
             return Evidence::Inconclusive;
         };
         let without = Differences::of(&all);
