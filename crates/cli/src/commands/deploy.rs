@@ -43,7 +43,7 @@ pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Re
         .await?;
     let begun = start(session, (HttpMethod::Post, "/formations", DO_NOT_WAIT), Some(&body), NEVER).await;
     let begun = begun.map_err(|error| error.in_source(Some(source)))?;
-    let given = retry_flags(&arguments.template, &arguments.parameters);
+    let given = retry_flags(&arguments.template, &arguments.parameters) + &session.parallelism_flag();
     follow_deploy(session, "create-formation", begun, arguments.no_wait, &given).await
 }
 
@@ -65,7 +65,7 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
     let begun =
         start(session, (HttpMethod::Put, &path(&arguments.formation), &query), Some(&body), replans).await;
     let begun = begun.map_err(|error| error.in_source(source))?;
-    let given = retry_flags(&arguments.template, &arguments.parameters);
+    let given = retry_flags(&arguments.template, &arguments.parameters) + &session.parallelism_flag();
     follow_deploy(session, "update-formation", begun, arguments.no_wait, &given).await
 }
 

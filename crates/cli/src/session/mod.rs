@@ -11,10 +11,11 @@ use crate::context::context;
 use crate::ui::activity::{self, Phase};
 use formwork_api::Client;
 use formwork_client::error::SessionError;
-use formwork_client::session::{self, Involvement, Need, Planned};
+use formwork_client::session::{self, Involvement, Need, Planned, Requester};
 use formwork_core_model::OperationId;
 use lock_wait::LockWait;
 use signals::Signals;
+use std::num::NonZeroU16;
 use supervision::Supervision;
 use tokio::sync::watch;
 
@@ -25,6 +26,7 @@ pub(crate) struct Session {
     progress: args::Progress,
     signals: Signals,
     lock_wait: LockWait,
+    parallelism: Option<NonZeroU16>,
     supervision: Option<Supervision>,
 }
 
@@ -43,9 +45,10 @@ impl Session {
             environment: context().environment().map(str::to_owned),
             progress: global.progress,
             lock_wait: LockWait::new(global.lock_timeout),
+            parallelism: global.parallelism,
             supervision: None,
         };
-        if let Err(error) = session.inner.catch_up().await {
+        if let Err(error) = session.requester().scope(session.inner.catch_up()).await {
             session.leave().await;
             return Err(error);
         }
@@ -115,6 +118,17 @@ impl Session {
         self.progress
     }
 
+    /// The `--parallelism` for a command that repeats this one, with a leading space; empty without the flag.
+    pub(crate) fn parallelism_flag(&self) -> String {
+        let flag = |calls| crate::ui::hint::as_given(&format!(" --parallelism {calls}"));
+        self.parallelism.map(flag).unwrap_or_default()
+    }
+
+    /// The requester for resuming operations in this process, which sends no request that could carry the flag.
+    fn requester(&self) -> Requester {
+        Requester::new(self.parallelism)
+    }
+
     /// The time that the command may still spend on waiting for locks.
     pub(crate) fn lock_wait(&self) -> &LockWait {
         &self.lock_wait
@@ -122,7 +136,7 @@ impl Session {
 
     /// Resumes the project's operations whose process has died, if no server would.
     pub(crate) async fn recover(&self) -> Result<(), SessionError> {
-        self.inner.recover().await
+        self.requester().scope(self.inner.recover()).await
     }
 
     /// Ends those of the canceled operations whose process has died, if no other process would. Returns their ids.

@@ -27,6 +27,7 @@ pub mod stores;
 pub mod telemetry;
 
 pub use device_sign_in::DeviceSignIn;
+pub use formwork_engine::Requester;
 pub use host::{Host, Role};
 pub use interrupted::Involvement;
 pub use left_behind::{Planned, ignore_local_state};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// Background work gets at most the first limit, divided by this while a user has calls in flight.
+/// Spare work gets the first limit divided by this while a user has calls in flight.
 const SPARE_DIVISOR: u32 = 10;
 
 /// The limit of one target's reads or writes, and the calls that wait for it.
@@ -127,12 +127,17 @@ impl State {
             }
         }
         // Spare calls may hold their places while they wait for the rate limit, so they keep none from a user.
-        let spare_limit = limit.min(initial) / if for_users == 0 { 1 } else { SPARE_DIVISOR };
+        let spare_limit = |key: &QueueKey| match (for_users, key.requester) {
+            // Nobody waits for scheduled work, so it never probes the service.
+            (0, 0) => limit.min(initial),
+            (0, _) => limit,
+            _ => limit.min(initial) / SPARE_DIVISOR,
+        };
         // Each user gets an even share at once, so that nobody waits for another's hour-long writes.
         let share = limit / users.max(1);
         let has_room = |key: &QueueKey, admitted: u32| {
             admitted == 0
-                || if key.is_spare { spare < spare_limit } else { for_users < limit || admitted < share }
+                || if key.is_spare { spare < spare_limit(key) } else { for_users < limit || admitted < share }
         };
         let (key, queue) = (self.queues.iter_mut())
             .filter(|(key, queue)| !queue.waiting.is_empty() && has_room(key, queue.admitted))

@@ -159,7 +159,7 @@ impl<Kind: Ord> Limit<Kind> {
             self.shrink_to((self.current / 2).max(self.bounds.initial));
         } else if queued >= BETA && is_news {
             let in_use = self.current.min(load);
-            let calls = if queued >= 2.0 * BETA {
+            let calls = if queued >= 2.0 * BETA && usual >= INSTANT {
                 (in_use / 2).max(self.bounds.floor)
             } else {
                 (in_use * 3 / 4).max(self.bounds.initial)

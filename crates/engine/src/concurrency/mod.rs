@@ -205,8 +205,10 @@ impl Gates {
 
     /// The number of queries to keep under way for a target.
     fn window(&self, key: &(ProjectId, TargetName)) -> usize {
-        let asked_for = Requester::current().parallelism().map_or(0, |calls| u32::from(calls.get()));
-        let mut window = asked_for.clamp(Bounds::PLUGIN_READS.initial, Bounds::PLUGIN_READS.max);
+        if let Some(calls) = Requester::current().parallelism() {
+            return usize::from(calls.get()).min(MAX_READS);
+        }
+        let mut window = Bounds::PLUGIN_READS.initial;
         for entry in self.lock().targets.get(key).into_iter().flatten() {
             if matches!(entry.class, Class::Reads | Class::Questions) {
                 window = window.max(entry.gate.limit());

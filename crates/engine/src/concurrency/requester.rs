@@ -94,9 +94,11 @@ impl Requester {
         self.parallelism().map(slot).into_iter().collect()
     }
 
-    /// The requester of a recovered operation. Its slot is removed, because it is no secret.
+    /// The requester of a recovered operation. The parallelism of the command that resumes it binds too. Its slot
+    /// is removed, because it is no secret.
     pub(crate) fn take_from(slots: &mut SecretSlots) -> Self {
         let stored = slots.remove(&SlotId::from(SLOT)).and_then(|slot| slot.expose().as_u64());
-        Self::new(stored.and_then(|calls| NonZeroU16::new(u16::try_from(calls).ok()?)))
+        let stored = stored.and_then(|calls| NonZeroU16::new(u16::try_from(calls).ok()?));
+        Self::new(stored.into_iter().chain(Self::current().parallelism()).min())
     }
 }

@@ -126,6 +126,21 @@ async fn a_recovered_operation_keeps_its_parallelism() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_parallelism_of_the_command_that_resumes_an_operation_binds_too() {
+    let world = World::new();
+    let engine = world.engine();
+    begin_with(&engine, 4, creates(&world, 10, &How::Slow(SECOND))).await;
+    world.provider.saw(Operation::Create, "r3").await;
+    engine.shutdown(5 * SECOND).await;
+
+    let heir = world.engine_as("owner-2", Arc::new(NoHooks));
+    let began = Instant::now();
+    let recovered = Requester::new(NonZeroU16::new(1)).scope(heir.recover(&|_| true)).await;
+    assert_eq!(recovered.expect("the store reads")[0].finished().await, succeeded());
+    assert_eq!(began.elapsed().as_secs(), 6);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_rate_limit_binds_whatever_the_parallelism() {
     let world = World::with_rate(10);
     let plan = creates(&world, 100, &How::Slow(SECOND));

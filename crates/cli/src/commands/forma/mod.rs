@@ -197,7 +197,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
             ];
             let flags: String = flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)).collect();
             again += &hint::as_given(&(flags + &selection::retry_flags(arguments)));
-            again + &in_project(arguments.project_id.as_ref())
+            again + &session.parallelism_flag() + &in_project(arguments.project_id.as_ref())
         }),
     };
     work.run(session, request, drawn).await
@@ -278,7 +278,11 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     let cascades = arguments.on_dependents() == OnDependents::Cascade;
     let cascading = if cascades { " --on-dependents cascade" } else { "" };
     let taking_over = if arguments.take_over { " --take-over" } else { "" };
-    let flags = format!("{cascading}{taking_over}{}", in_project(arguments.project_id.as_ref()));
+    let flags = format!(
+        "{cascading}{taking_over}{}{}",
+        session.parallelism_flag(),
+        in_project(arguments.project_id.as_ref())
+    );
     let (request, drawn, again) = match (&arguments.query, &arguments.forma.file) {
         (Some(query), _) => {
             let again = format!("{program} destroy --query {}{flags}", shell_word(query));
