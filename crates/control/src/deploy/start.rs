@@ -76,7 +76,7 @@ impl Starter {
         if !prepared.needs_operation(self.conventions) {
             self.locator.record_places(&prepared, &facts.places).await?;
             self.locator.store_displacements(&prepared.plan.project, facts.displacements).await?;
-            self.log_reads(&prepared).await?;
+            self.log_reads(&prepared, &facts.places).await?;
             return Ok(Started { operation: None, shown });
         }
         let audit = audit_records(request, &operation, &shown, &facts);
@@ -105,8 +105,8 @@ impl Starter {
         let minted = mint_rows(&prepared.plan);
         let review = facts.review.as_ref().map(|review| &review.record);
         let history = self.history_entries(clearance, &prepared, &minted, review).await?;
-        let reads =
-            self.read_log_writes(&prepared, Beginning { operation: &operation.id, minted: &minted }).await?;
+        let beginning = Beginning { operation: &operation.id, minted: &minted };
+        let reads = self.read_log_writes((&prepared, &facts.places), beginning).await?;
         let PreparedPlan { plan, mut secrets, rows, mut records, state_edit, .. } = prepared;
         records.extend(reads);
         for (row, decided) in &facts.decided_objects {

@@ -87,6 +87,9 @@ struct SealedPart {
     /// The resources that it has not read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     refresh: Option<crate::RefreshReport>,
+    /// Whether its author was allowed to ask providers with a target's new settings.
+    #[serde(default)]
+    may_connect: bool,
     /// The owners of its stacks at planning time.
     #[serde(default)]
     owners: Option<Owners>,
@@ -190,6 +193,7 @@ impl Formae {
             records: prepared.records,
             observed: prepared.observed.into_values().collect(),
             refresh: prepared.refresh,
+            may_connect: prepared.may_connect,
             owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
             origin: Some(request.origin()),
             places: places.arrivals(),
@@ -329,6 +333,7 @@ impl Formae {
                 secrets,
                 observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),
                 refresh: rest.refresh,
+                may_connect: rest.may_connect,
                 partial_texts: rest.partial_texts,
                 records,
                 notes: rest.notes,

@@ -274,6 +274,7 @@ impl Formations {
                 notes: prepared.notes.saved(p),
                 after_operation,
                 refresh: prepared.refresh.clone(),
+                may_connect: prepared.may_connect,
             };
             self.store_plan(kept).await?;
         }

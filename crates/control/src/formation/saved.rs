@@ -68,6 +68,9 @@ struct ApplyInputs {
     after_operation: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     refresh: Option<RefreshReport>,
+    /// Whether its author was allowed to ask providers with a target's new settings.
+    #[serde(default)]
+    may_connect: bool,
 }
 
 /// Inputs for saving a plan.
@@ -82,6 +85,7 @@ pub(crate) struct SavePlan<'a> {
     pub(super) notes: Notes,
     pub(super) after_operation: u64,
     pub(super) refresh: Option<RefreshReport>,
+    pub(super) may_connect: bool,
 }
 
 impl Formations {
@@ -98,6 +102,7 @@ impl Formations {
             notes,
             after_operation,
             refresh,
+            may_connect,
         } = kept;
         let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
         let request = ApplyInputs {
@@ -109,6 +114,7 @@ impl Formations {
             notes,
             after_operation: Some(after_operation),
             refresh,
+            may_connect,
             environment,
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
@@ -280,6 +286,7 @@ impl Formations {
             let known_places = request.places.clone().into();
             let new_name = if request.formation.is_none() { name } else { None };
             let notes = request.notes.clone();
+            let may_connect = request.may_connect;
             let saved_at = Some(SavedAt::of(request.after_operation, saved.created_at));
             let onto = match request.formation.clone() {
                 Some(id) => self.onto_existing(&p, id, request, &operation).await?,
@@ -293,6 +300,7 @@ impl Formations {
                 records: vec![record],
                 notes,
                 known_places,
+                may_connect,
                 ..PreparedPlan::new(plan.into(), hash, rows)
             };
             let checks = DeployChecks { formations: self, new_name };

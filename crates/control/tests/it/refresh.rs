@@ -7,7 +7,7 @@ use formwork_control::{
     Proposal, Refresh, RequestOptions, Submission, TemplateInput, UpdateFormation,
 };
 use formwork_core_model::{Json, Mode, NativeId, OnFailure, OperationErrorCode, Path, WireCode};
-use formwork_plugin::Operation;
+use formwork_plugin::{Operation, Scope};
 use formwork_scripted_plugin::How;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -136,6 +136,29 @@ async fn a_new_setting_of_an_unread_resource_does_not_accept_its_drift() {
     protected["Resources"][2]["Protect"] = true.into();
     run(&world, request(&world, protected.clone(), Refresh::Changed)).await.unwrap();
     assert_eq!(run(&world, world.request(protected)).await.unwrap_err().code, WireCode::Drifted);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stack_is_read_after_another_one_has_taken_its_target_over() {
+    let world = applied().await;
+    let lead_to =
+        |place: &'static str| world.cloud().on_scope = Some(Box::new(move |_| Ok(Scope::new(place))));
+    let reads_of = async |stack: &str, count: usize| {
+        plan(&world, &request(&world, forma(stack, count), Refresh::Changed)).await.1.len()
+    };
+    lead_to("one");
+    // The place of `a`'s objects is not recorded yet.
+    assert_eq!(reads_of("a", 4).await, 4);
+    world.apply(forma("b", 2)).await.unwrap();
+    assert_eq!(reads_of("b", 2).await, 0);
+
+    lead_to("two");
+    let mut takeover = world.request(forma("a", 4));
+    takeover.options.take_over = true;
+    run(&world, takeover).await.unwrap();
+    assert_eq!([reads_of("a", 4).await, reads_of("b", 2).await], [0, 2]);
+    run(&world, request(&world, forma("b", 2), Refresh::Changed)).await.unwrap();
+    assert_eq!(reads_of("b", 2).await, 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -27,6 +27,8 @@ pub(crate) struct PreparedPlan {
     pub(crate) unread: BTreeSet<RowId>,
     /// The account of those rows, unless the plan was to read all.
     pub(crate) refresh: Option<RefreshReport>,
+    /// Whether its author is known to have been allowed to ask providers with a target's new settings.
+    pub(crate) may_connect: bool,
     /// The warnings of planning.
     pub(crate) warnings: Vec<Diagnostic>,
     /// The strings that can be shown in part, in the order of their rows.
@@ -60,6 +62,7 @@ impl PreparedPlan {
             observed: BTreeMap::new(),
             unread: BTreeSet::new(),
             refresh: None,
+            may_connect: false,
             warnings: Vec::new(),
             partial_texts: Vec::new(),
             records: Vec::new(),

@@ -84,7 +84,13 @@ impl Places {
         self.found.iter().filter(|(_, it)| is_taken(it)).map(|(name, _)| name.clone()).collect()
     }
 
-    /// The same targets, each with its recorded scope and its new one.
+    /// Whether a target leads to a place that no read has shown to have its resources.
+    pub(in crate::deploy) fn is_unconfirmed(&self, name: &str) -> bool {
+        let Some(Finding::Arrived(arrival)) = self.found.get(name) else { return false };
+        arrival.reason == Reason::TakenOver || arrival.reason == Reason::First && arrival.to.is_some()
+    }
+
+    /// The targets that are taken over, each with its recorded scope and its new one.
     pub(crate) fn takeovers(&self) -> impl Iterator<Item = (&str, [Option<&str>; 2])> {
         self.found.iter().filter_map(|(name, finding)| match finding {
             Finding::Arrived(arrival) if arrival.reason == Reason::TakenOver => {
@@ -339,7 +345,11 @@ impl Locator {
     }
 
     /// The rows of all stacks that have, or may have, an object at a target.
-    async fn resources_at(&self, project: &ProjectId, target: &Row) -> Result<Vec<Row>, ControlError> {
+    pub(in crate::deploy) async fn resources_at(
+        &self,
+        project: &ProjectId,
+        target: &Row,
+    ) -> Result<Vec<Row>, ControlError> {
         let stacks = if is_target_stack(&target.stack) {
             self.conventions.stacks_sharing_targets(&*self.reader, project).await?
         } else {

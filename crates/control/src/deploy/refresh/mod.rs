@@ -109,7 +109,6 @@ impl Observer {
         opinions.trusted.clear();
         let targets: Vec<&Row> = rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).collect();
         let displaced = self.displaced_rows(&targets).await?;
-        let taken_over = places.taken_over();
         let mut bases = BTreeMap::new();
         let mut known_drift = BTreeMap::new();
         let mut to_read = Vec::new();
@@ -138,7 +137,7 @@ impl Observer {
                 && deferred.logs[&row.stack].vouches_for(&row.id, basis.as_ref())
                 && !displaced.contains(&row.id)
                 && !is_overwritten
-                && !taken_over.contains(target)
+                && !places.is_unconfirmed(target)
                 && !deferred.forced.contains(&(row.stack.clone(), row.label.clone()));
             if is_trusted {
                 opinions.trusted.insert(row.id.clone());

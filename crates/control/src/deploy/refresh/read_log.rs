@@ -7,8 +7,8 @@ use super::target_of;
 use crate::ControlError;
 use crate::catalog::TypeCatalog;
 use crate::damaged::to_replace;
-use crate::deploy::guards::unread::is_pending_target;
-use crate::deploy::{PreparedPlan, Starter};
+use crate::deploy::locate::scopes::is_target_named;
+use crate::deploy::{Places, PreparedPlan, Starter};
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Action, Catalog as _, Json, Observation, OperationId, OperationKind, OperationStatus, Path, PinnedType,
@@ -33,6 +33,9 @@ pub(super) struct ReadLog {
     unfinished: BTreeMap<OperationId, BTreeSet<RowId>>,
     /// The last operation, if it deletes an object of a provider. If it has not succeeded, that may have damaged others.
     deleting: Option<OperationId>,
+    /// The rows whose target a request has taken over without planning them. Their objects may not be at the new place.
+    #[serde(default)]
+    stranded: BTreeSet<RowId>,
 }
 
 impl Record for ReadLog {
@@ -120,7 +123,9 @@ impl ReadLog {
         let is_planned_so = |basis: &Basis| {
             self.bases.get(&basis.key) == Some(&basis.digest) && self.rows.get(row) != Some(&None)
         };
-        basis.is_none_or(is_planned_so) && self.unfinished.values().all(|rows| !rows.contains(row))
+        basis.is_none_or(is_planned_so)
+            && !self.stranded.contains(row)
+            && self.unfinished.values().all(|rows| !rows.contains(row))
     }
 }
 
@@ -146,9 +151,6 @@ impl<'a> StackPlan<'a> {
     /// The stacks whose records a plan bears on.
     fn all(starter: &'a Starter, prepared: &'a PreparedPlan, beginning: Option<Beginning<'a>>) -> Vec<Self> {
         let plan = &*prepared.plan;
-        if plan.kind == OperationKind::Delete {
-            return Vec::new();
-        }
         let mut all = Vec::new();
         for stack in plan.stacks.iter().map(|stack| &stack.id).filter(|stack| !is_target_stack(stack)) {
             let is_own_step = |step: &&Step| step.stack == *stack && step.type_name.as_str() != TARGET_TYPE;
@@ -173,9 +175,14 @@ impl<'a> StackPlan<'a> {
             log.rows.extend(arriving.filter_map(|step| Some((step.row.existing()?.clone(), None))));
             return;
         }
-        self.add_reads(log);
-        self.add_bases(log);
-        self.add_unfinished(log);
+        if self.prepared.plan.kind != OperationKind::Delete {
+            self.add_reads(log);
+            self.add_bases(log);
+            self.add_unfinished(log);
+            for row in self.steps.iter().filter_map(|step| step.row.existing()) {
+                log.stranded.remove(row);
+            }
+        }
         let is_planned =
             |step: &Step| self.pinned(&step.type_name).is_some_and(|pinned| pinned.abilities.plans);
         if self.steps.iter().any(|step| step.deletes_object() && is_planned(step)) {
@@ -248,13 +255,13 @@ impl<'a> StackPlan<'a> {
         pinned.abilities.plans.then(|| Basis::new(type_name, provider_version, target, config))
     }
 
-    /// The targets whose new settings no provider may have seen: they are not known yet, or the plan is a template's saved
-    /// one, whose author may not be allowed to connect with them.
+    /// The targets whose new settings no provider may have seen: they are not known yet, or the plan's author may not
+    /// connect with them.
     fn unproven_targets(&self) -> BTreeSet<&'a str> {
         let is_unproven = |step: &&Step| {
             step.type_name.as_str() == TARGET_TYPE
                 && matches!(step.action, Action::Update | Action::Replace)
-                && (is_pending_target(step) || self.prepared.observed.is_empty())
+                && !(self.prepared.may_connect && step.after.as_ref().is_some_and(Planned::is_known))
         };
         self.prepared.plan.steps.iter().filter(is_unproven).map(|step| step.label.as_str()).collect()
     }
@@ -303,42 +310,88 @@ fn is_edited(step: &Step, row: &Row) -> bool {
         .is_some_and(|(declared, object)| !same(&declared, &object.sent.comparable()))
 }
 
+/// A stack's record after a plan, with the stored one that it replaces.
+struct Revised {
+    original: Option<Original>,
+    log: ReadLog,
+}
+
 impl Starter {
+    /// The records that a plan changes.
+    async fn revised_logs(
+        &self,
+        (prepared, places): (&PreparedPlan, &Places),
+        beginning: Option<Beginning<'_>>,
+    ) -> Result<BTreeMap<StackId, Revised>, ControlError> {
+        let parts = StackPlan::all(self, prepared, beginning);
+        let stranded = self.stranded_rows(prepared, places).await?;
+        let mut stacks: BTreeSet<&StackId> = parts.iter().map(|part| part.stack).collect();
+        stacks.extend(stranded.keys());
+        let mut revised = BTreeMap::new();
+        for stack in stacks {
+            let (stored, original) = ReadLog::of(&*self.reader, stack).await?;
+            let mut log = stored.clone();
+            if let Some(part) = parts.iter().find(|part| part.stack == stack) {
+                part.update(&mut log);
+            }
+            log.stranded.extend(stranded.get(stack).into_iter().flatten().cloned());
+            if log != stored {
+                revised.insert(stack.clone(), Revised { original, log });
+            }
+        }
+        Ok(revised)
+    }
+
+    /// The rows of all stacks at the targets that a plan takes over, apart from those that it has planned.
+    async fn stranded_rows(
+        &self,
+        prepared: &PreparedPlan,
+        places: &Places,
+    ) -> Result<BTreeMap<StackId, Vec<RowId>>, ControlError> {
+        let plan = &*prepared.plan;
+        let mut stranded: BTreeMap<StackId, Vec<RowId>> = BTreeMap::new();
+        for name in places.taken_over() {
+            let Some(target) = prepared.rows.iter().find(|row| is_target_named(row, &name)) else { continue };
+            let planned: HashSet<&RowId> = plan.steps.iter().filter_map(|step| step.row.existing()).collect();
+            for row in self.locator.resources_at(&plan.project, target).await? {
+                if !planned.contains(&row.id) {
+                    stranded.entry(row.stack).or_default().push(row.id);
+                }
+            }
+        }
+        Ok(stranded)
+    }
+
     /// The writes that record a plan's reads when its operation begins.
     pub(in crate::deploy) async fn read_log_writes(
         &self,
-        prepared: &PreparedPlan,
+        (prepared, places): (&PreparedPlan, &Places),
         beginning: Beginning<'_>,
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let mut writes = Vec::new();
-        for part in StackPlan::all(self, prepared, Some(beginning)) {
-            let (mut log, _) = ReadLog::of(&*self.reader, part.stack).await?;
-            part.update(&mut log);
+        for (stack, Revised { log, .. }) in self.revised_logs((prepared, places), Some(beginning)).await? {
             // Not an update, whose version an apply without changes could outdate at any moment.
-            writes.push(deletion(part.stack));
-            writes.push(ObjectWrite::Insert(
-                log.new_object(&record_id(part.stack), Some(&prepared.plan.project)),
-            ));
+            writes.push(deletion(&stack));
+            writes
+                .push(ObjectWrite::Insert(log.new_object(&record_id(&stack), Some(&prepared.plan.project))));
         }
         Ok(writes)
     }
 
     /// Records the reads of an apply without changes. A record that has changed meanwhile is newer, and stays.
-    pub(in crate::deploy) async fn log_reads(&self, prepared: &PreparedPlan) -> Result<(), ControlError> {
+    pub(in crate::deploy) async fn log_reads(
+        &self,
+        prepared: &PreparedPlan,
+        places: &Places,
+    ) -> Result<(), ControlError> {
         // A stack policy checks every few seconds.
         if prepared.is_unattended {
             return Ok(());
         }
         let mut writes = Vec::new();
-        for part in StackPlan::all(self, prepared, None) {
-            let (stored, original) = ReadLog::of(&*self.reader, part.stack).await?;
-            let mut log = stored.clone();
-            part.update(&mut log);
-            if log != stored {
-                let write =
-                    log.write(&record_id(part.stack), Some(&prepared.plan.project), original.as_ref());
-                writes.push((part.stack.clone(), write));
-            }
+        for (stack, Revised { original, log }) in self.revised_logs((prepared, places), None).await? {
+            let write = log.write(&record_id(&stack), Some(&prepared.plan.project), original.as_ref());
+            writes.push((stack, write));
         }
         if writes.is_empty() {
             return Ok(());

@@ -104,6 +104,7 @@ impl Observer {
         consultation: &mut Consultation,
         prepared: &mut PreparedPlan,
     ) -> Result<(), ControlError> {
+        prepared.may_connect = !consultation.opinions.restricted;
         let deferred = std::mem::take(&mut consultation.deferred);
         if deferred.mode == Refresh::All {
             return Ok(());
