@@ -3,12 +3,19 @@
 use crate::{TaskError, cargo};
 use formwork_rig::{BridgeSweep, sweep_bridge};
 use std::io;
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 /// Runs the sweep. Without `--bin` it builds the binary.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     // With these objects and this latency, the limit on writes has time to grow well above the ten that it starts at.
-    let mut sweep = BridgeSweep { kills: 50, seed: 1, each: 20, latency: Duration::from_millis(250) };
+    let mut sweep = BridgeSweep {
+        kills: 50,
+        seed: 1,
+        each: 20,
+        latency: Duration::from_millis(250),
+        parallelism: NonZeroU16::new(64),
+    };
     let mut bin = None;
     let number = |text: &str| text.parse::<u64>().map_err(|_| TaskError::Usage);
     for pair in arguments.chunks(2) {
@@ -16,6 +23,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
             ["--kills", text] => sweep.kills = number(text)?,
             ["--seed", text] => sweep.seed = number(text)?,
             ["--latency", text] => sweep.latency = Duration::from_millis(number(text)?),
+            ["--parallelism", "adaptive"] => sweep.parallelism = None,
+            ["--parallelism", text] => sweep.parallelism = Some(text.parse().map_err(|_| TaskError::Usage)?),
             ["--bin", directory] => bin = Some(*directory),
             _ => return Err(TaskError::Usage),
         }

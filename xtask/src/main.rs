@@ -56,8 +56,8 @@
 //!   servers are killed and the database is restarted;
 //! - `cargo xtask pg-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies and destroys of POSTGRES resources, and
 //!   checks that the same command finishes each;
-//! - `cargo xtask bridge-sweep [--kills N] [--seed N] [--latency MILLISECONDS] [--bin DIRECTORY]` kills applies through the
-//!   provider bridge, and checks the emulator for doubled or orphaned objects;
+//! - `cargo xtask bridge-sweep [--kills N] [--seed N] [--latency MILLISECONDS] [--parallelism N | adaptive] [--bin DIRECTORY]`
+//!   kills applies through the provider bridge, and checks the emulator for doubled or orphaned objects;
 //! - `cargo xtask k8s-sweep [--kills N] [--seed N] [--bin DIRECTORY]` does the same to applies of K8S resources;
 //! - `cargo xtask work-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills two agent processes on one PostgreSQL store
 //!   during orchestration runs and deliveries, and checks that nothing is lost or sent under a second key;

@@ -7,8 +7,9 @@ use crate::delay::Delay;
 use crate::{Moto, Project, RigError};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{BufRead as _, BufReader};
+use std::num::NonZeroU16;
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 const FORMA: &str = include_str!("sweep.pkl");
@@ -33,11 +34,13 @@ pub struct BridgeSweep {
     pub each: u64,
     /// The delay of every response. Formwork makes more calls at once only while they wait for the service.
     pub latency: Duration,
+    /// The `--parallelism` of every other round, which starts that high even on a busy machine.
+    pub parallelism: Option<NonZeroU16>,
 }
 
 /// Runs a sweep, and returns the most requests that were in flight at a kill. `report` gets a line for each round.
 pub fn sweep_bridge(formwork: &Path, sweep: BridgeSweep, report: &dyn Fn(&str)) -> Result<usize, RigError> {
-    let BridgeSweep { kills, seed, each, latency } = sweep;
+    let BridgeSweep { kills, seed, each, latency, parallelism } = sweep;
     let moto = Moto::start()?;
     let delay = Delay::start(moto.port(), latency)?;
     let mut variables = moto.variables().to_vec();
@@ -51,6 +54,10 @@ pub fn sweep_bridge(formwork: &Path, sweep: BridgeSweep, report: &dyn Fn(&str)) 
             return Err(failed("the applies end before they can be killed".to_owned()));
         }
         project.declare(&FORMA.replace("ROUND", &round.to_string()).replace("EACH", &each.to_string()))?;
+        let apply = match parallelism {
+            Some(calls) if round % 2 == 1 => format!("{APPLY} --parallelism {calls}"),
+            _ => APPLY.to_owned(),
+        };
         for attempt in 1..=KILLS_A_ROUND.min(kills - killed) {
             let mut dice = DefaultHasher::new();
             (seed, round, attempt).hash(&mut dice);
@@ -58,12 +65,12 @@ pub fn sweep_bridge(formwork: &Path, sweep: BridgeSweep, report: &dyn Fn(&str)) 
             // The second apply starts by recovering the first, and prints little while it does.
             let (lines, millis) = if attempt == 1 { (roll % (each * 6), 150) } else { (0, 1000) };
             let moment = Duration::from_millis((roll >> 32) % millis);
-            if let Some(in_flight) = kill(&project, &delay, lines, moment)? {
+            if let Some(in_flight) = kill(project.command(&apply), &delay, lines, moment)? {
                 killed += 1;
                 most_in_flight = most_in_flight.max(in_flight);
             }
         }
-        let said = project.run(APPLY)?;
+        let said = project.run(&apply)?;
         let kinds = ["api", "logs", "topic"].into_iter();
         let mut expected: Vec<String> =
             kinds.flat_map(|kind| (1..=each).map(move |number| format!("{kind}-{round}-{number}"))).collect();
@@ -90,12 +97,12 @@ fn expect_listing(moto: &Moto, project: &Project, expected: &str, said: &str) ->
 
 /// Kills an apply a moment after a line of its progress. Returns the requests in flight, if it was still running.
 fn kill(
-    project: &Project,
+    mut apply: Command,
     delay: &Delay,
     lines_before: u64,
     moment: Duration,
 ) -> Result<Option<usize>, RigError> {
-    let mut child = project.command(APPLY).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+    let mut child = apply.stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
     let mut printed = child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines());
     let mut said = String::new();
     let lines = printed.by_ref().map_while(Result::ok).inspect(|line| said.extend([line, "\n"]));
