@@ -63,7 +63,9 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
     let began = Instant::now();
     let is_poll = crate::progress::is_poll(&request);
     let answered = CURRENT.scope(Current { id: id.clone(), traceparent }, async {
-        let answered = AssertUnwindSafe(next.run(request)).catch_unwind().await;
+        // Each request gets its own share of the targets' limits, apart from scheduled work.
+        let answer = formwork_control::Requester::new(None).scope(next.run(request));
+        let answered = AssertUnwindSafe(answer).catch_unwind().await;
         let mut response =
             answered.unwrap_or_else(|_| ApiFailure::internal("the handler panicked").into_response());
         add_headers(response.headers_mut(), &id);

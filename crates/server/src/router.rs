@@ -61,9 +61,7 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
         if endpoint.query.contains(&project_rules::PARAMETER) {
             handler = handler.layer(from_fn_with_state(app.clone(), project_rules::take));
         }
-        // A sync or a discovery that a user waits for needs a requester too, or it would be paced like a scheduled one.
-        let is_survey = path.ends_with("/admin/synchronize") || path.ends_with("/admin/discover");
-        if is_survey || endpoint.query.contains(&parallelism::PARAMETER) {
+        if endpoint.query.contains(&parallelism::PARAMETER) {
             handler = handler.layer(from_fn(parallelism::apply));
         }
         let known = (!endpoint.any_query).then_some(known);

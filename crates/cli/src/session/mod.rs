@@ -179,7 +179,7 @@ impl Session {
 
     /// Resumes a followed operation if its process dies. Returns only if the operation cannot end, with the reason.
     pub(crate) async fn attend(&self, operation: &str, involvement: Involvement) -> SessionError {
-        self.inner.attend(operation, involvement).await
+        self.requester().scope(self.inner.attend(operation, involvement)).await
     }
 
     /// Resumes an operation whose process has died, if it is this command's to resume.
