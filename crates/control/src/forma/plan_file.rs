@@ -90,6 +90,9 @@ struct SealedPart {
     /// Whether its author was allowed to ask providers with a target's new settings.
     #[serde(default)]
     may_connect: bool,
+    /// The versions of all providers at planning time, since a call of a module pins none.
+    #[serde(default)]
+    provider_versions: String,
     /// The owners of its stacks at planning time.
     #[serde(default)]
     owners: Option<Owners>,
@@ -194,6 +197,7 @@ impl Formae {
             observed: prepared.observed.into_values().collect(),
             refresh: prepared.refresh,
             may_connect: prepared.may_connect,
+            provider_versions: self.catalog.provider_versions(),
             owners: Owners::of(&request.origin(), NamedStack::docs(&stacks)),
             origin: Some(request.origin()),
             places: places.arrivals(),
@@ -334,6 +338,7 @@ impl Formae {
                 observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),
                 refresh: rest.refresh,
                 may_connect: rest.may_connect,
+                saved_provider_versions: Some(rest.provider_versions),
                 partial_texts: rest.partial_texts,
                 records,
                 notes: rest.notes,

@@ -71,6 +71,9 @@ struct ApplyInputs {
     /// Whether its author was allowed to ask providers with a target's new settings.
     #[serde(default)]
     may_connect: bool,
+    /// The versions of all providers at planning time, since a call of a module pins none.
+    #[serde(default)]
+    provider_versions: String,
 }
 
 /// Inputs for saving a plan.
@@ -115,6 +118,7 @@ impl Formations {
             after_operation: Some(after_operation),
             refresh,
             may_connect,
+            provider_versions: self.catalog.provider_versions(),
             environment,
             base_environment: existing.and_then(|record| record.doc.environment.clone()),
         };
@@ -287,6 +291,7 @@ impl Formations {
             let new_name = if request.formation.is_none() { name } else { None };
             let notes = request.notes.clone();
             let may_connect = request.may_connect;
+            let saved_provider_versions = Some(request.provider_versions.clone());
             let saved_at = Some(SavedAt::of(request.after_operation, saved.created_at));
             let onto = match request.formation.clone() {
                 Some(id) => self.onto_existing(&p, id, request, &operation).await?,
@@ -301,6 +306,7 @@ impl Formations {
                 notes,
                 known_places,
                 may_connect,
+                saved_provider_versions,
                 ..PreparedPlan::new(plan.into(), hash, rows)
             };
             let checks = DeployChecks { formations: self, new_name };

@@ -150,7 +150,7 @@ async fn a_stack_is_read_after_another_one_has_taken_its_target_over() {
     // The place of `a`'s objects is not recorded yet.
     assert_eq!(reads_of("a", 4).await, 4);
     world.apply(forma("b", 2)).await.unwrap();
-    assert_eq!(reads_of("b", 2).await, 0);
+    assert_eq!([reads_of("a", 4).await, reads_of("b", 2).await], [4, 0]);
 
     lead_to("two");
     let mut takeover = world.request(forma("a", 4));

@@ -29,6 +29,8 @@ pub(crate) struct PreparedPlan {
     pub(crate) refresh: Option<RefreshReport>,
     /// Whether its author is known to have been allowed to ask providers with a target's new settings.
     pub(crate) may_connect: bool,
+    /// For a saved plan, the versions of all providers when it was made.
+    pub(crate) saved_provider_versions: Option<String>,
     /// The warnings of planning.
     pub(crate) warnings: Vec<Diagnostic>,
     /// The strings that can be shown in part, in the order of their rows.
@@ -63,6 +65,7 @@ impl PreparedPlan {
             unread: BTreeSet::new(),
             refresh: None,
             may_connect: false,
+            saved_provider_versions: None,
             warnings: Vec::new(),
             partial_texts: Vec::new(),
             records: Vec::new(),

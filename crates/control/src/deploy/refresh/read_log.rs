@@ -33,7 +33,7 @@ pub(super) struct ReadLog {
     unfinished: BTreeMap<OperationId, BTreeSet<RowId>>,
     /// The last operation, if it deletes an object of a provider. If it has not succeeded, that may have damaged others.
     deleting: Option<OperationId>,
-    /// The rows whose target a request has taken over without planning them. Their objects may not be at the new place.
+    /// The rows whose target got a place from a request that did not plan them. Their objects may not be there.
     #[serde(default)]
     stranded: BTreeSet<RowId>,
 }
@@ -120,10 +120,8 @@ impl ReadLog {
 
     /// Whether the applies so far have left nothing to do for a row, on the basis that it has now.
     pub(super) fn vouches_for(&self, row: &RowId, basis: Option<&Basis>) -> bool {
-        let is_planned_so = |basis: &Basis| {
-            self.bases.get(&basis.key) == Some(&basis.digest) && self.rows.get(row) != Some(&None)
-        };
-        basis.is_none_or(is_planned_so)
+        basis.is_none_or(|basis| self.bases.get(&basis.key) == Some(&basis.digest))
+            && self.rows.get(row) != Some(&None)
             && !self.stranded.contains(row)
             && self.unfinished.values().all(|rows| !rows.contains(row))
     }
@@ -247,6 +245,11 @@ impl<'a> StackPlan<'a> {
     /// The basis on which the plan was made. A provider may have been upgraded since it was saved.
     fn basis(&self, type_name: &TypeName, target: &str, config: &Json) -> Option<Basis> {
         // A plan pins no provider for a call of a module.
+        if may_borrow_target(type_name)
+            && let Some(versions) = &self.prepared.saved_provider_versions
+        {
+            return Some(Basis::new(type_name, Some(versions), target, config));
+        }
         let pinned = if may_borrow_target(type_name) { None } else { self.pinned(type_name) };
         let Some(pinned) = pinned else {
             return Basis::of(&self.starter.catalog, type_name, target, config);
@@ -342,7 +345,8 @@ impl Starter {
         Ok(revised)
     }
 
-    /// The rows of all stacks at the targets that a plan takes over, apart from those that it has planned.
+    /// The rows of all stacks at the targets that a plan gives a place, apart from those that it has planned. A destroy reads
+    /// nothing, and so vouches for none.
     async fn stranded_rows(
         &self,
         prepared: &PreparedPlan,
@@ -350,9 +354,13 @@ impl Starter {
     ) -> Result<BTreeMap<StackId, Vec<RowId>>, ControlError> {
         let plan = &*prepared.plan;
         let mut stranded: BTreeMap<StackId, Vec<RowId>> = BTreeMap::new();
-        for name in places.taken_over() {
-            let Some(target) = prepared.rows.iter().find(|row| is_target_named(row, &name)) else { continue };
-            let planned: HashSet<&RowId> = plan.steps.iter().filter_map(|step| step.row.existing()).collect();
+        let steps = if plan.kind == OperationKind::Delete { &[][..] } else { &plan.steps[..] };
+        for name in places.found.keys() {
+            if !places.is_unconfirmed(name) {
+                continue;
+            }
+            let Some(target) = prepared.rows.iter().find(|row| is_target_named(row, name)) else { continue };
+            let planned: HashSet<&RowId> = steps.iter().filter_map(|step| step.row.existing()).collect();
             for row in self.locator.resources_at(&plan.project, target).await? {
                 if !planned.contains(&row.id) {
                     stranded.entry(row.stack).or_default().push(row.id);
