@@ -8,11 +8,11 @@ use crate::module::runner::Runner;
 use crate::{Launch, fetch_schema};
 use formwork_model::{InstanceKey, Json, Secret, Timestamp, sha256_hex};
 use formwork_plugin::{
-    CallContext, CreateRequest, OperationStatus, Opinion, PlanChangeRequest, PluginError, ReadRequest,
-    Receipts, ResourcePlugin as _, StatusRequest,
+    CallContext, CreateRequest, OperationStatus, Opinion, PlanChangeRequest, PluginError, ProgressResult,
+    ReadRequest, Receipts, ResourcePlugin as _, StatusRequest, WithPrivate,
 };
 use formwork_rig::{Terraform, or_skip};
-use rustix::process::{Pid, test_kill_process};
+use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use serde_json::json;
 use std::fs;
 use std::path::PathBuf;
@@ -121,6 +121,32 @@ async fn plan(
         .await
 }
 
+/// Creates a call, and waits for the end of its run.
+async fn create(
+    runner: &Runner,
+    target: &Secret<Json>,
+    properties: Secret<Json>,
+) -> WithPrivate<ProgressResult> {
+    let context = context("one");
+    let request = CreateRequest {
+        resource_type: TYPE.into(),
+        properties,
+        target_config: target.clone(),
+        secret_paths: Vec::new(),
+    };
+    let mut answer = runner.create_with_private(&context, request).await.expect("an answer");
+    while answer.result.operation_status == OperationStatus::InProgress {
+        let request = StatusRequest {
+            resource_type: TYPE.into(),
+            request_id: answer.result.request_id.expect("a request id"),
+            native_id: None,
+            target_config: target.clone(),
+        };
+        answer = runner.status_with_private(&context, request).await.expect("an answer");
+    }
+    answer
+}
+
 #[track_caller]
 fn assert_planned(answer: Result<Opinion, PluginError>) {
     let opinion = answer.expect("an opinion");
@@ -212,22 +238,7 @@ async fn an_apply_has_its_own_provider_and_the_next_read_a_new_one() {
     let properties = machine.call(FILE, &[]);
     assert_planned(plan(&runner, "one", &target_config, &properties).await);
 
-    let request = CreateRequest {
-        resource_type: TYPE.into(),
-        properties,
-        target_config: target_config.clone(),
-        secret_paths: Vec::new(),
-    };
-    let mut answer = runner.create_with_private(&context, request).await.expect("an answer");
-    while answer.result.operation_status == OperationStatus::InProgress {
-        let request = StatusRequest {
-            resource_type: TYPE.into(),
-            request_id: answer.result.request_id.expect("a request id"),
-            native_id: None,
-            target_config: target_config.clone(),
-        };
-        answer = runner.status_with_private(&context, request).await.expect("an answer");
-    }
+    let answer = create(&runner, &target_config, properties).await;
     assert_eq!(answer.result.status_message, None);
     assert_eq!(answer.result.resource_properties.expect("properties")["$selfContained"], true);
     assert_eq!(fs::read_to_string(machine.home.path().join("work/a.txt")).expect("the file"), "a");
@@ -244,5 +255,34 @@ async fn an_apply_has_its_own_provider_and_the_next_read_a_new_one() {
     let properties = read.result.resource_properties.expect("properties");
     assert_eq!(properties["resources"]["local_file.a"]["content"], "a");
     assert_eq!(machine.started().len(), 4);
+    runner.shut_down().await;
+}
+
+#[tokio::test]
+async fn a_create_whose_provider_is_killed_stays_in_doubt() {
+    let Some(machine) = Machine::with("local").await else { return };
+    let runner = machine.runner().await;
+    let pipe = machine.home.path().join("work/pipe");
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().expect("it runs").success());
+    let properties = machine.call(&FILE.replace("content = \"a\"", "source = \"pipe\""), &[]);
+    let target = target(&json!({}));
+    let crash = async {
+        // The pipe opens once the provider reads it, which is in the middle of the create.
+        let _writer = loop {
+            match tokio::net::unix::pipe::OpenOptions::new().open_sender(&pipe) {
+                Ok(writer) => break writer,
+                Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
+            }
+        };
+        kill_process(*machine.started().last().expect("a provider"), Signal::KILL).expect("a signal");
+        std::future::pending::<WithPrivate<ProgressResult>>().await
+    };
+    let answer = tokio::select! {
+        answer = create(&runner, &target, properties) => answer,
+        never = crash => never,
+    };
+    let message = answer.result.status_message.expect("a failure");
+    assert!(message.contains("may have created `local_file.a` without saving"), "{message}");
+    assert_eq!(machine.running(), 0);
     runner.shut_down().await;
 }
