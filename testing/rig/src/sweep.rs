@@ -10,11 +10,13 @@ use std::io::{BufRead as _, BufReader};
 use std::num::NonZeroU16;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const FORMA: &str = include_str!("sweep.pkl");
 const APPLY: &str = "apply --yes";
 const KILLS_A_ROUND: u64 = 2;
+/// The longest that a kill waits for requests.
+const PATIENCE: Duration = Duration::from_secs(10);
 /// Prints the objects' names without their generated part.
 const LISTING: &str = r#"
 names = [topic["TopicArn"].split(":")[-1] for topic in aws("sns").list_topics()["Topics"]]
@@ -34,7 +36,8 @@ pub struct BridgeSweep {
     pub each: u64,
     /// The delay of every response. Formwork makes more calls at once only while they wait for the service.
     pub latency: Duration,
-    /// The `--parallelism` of every other round, which starts that high even on a busy machine.
+    /// The `--parallelism` of every other round, which starts that high even on a busy machine. Its first kill
+    /// waits until `each` requests are in flight.
     pub parallelism: Option<NonZeroU16>,
 }
 
@@ -54,18 +57,23 @@ pub fn sweep_bridge(formwork: &Path, sweep: BridgeSweep, report: &dyn Fn(&str)) 
             return Err(failed("the applies end before they can be killed".to_owned()));
         }
         project.declare(&FORMA.replace("ROUND", &round.to_string()).replace("EACH", &each.to_string()))?;
-        let apply = match parallelism {
-            Some(calls) if round % 2 == 1 => format!("{APPLY} --parallelism {calls}"),
-            _ => APPLY.to_owned(),
-        };
+        let calls = if round % 2 == 1 { parallelism } else { None };
+        let apply = calls.map_or_else(|| APPLY.to_owned(), |calls| format!("{APPLY} --parallelism {calls}"));
         for attempt in 1..=KILLS_A_ROUND.min(kills - killed) {
             let mut dice = DefaultHasher::new();
             (seed, round, attempt).hash(&mut dice);
             let roll = dice.finish();
-            // The second apply starts by recovering the first, and prints little while it does.
-            let (lines, millis) = if attempt == 1 { (roll % (each * 6), 150) } else { (0, 1000) };
-            let moment = Duration::from_millis((roll >> 32) % millis);
-            if let Some(in_flight) = kill(project.command(&apply), &delay, lines, moment)? {
+            let pause = |millis: u64| Duration::from_millis((roll >> 32) % millis);
+            let moment = if attempt > 1 {
+                // The second apply starts by recovering the first, and prints little while it does.
+                Moment { lines: 0, requests: 0, pause: pause(1000) }
+            } else if calls.is_some() {
+                // Steps that start together print their lines long before their requests.
+                Moment { lines: 0, requests: usize::try_from(each).unwrap_or_default(), pause: pause(600) }
+            } else {
+                Moment { lines: roll % (each * 6), requests: 0, pause: pause(150) }
+            };
+            if let Some(in_flight) = kill(project.command(&apply), &delay, moment)? {
                 killed += 1;
                 most_in_flight = most_in_flight.max(in_flight);
             }
@@ -95,21 +103,28 @@ fn expect_listing(moto: &Moto, project: &Project, expected: &str, said: &str) ->
     Err(failed(format!("the emulator has\n{listed}in place of\n{expected}\nafter\n{said}")))
 }
 
-/// Kills an apply a moment after a line of its progress. Returns the requests in flight, if it was still running.
-fn kill(
-    mut apply: Command,
-    delay: &Delay,
-    lines_before: u64,
-    moment: Duration,
-) -> Result<Option<usize>, RigError> {
+/// The moment of a kill: after a line of progress, then so many requests in flight, then a pause.
+#[derive(Clone, Copy)]
+struct Moment {
+    lines: u64,
+    requests: usize,
+    pause: Duration,
+}
+
+/// Kills an apply. Returns the requests in flight, if it was still running.
+fn kill(mut apply: Command, delay: &Delay, moment: Moment) -> Result<Option<usize>, RigError> {
     let mut child = apply.stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
     let mut printed = child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines());
     let mut said = String::new();
     let lines = printed.by_ref().map_while(Result::ok).inspect(|line| said.extend([line, "\n"]));
     lines
         .filter(|line| line.starts_with(['…', '✓']) || line.starts_with("recovering"))
-        .nth(usize::try_from(lines_before).unwrap_or_default());
-    std::thread::sleep(moment);
+        .nth(usize::try_from(moment.lines).unwrap_or_default());
+    let deadline = Instant::now() + PATIENCE;
+    while delay.in_flight() < moment.requests && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    std::thread::sleep(moment.pause);
     let in_flight = delay.in_flight();
     child.kill()?;
     match child.wait()?.code() {
