@@ -144,12 +144,18 @@ impl World {
         let is_apply = matches!(command, Command::Apply | Command::ApplyWithForce);
         let declared = self.source.objects();
         let only_adds = self.live.iter().all(|(address, value)| declared.get(address) == Some(value));
+        let has_new_settings = self.applied.targets.iter().any(|(role, old)| {
+            let new = &self.source.targets[role];
+            self.applied.uses(*role) && new.label == old.label && new.respelled != old.respelled
+        });
         let mut outcomes = Vec::new();
         match context {
+            // New settings of a target make a plan read all its objects.
+            Context::Unreadable if has_new_settings => {}
             Context::Normal if is_apply => outcomes.extend(self.objects_with_drift().map(Expected::Leaves)),
             // A create needs its target.
             Context::Unreadable if is_apply && declared == self.live => {
-                outcomes.push(Expected::Leaves(declared))
+                outcomes.push(Expected::Leaves(declared));
             }
             Context::Unreadable if *command == Command::Plan && only_adds => {
                 if declared == self.live {
