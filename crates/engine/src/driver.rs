@@ -257,10 +257,11 @@ impl Driver {
         let open = !self.shared.is_stopping();
         let options = &self.shared.options;
         let usual_slots = options.limits.concurrency;
-        let slots = (usual_slots + self.work.extra_slots()).min(options.max_slots.max(usual_slots));
-        self.operation.set_slots(slots);
+        let max_slots = options.max_slots.max(usual_slots);
         let mut inputs = inputs;
         loop {
+            // A target's limit is known only once a step has asked for a permit there.
+            self.operation.set_slots((usual_slots + self.work.extra_slots()).min(max_slots));
             for input in inputs {
                 batch.merge(self.operation.handle(now, input));
             }
