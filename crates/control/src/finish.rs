@@ -2,7 +2,7 @@
 
 use crate::Notifier;
 use crate::deploy::describe::known_drift::KnownDrift;
-use crate::deploy::refresh::read_log;
+use crate::deploy::refresh::{read_log, stranded};
 use crate::forma;
 use crate::forma::unmanaged::found_id;
 use crate::formation::{
@@ -34,7 +34,11 @@ impl Hooks for Finisher {
             if object.type_name == forma::STACK {
                 if let Some(deletion) = forma::emptied(&*self.reader, &stack.id, ending).await? {
                     writes.extend([deletion, crate::deploy::forgotten_guest(&stack.id)]);
-                    writes.extend([KnownDrift::deletion(&stack.id), read_log::deletion(&stack.id)]);
+                    writes.extend([
+                        KnownDrift::deletion(&stack.id),
+                        read_log::deletion(&stack.id),
+                        stranded::deletion(&stack.id),
+                    ]);
                     writes.push(crate::deploy::confirmations::deletion(&stack.id));
                 } else {
                     writes.extend(forma::confirmed(&*self.reader, object, ending).await?);
@@ -86,10 +90,11 @@ impl Finisher {
         ending: &Ending<'_>,
     ) -> Result<Vec<ObjectWrite>, StoreError> {
         match doc.status {
-            FormationStatus::Deleted => {
-                Ok([forget_revisions(doc, id), vec![KnownDrift::deletion(id), read_log::deletion(id)]]
-                    .concat())
-            }
+            FormationStatus::Deleted => Ok([
+                forget_revisions(doc, id),
+                vec![KnownDrift::deletion(id), read_log::deletion(id), stranded::deletion(id)],
+            ]
+            .concat()),
             FormationStatus::Active => {
                 let operation = self.reader.operation(ending.operation).await?;
                 let actor = operation.map_or_else(|| "".into(), |operation| operation.actor);

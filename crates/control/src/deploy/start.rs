@@ -74,9 +74,10 @@ impl Starter {
         }
         let facts = assessment.facts;
         if !prepared.needs_operation(self.conventions) {
+            self.record_stranded(&prepared, &facts.places).await?;
             self.locator.record_places(&prepared, &facts.places).await?;
             self.locator.store_displacements(&prepared.plan.project, facts.displacements).await?;
-            self.log_reads(&prepared, &facts.places).await?;
+            self.log_reads(&prepared).await?;
             return Ok(Started { operation: None, shown });
         }
         let audit = audit_records(request, &operation, &shown, &facts);
@@ -106,9 +107,11 @@ impl Starter {
         let review = facts.review.as_ref().map(|review| &review.record);
         let history = self.history_entries(clearance, &prepared, &minted, review).await?;
         let beginning = Beginning { operation: &operation.id, minted: &minted };
-        let reads = self.read_log_writes((&prepared, &facts.places), beginning).await?;
+        let reads = self.read_log_writes(&prepared, beginning).await?;
+        let stranded = self.stranded_writes(&prepared, &facts.places).await?;
         let PreparedPlan { plan, mut secrets, rows, mut records, state_edit, .. } = prepared;
         records.extend(reads);
+        records.extend(stranded);
         for (row, decided) in &facts.decided_objects {
             hand_over_decisions(row, decided, &mut secrets);
         }

@@ -8,6 +8,7 @@
 mod needs;
 pub(crate) mod read_log;
 mod report;
+pub(crate) mod stranded;
 
 pub(in crate::deploy) use needs::Next;
 pub use report::{KnownChange, RefreshReport};
@@ -23,6 +24,7 @@ use formwork_core_model::{
 use read_log::{Basis, ReadLog};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use stranded::StrandedRows;
 
 /// The objects that a plan reads. Data sources are read in any case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,6 +114,7 @@ impl Observer {
         let mut bases = BTreeMap::new();
         let mut known_drift = BTreeMap::new();
         let mut to_read = Vec::new();
+        let mut stranded = BTreeSet::new();
         for row in candidates {
             let Some(object) = &row.current else { continue };
             // No provider is called for these, so they do not count as skipped.
@@ -121,6 +124,7 @@ impl Observer {
             }
             if !deferred.logs.contains_key(&row.stack) {
                 deferred.logs.insert(row.stack.clone(), ReadLog::of(&*self.reader, &row.stack).await?.0);
+                stranded.extend(StrandedRows::of(&*self.reader, &row.stack).await?.0.rows);
             }
             if deferred.forces_all && !known_drift.contains_key(&row.stack) {
                 known_drift.insert(&row.stack, KnownDrift::load(&*self.reader, &row.stack).await?);
@@ -136,6 +140,7 @@ impl Observer {
             let is_trusted = self.is_settled(row)
                 && deferred.logs[&row.stack].vouches_for(&row.id, basis.as_ref())
                 && !displaced.contains(&row.id)
+                && !stranded.contains(&row.id)
                 && !is_overwritten
                 && !places.is_unconfirmed(target)
                 && !deferred.forced.contains(&(row.stack.clone(), row.label.clone()));

@@ -7,8 +7,7 @@ use super::target_of;
 use crate::ControlError;
 use crate::catalog::TypeCatalog;
 use crate::damaged::to_replace;
-use crate::deploy::locate::scopes::is_target_named;
-use crate::deploy::{Places, PreparedPlan, Starter};
+use crate::deploy::{PreparedPlan, Starter};
 use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{
     Action, Catalog as _, Json, Observation, OperationId, OperationKind, OperationStatus, Path, PinnedType,
@@ -33,9 +32,6 @@ pub(super) struct ReadLog {
     unfinished: BTreeMap<OperationId, BTreeSet<RowId>>,
     /// The last operation, if it deletes an object of a provider. If it has not succeeded, that may have damaged others.
     deleting: Option<OperationId>,
-    /// The rows whose target got a place from a request that did not plan them. Their objects may not be there.
-    #[serde(default)]
-    stranded: BTreeSet<RowId>,
 }
 
 impl Record for ReadLog {
@@ -122,7 +118,6 @@ impl ReadLog {
     pub(super) fn vouches_for(&self, row: &RowId, basis: Option<&Basis>) -> bool {
         basis.is_none_or(|basis| self.bases.get(&basis.key) == Some(&basis.digest))
             && self.rows.get(row) != Some(&None)
-            && !self.stranded.contains(row)
             && self.unfinished.values().all(|rows| !rows.contains(row))
     }
 }
@@ -177,9 +172,6 @@ impl<'a> StackPlan<'a> {
             self.add_reads(log);
             self.add_bases(log);
             self.add_unfinished(log);
-            for row in self.steps.iter().filter_map(|step| step.row.existing()) {
-                log.stranded.remove(row);
-            }
         }
         let is_planned =
             |step: &Step| self.pinned(&step.type_name).is_some_and(|pinned| pinned.abilities.plans);
@@ -323,61 +315,29 @@ impl Starter {
     /// The records that a plan changes.
     async fn revised_logs(
         &self,
-        (prepared, places): (&PreparedPlan, &Places),
+        prepared: &PreparedPlan,
         beginning: Option<Beginning<'_>>,
     ) -> Result<BTreeMap<StackId, Revised>, ControlError> {
-        let parts = StackPlan::all(self, prepared, beginning);
-        let stranded = self.stranded_rows(prepared, places).await?;
-        let mut stacks: BTreeSet<&StackId> = parts.iter().map(|part| part.stack).collect();
-        stacks.extend(stranded.keys());
         let mut revised = BTreeMap::new();
-        for stack in stacks {
-            let (stored, original) = ReadLog::of(&*self.reader, stack).await?;
+        for part in StackPlan::all(self, prepared, beginning) {
+            let (stored, original) = ReadLog::of(&*self.reader, part.stack).await?;
             let mut log = stored.clone();
-            if let Some(part) = parts.iter().find(|part| part.stack == stack) {
-                part.update(&mut log);
-            }
-            log.stranded.extend(stranded.get(stack).into_iter().flatten().cloned());
+            part.update(&mut log);
             if log != stored {
-                revised.insert(stack.clone(), Revised { original, log });
+                revised.insert(part.stack.clone(), Revised { original, log });
             }
         }
         Ok(revised)
     }
 
-    /// The rows of all stacks at the targets that a plan gives a place, apart from those that it has planned. A destroy reads
-    /// nothing, and so vouches for none.
-    async fn stranded_rows(
-        &self,
-        prepared: &PreparedPlan,
-        places: &Places,
-    ) -> Result<BTreeMap<StackId, Vec<RowId>>, ControlError> {
-        let plan = &*prepared.plan;
-        let mut stranded: BTreeMap<StackId, Vec<RowId>> = BTreeMap::new();
-        let steps = if plan.kind == OperationKind::Delete { &[][..] } else { &plan.steps[..] };
-        for name in places.found.keys() {
-            if !places.is_unconfirmed(name) {
-                continue;
-            }
-            let Some(target) = prepared.rows.iter().find(|row| is_target_named(row, name)) else { continue };
-            let planned: HashSet<&RowId> = steps.iter().filter_map(|step| step.row.existing()).collect();
-            for row in self.locator.resources_at(&plan.project, target).await? {
-                if !planned.contains(&row.id) {
-                    stranded.entry(row.stack).or_default().push(row.id);
-                }
-            }
-        }
-        Ok(stranded)
-    }
-
     /// The writes that record a plan's reads when its operation begins.
     pub(in crate::deploy) async fn read_log_writes(
         &self,
-        (prepared, places): (&PreparedPlan, &Places),
+        prepared: &PreparedPlan,
         beginning: Beginning<'_>,
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let mut writes = Vec::new();
-        for (stack, Revised { log, .. }) in self.revised_logs((prepared, places), Some(beginning)).await? {
+        for (stack, Revised { log, .. }) in self.revised_logs(prepared, Some(beginning)).await? {
             // Not an update, whose version an apply without changes could outdate at any moment.
             writes.push(deletion(&stack));
             writes
@@ -387,17 +347,13 @@ impl Starter {
     }
 
     /// Records the reads of an apply without changes. A record that has changed meanwhile is newer, and stays.
-    pub(in crate::deploy) async fn log_reads(
-        &self,
-        prepared: &PreparedPlan,
-        places: &Places,
-    ) -> Result<(), ControlError> {
+    pub(in crate::deploy) async fn log_reads(&self, prepared: &PreparedPlan) -> Result<(), ControlError> {
         // A stack policy checks every few seconds.
         if prepared.is_unattended {
             return Ok(());
         }
         let mut writes = Vec::new();
-        for (stack, Revised { original, log }) in self.revised_logs((prepared, places), None).await? {
+        for (stack, Revised { original, log }) in self.revised_logs(prepared, None).await? {
             let write = log.write(&record_id(&stack), Some(&prepared.plan.project), original.as_ref());
             writes.push((stack, write));
         }
