@@ -9,6 +9,7 @@ use serde_json::json;
 use std::fs::File;
 use std::io::Read as _;
 use std::process::Child;
+use tokio::signal::unix::SignalKind;
 
 const ERASE: &str = "\r\u{1b}[J";
 const COLUMNS: u16 = 30;
@@ -55,6 +56,19 @@ impl SlowPlan {
     }
 }
 
+/// A script that starts the tests in the background ignores SIGINT for them, and so for their commands. A handler ends that,
+/// because a new program gets the default action in its place.
+fn let_commands_receive_ctrl_c() {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let ignored = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or_default();
+    if ignored & 0b10 != 0 {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        let _entered = runtime.enter();
+        drop(tokio::signal::unix::signal(SignalKind::interrupt()).expect("a handler"));
+    }
+}
+
 /// The milliseconds in each row of the timings.
 fn times(output: &str) -> Vec<u64> {
     let (_, table) = output.split_once("Timings").expect("timings");
@@ -68,6 +82,7 @@ fn a_slow_plan_shows_its_reads_and_leaves_only_its_output_and_its_timings() {
     let channel = |name| json!({ "type": "channel", "properties": { "name": name, "kind": "sms" } });
     world.deployed(&json!({ "resources": { "A": channel("a"), "B": channel("b") } }));
 
+    let_commands_receive_ctrl_c();
     let in_process = SlowPlan::start(&world, "first");
     signal(&in_process.child, Signal::INT);
     let (code, output) = in_process.finish();
