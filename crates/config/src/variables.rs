@@ -119,7 +119,7 @@ variables! {
     ALLOWED_POSTGRES_SOCKETS = "FORMWORK_ALLOWED_POSTGRES_SOCKETS", default "none", Public,
         "The directories of Unix sockets that such callers may use as the host of a POSTGRES target.";
     ALLOWED_PROVIDERS = "FORMWORK_ALLOWED_PROVIDERS", default "none", Public,
-        "The namespaces of the providers and installed plugins for which such callers may configure targets, such as `AWS, RANDOM`, or `*`. Whoever may use one that runs programs or reads files has the server's rights.";
+        "The namespaces of the providers and installed plugins for which such callers may configure targets, such as `TFAWS, TFRANDOM`, or `*`. Whoever may use one that runs programs or reads files has the server's rights.";
     TERRAFORM = "FORMWORK_TERRAFORM", default "`tofu`, or else `terraform`, on the `PATH`", Public,
         "The program that [runs Terraform modules](terraform-modules.md).";
     NETRC = "NETRC", default "`~/.netrc`", Public,
