@@ -10,6 +10,13 @@ use std::sync::Arc;
 pub enum DiagnosticDetail {
     /// A property, a method, a type or a module of Pkl does not exist.
     UnknownName,
+    /// A name does not exist, and others are near it. Writing one of those in its place is the whole correction.
+    MisspeltName {
+        /// The name as it is written.
+        name: Arc<str>,
+        /// The names that may be meant, the likeliest first.
+        meant: Vec<Arc<str>>,
+    },
     /// A value of Pkl has another type than the declared one.
     WrongType,
     /// Either of those two errors, about a null.

@@ -111,6 +111,13 @@ pub enum Detail {
     },
     /// A property's name has neither a type nor a value after it.
     IncompleteProperty,
+    /// A value has members of a kind that the object into which it is spread cannot have.
+    MisplacedSpread {
+        /// The value's class.
+        from: Arc<str>,
+        /// The object's class.
+        into: Arc<str>,
+    },
 }
 
 /// The class in which a member was looked for.
@@ -135,7 +142,8 @@ pub enum MemberKind {
 }
 
 impl Detail {
-    pub(crate) fn of_syntax(detail: &SyntaxDetail) -> Self {
+    /// The same facts as those of a syntax error that the parser has found.
+    pub fn of_syntax(detail: &SyntaxDetail) -> Self {
         match detail {
             SyntaxDetail::UnexpectedToken { expected } => {
                 Self::UnexpectedToken { expected: expected.as_deref().map(Arc::from) }

@@ -7,7 +7,7 @@ use crate::detail::DetailedError;
 use crate::heap::{Cache, PropertyKey};
 use crate::ir::MemberSource;
 use crate::session::{Handle, Session};
-use crate::value::{ObjectId, Value};
+use crate::value::{ModuleId, ObjectId, Value};
 use crate::view::{ClassHandle, CodeSpan, Member, SourceId};
 use crate::vm::MemberRef;
 
@@ -131,6 +131,37 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
         let mut names: Vec<_> = vm.heap.properties_of(class.0).keys().map(|name| vm.text_of(*name)).collect();
         names.sort();
         names
+    }
+
+    /// The declared type of the property with this name, for each loaded class that has one. Aliases are expanded, and
+    /// constraints are left out: `Listing<String> | Null`.
+    pub fn declared_types(&mut self, property: &str) -> Vec<String> {
+        let vm = self.vm();
+        let name = vm.store.symbol(property);
+        let classes: Vec<_> =
+            vm.heap.class_ids().filter(|class| vm.heap.properties_of(*class).contains_key(&name)).collect();
+        let mut types = Vec::new();
+        for class in classes {
+            if let Ok(declared) = vm.attempt(|vm| vm.property_referent(class, name)) {
+                types.push(vm.referent_text(&declared));
+            }
+        }
+        types
+    }
+
+    /// The source of the module that a loaded module imports under a name.
+    ///
+    /// # Errors
+    /// The imported module cannot be loaded.
+    pub fn imported_source(&mut self, importer: &str, name: &str) -> Result<Option<SourceId>, E> {
+        self.attempt(|vm| {
+            let Some(position) = vm.modules.iter().position(|module| *module.ir.uri == *importer) else {
+                return Ok(None);
+            };
+            let name = vm.store.symbol(name);
+            let imported = vm.find_import(ModuleId::at(position), name)?;
+            Ok(imported.map(|module| SourceId(vm.module(module).ir.id)))
+        })
     }
 
     /// Whether an object has a property that is not local, without evaluating it.

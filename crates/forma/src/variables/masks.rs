@@ -146,6 +146,7 @@ fn without_names(detail: &DiagnosticDetail) -> DiagnosticDetail {
         DiagnosticDetail::Variable { is_given, is_missing, .. } => {
             DiagnosticDetail::Variable { name: MASK.into(), is_given, is_missing }
         }
+        DiagnosticDetail::MisspeltName { .. } => DiagnosticDetail::UnknownName,
         DiagnosticDetail::MissingInStack { .. } => DiagnosticDetail::MissingInStack { stack: MASK.into() },
         _ => detail.clone(),
     }

@@ -395,7 +395,7 @@ impl<'ir> Vm<'ir> {
         Ok(position.map(|position| Resolved::Alias(self.alias_at(module, position))))
     }
 
-    fn find_import(&mut self, module: ModuleId, name: Symbol) -> Result<Option<ModuleId>> {
+    pub(crate) fn find_import(&mut self, module: ModuleId, name: Symbol) -> Result<Option<ModuleId>> {
         let ir = self.module(module).ir;
         let Some(at) = ir.imports.iter().position(|import| import.name == name && !import.glob) else {
             return Ok(None);

@@ -1,5 +1,7 @@
 //! `...value` in an object body.
 
+use std::sync::Arc;
+
 use super::Vm;
 use super::amend::{Building, ObjectKind};
 use crate::detail::Detail;
@@ -77,13 +79,14 @@ impl<'ir> Vm<'ir> {
     }
 
     fn cannot_spread(&mut self, class: ClassId, value: Value, kind: &str) -> Result<Failure> {
-        if let Value::Object(_) = value {
-            let into = self.class_name(class);
-            let message = format!("Cannot spread object containing {kind} into object of type `{into}`.");
-            return Ok(Raised::new(ErrorCode::InvalidMember, message));
-        }
         let from = self.class_of(value)?;
-        let (from, into, shown) = (self.class_name(from), self.class_name(class), self.show_shallow(value)?);
+        let (from, into) = (self.class_name(from), self.class_name(class));
+        let detail = Detail::MisplacedSpread { from: Arc::clone(&from), into: Arc::clone(&into) };
+        if let Value::Object(_) = value {
+            let message = format!("Cannot spread object containing {kind} into object of type `{into}`.");
+            return Ok(Raised::new(ErrorCode::InvalidMember, message).with_detail(detail));
+        }
+        let shown = self.show_shallow(value)?;
         let message =
             format!("Cannot spread value of type `{from}` into object of type `{into}`.\nValue: {shown}");
         let hint = match value {
@@ -95,7 +98,7 @@ impl<'ir> Vm<'ir> {
             Value::Bytes(_) => "`Bytes` can only be spread into objects of type `Dynamic` and `Listing`.",
             _ => return Ok(Raised::new(ErrorCode::InvalidMember, message)),
         };
-        Ok(Raised::new(ErrorCode::InvalidMember, message).with_hint(hint))
+        Ok(Raised::new(ErrorCode::InvalidMember, message).with_hint(hint).with_detail(detail))
     }
 }
 
