@@ -172,6 +172,9 @@ impl SqliteConnection {
                 Role::Writer => {
                     connection.pragma_update(None, "journal_mode", "wal")?;
                     connection.pragma_update(None, "synchronous", "full")?;
+                    // On macOS a plain fsync leaves the data in the drive's cache. Other systems ignore these two.
+                    connection.pragma_update(None, "fullfsync", true)?;
+                    connection.pragma_update(None, "checkpoint_fullfsync", true)?;
                     connection.pragma_update(None, "foreign_keys", true)?;
                     // In KiB. With the usual 2 MB the beginning of a large operation writes its pages several times.
                     connection.pragma_update(None, "cache_size", -16_384)?;
@@ -299,5 +302,19 @@ impl Connection for SqliteConnection {
 
     fn is_spoiled(&self) -> bool {
         self.spoiled
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_writer_asks_for_flushes_that_reach_the_medium() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let writer = SqliteConnection::open(file.path(), Role::Writer, &SqliteOptions::default()).unwrap();
+        let setting =
+            |name| writer.connection.pragma_query_value(None, name, |row| row.get::<_, i64>(0)).unwrap();
+        assert_eq!(["synchronous", "fullfsync", "checkpoint_fullfsync"].map(setting), [2, 1, 1]);
     }
 }

@@ -324,7 +324,7 @@ impl Directory {
     pub(super) fn flush(&self) -> Result<(), Fault> {
         let shared = |it: Stat| {
             super::flushes::shared((it.st_dev.into(), it.st_ino.into()), || {
-                rustix::fs::fsync(&self.descriptor)
+                super::flushes::to_medium(&self.descriptor)
             })
         };
         match rustix::fs::fstat(&self.descriptor).and_then(shared) {

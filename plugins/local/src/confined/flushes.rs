@@ -1,5 +1,6 @@
-//! Lets the calls that change one directory share a flush of it.
+//! Flushes to disk. The calls that change one directory share a flush of it.
 
+use rustix::fd::AsFd;
 use rustix::io::Errno;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -18,6 +19,17 @@ static CALLS: AtomicUsize = AtomicUsize::new(0);
 const BUSY: usize = 4;
 /// How long it waits.
 const GATHERING: Duration = Duration::from_millis(1);
+
+/// Flushes a file or a directory so that it survives a power failure.
+pub(super) fn to_medium(descriptor: &impl AsFd) -> Result<(), Errno> {
+    // On macOS, `fsync` leaves the data in the drive's cache. Network file systems support nothing better.
+    #[cfg(target_os = "macos")]
+    match rustix::fs::fcntl_fullfsync(descriptor) {
+        Err(Errno::NOTSUP | Errno::OPNOTSUPP | Errno::NOTTY | Errno::INVAL) => {}
+        result => return result,
+    }
+    rustix::fs::fsync(descriptor)
+}
 
 /// Counts a call as in progress until it is dropped.
 pub(super) struct Call(());

@@ -52,7 +52,7 @@ impl<'a> Unfinished<'a> {
         file.write_all(content).map_err(failed_io)?;
         let descriptor = OwnedFd::from(file);
         attributes.apply(&descriptor).map_err(failed)?;
-        rustix::fs::fsync(&descriptor).map_err(failed)?;
+        super::flushes::to_medium(&descriptor).map_err(failed)?;
         unfinished.locked = Some(descriptor);
         Ok(unfinished)
     }

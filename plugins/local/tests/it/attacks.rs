@@ -106,20 +106,16 @@ async fn a_link_that_is_swapped_in_during_calls_leads_nowhere() {
 #[tokio::test]
 async fn pipes_devices_and_sockets_are_neither_opened_nor_touched() {
     let site = Site::new();
-    let directory = fs::File::open(site.path("")).unwrap();
-    rustix::fs::mkfifoat(&directory, "pipe", rustix::fs::Mode::RWXU).unwrap();
+    // The programs, since macOS lacks `mkfifoat` and `mknodat`.
+    let make = |program: &str, arguments: &[&str]| {
+        let output = std::process::Command::new(program).args(arguments).current_dir(site.path("")).output();
+        output.is_ok_and(|output| output.status.success())
+    };
+    assert!(make("mkfifo", &["pipe"]));
     let _socket = std::os::unix::net::UnixListener::bind(site.path("socket")).unwrap();
     let mut names = vec!["pipe", "socket"];
-    let null = rustix::fs::makedev(1, 3);
-    if rustix::fs::mknodat(
-        &directory,
-        "null",
-        rustix::fs::FileType::CharacterDevice,
-        rustix::fs::Mode::RWXU,
-        null,
-    )
-    .is_ok()
-    {
+    // Only root may make a device.
+    if make("mknod", &["null", "c", "1", "3"]) {
         names.push("null");
     }
     for name in names {
