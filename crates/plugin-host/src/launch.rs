@@ -26,8 +26,8 @@ use tokio::process::Command;
 use tokio::sync::watch;
 use tonic::transport::{Channel, Endpoint};
 
-/// The longest path of a Unix socket, in bytes.
-const MAX_SOCKET_PATH: usize = 107;
+/// The longest path of a Unix socket, in bytes. macOS allows fewer than Linux.
+const MAX_SOCKET_PATH: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 /// The pauses between attempts to connect to a new process.
 const CONNECT_BACKOFF: Backoff = Backoff::from_millis(1, 25);
 /// The HTTP/2 keep-alive interval, and the time that a process has to acknowledge a ping.

@@ -102,13 +102,12 @@ fn watched(most_memory: u64, parse: impl FnOnce() -> Result<Pages> + Send + 'sta
     }
 }
 
-/// The memory that this process uses, in KiB. Only Linux tells.
+/// The resident memory of this process, in KiB.
 fn memory() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse().ok()
+    u64::try_from(memory_stats::memory_stats()?.physical_mem / 1024).ok()
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod tests {
     use super::*;
 

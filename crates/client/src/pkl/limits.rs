@@ -80,12 +80,20 @@ fn exceeded(limits: &Limits, elapsed: Duration, grown: usize) -> Option<Overrun>
     limits.time.filter(|time| elapsed > time.saturating_add(GRACE)).map(|limit| Overrun::TimedOut { limit })
 }
 
-/// The process's resident memory, without mapped files; 0 on systems without `/proc`.
+/// The process's resident memory. Only Linux can leave out mapped files, which the system may drop at any time.
 fn resident_bytes() -> usize {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"));
-    let kibibytes: Option<usize> = line.and_then(|line| line.split_whitespace().next()?.parse().ok());
-    kibibytes.unwrap_or(0).saturating_mul(1024)
+    anonymous_bytes().or_else(all_resident_bytes).unwrap_or(0)
+}
+
+fn anonymous_bytes() -> Option<usize> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
+    let kibibytes: usize = line.split_whitespace().next()?.parse().ok()?;
+    Some(kibibytes.saturating_mul(1024))
+}
+
+fn all_resident_bytes() -> Option<usize> {
+    memory_stats::memory_stats().map(|stats| stats.physical_mem)
 }
 
 #[cfg(test)]
@@ -98,6 +106,13 @@ mod tests {
         assert_eq!(for_forma(EvalLimits { time: one, memory: None }, two).time, one);
         assert_eq!(for_forma(EvalLimits::default(), two).time, two);
         assert_eq!(for_forma(EvalLimits::default(), None).time, Some(Duration::from_secs(600)));
+    }
+
+    #[test]
+    fn memory_is_measured_in_bytes_on_every_system() {
+        let filled = std::hint::black_box(vec![1_u8; 32 << 20]);
+        assert!(resident_bytes() >= filled.len());
+        assert!(all_resident_bytes().is_some_and(|bytes| bytes >= filled.len()));
     }
 
     #[test]

@@ -11,6 +11,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// The process that holds a data directory's lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,15 +110,24 @@ impl DataLock {
     /// Makes the holder's name depend on the running kernel and on the lock's inode. A copy of the directory has the same
     /// id, but its lock says nothing about the original's process, which may be using the same store.
     pub(super) fn bind_to_inode(&mut self) {
-        let machine = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
-        let machine =
-            machine.unwrap_or_else(|_| rustix::system::uname().nodename().to_string_lossy().into_owned());
+        let host_name = || rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let machine = boot_id().unwrap_or_else(host_name);
         // Without an inode, no earlier holder counts as dead.
         let inode = self.file.metadata().map(|about| format!("{} {}", about.dev(), about.ino()));
         let inode = inode.unwrap_or_else(|_| self.holder.owner().to_string());
         let place = format!("{} {machine} {inode}", self.holder.directory);
         self.holder.directory = formwork_core_model::sha256_hex(place.as_bytes()).chars().take(24).collect();
     }
+}
+
+/// The random id that the kernel chose when it started. Unlike a laptop's host name, it does not change with the network.
+fn boot_id() -> Option<String> {
+    if !cfg!(target_os = "macos") {
+        return std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok();
+    }
+    let output = Command::new("/usr/sbin/sysctl").args(["-n", "kern.bootsessionuuid"]).output().ok()?;
+    let id = String::from_utf8(output.stdout).ok()?;
+    (output.status.success() && !id.trim().is_empty()).then_some(id)
 }
 
 /// Opens the lock's file and locks it. Returns `None` if another process is in the way.
@@ -217,6 +227,13 @@ mod tests {
         assert_eq!(seen.is_running(&server), Some(false));
         let elsewhere = Holder { directory: "other".to_owned(), ..second.holder.clone() };
         assert_eq!(seen.is_running(&elsewhere.owner()), None);
+    }
+
+    #[test]
+    fn the_system_has_a_boot_id_that_stays_the_same() {
+        let id = boot_id().expect("Linux and macOS have one");
+        assert_eq!(id.trim().len(), 36, "{id}");
+        assert_eq!(boot_id(), Some(id));
     }
 
     #[test]

@@ -39,7 +39,6 @@ fn the_watchdog_stops_a_read_that_blocks() {
     assert_eq!(ran.json()["error"]["code"], "VALIDATION_FAILED");
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn the_watchdog_stops_a_read_that_never_ends() {
     let home = with_label("read(\"file:///dev/zero\").text");
