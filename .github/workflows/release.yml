@@ -17,8 +17,10 @@ jobs:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
+    # A failure on ARM or macOS does not hold back the other packages. The draft's notes name the missing platform.
+    continue-on-error: ${{ matrix.runner != 'ubuntu-24.04' }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - name: Check that the tag is the version, and that the changelog dates it
@@ -35,7 +37,7 @@ jobs:
         run: |
           shopt -s nullglob
           cargo xtask dist-check packages/*.tar.gz packages/*.deb
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: ${{ matrix.runner }}
           path: packages/
@@ -48,11 +50,19 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           path: packages
           merge-multiple: true
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." packages/*
+      - name: Draft the release
+        run: |
+          echo "See CHANGELOG.md." > notes.md
+          for target in aarch64-unknown-linux-musl aarch64-apple-darwin; do
+            if ! compgen -G "packages/*-$target.tar.gz" > /dev/null; then
+              echo "There is no package for $target, because its build failed." | tee -a notes.md
+            fi
+          done
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file notes.md packages/*
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
