@@ -5,7 +5,7 @@
 //! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules or conventions;
 //! - `cargo xtask test [FILTER…]` runs the tests of `cargo test --workspace`, several programs at a time;
 //! - `cargo xtask quick [REVISION]` formats, lints and tests the crates that differ from a revision (`HEAD`);
-//! - `cargo xtask rig [all | terraform | moto | sign-on | console | mcp | kubernetes-1.NN…]` installs the providers and servers that tests use;
+//! - `cargo xtask rig [all | terraform | moto | sign-on | console | mcp | cross | kubernetes-1.NN…]` installs the providers and servers that tests use;
 //! - `cargo xtask console [--bin DIRECTORY] [--only TEXT] [--scale] [--screenshots DIR]` tests the web console in Chromium;
 //! - `cargo xtask lsp [--quick] [--bin DIRECTORY]` tests `formwork lsp` with `pytest-lsp` and Neovim; `lsp-corpus DIR…` opens
 //!   every Pkl file below those directories; `bench lsp` measures its completion and its memory;
@@ -13,6 +13,8 @@
 //! - `cargo xtask kubernetes-table 1.NN [SWAGGER.json]` adds a version to the K8S plugin's table of kinds and fields;
 //! - `cargo xtask dist [--bin PATH] [--target TARGET] [--out DIR]` builds the release archive and the Debian package, or
 //!   packs an existing binary; `cargo xtask dist-check (PACKAGE | git)…` installs and tries them;
+//! - `cargo xtask cross macos` type-checks every crate and test for macOS; `cargo xtask cross arm` builds the binary for
+//!   Linux on ARM, and tries it under qemu;
 //! - `cargo xtask bench [NAME] [--bin DIRECTORY] [--write]` measures figures of `docs/performance.md`, and `--write` puts them
 //!   there. Without a name it times small commands, formations and a large forma. The names are:
 //!   - `cloud [--part defaults | parallelism | refresh | large | limited]… [--resources N] [--latency MILLISECONDS] [--rate N]`:
@@ -85,6 +87,7 @@ mod campaign_options;
 mod cargo;
 mod console;
 mod conventions;
+mod cross;
 mod dist;
 mod docs;
 mod edits;
@@ -154,7 +157,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | bench [cloud | modules DIR | providers | files | kubernetes | charts CHART… | pkl | pkl-growth | safety | history | console | growth | agents] [--bin DIR] [--write] | bench parts | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | translate DIR | round-trip DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | versus | versus-helm CHART… | tenants [--seeds N] [--without effects] | example-rules [--quick] | fleet | pg-sweep | bridge-sweep | k8s-sweep | rotation-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | cross (macos | arm) | bench [cloud | modules DIR | providers | files | kubernetes | charts CHART… | pkl | pkl-growth | safety | history | console | growth | agents] [--bin DIR] [--write] | bench parts | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | translate DIR | round-trip DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | versus | versus-helm CHART… | tenants [--seeds N] [--without effects] | example-rules [--quick] | fleet | pg-sweep | bridge-sweep | k8s-sweep | rotation-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -167,6 +170,7 @@ fn main() -> ExitCode {
         ["check"] => docs::check().and_then(|()| workspace::check()).and_then(|()| conventions::check()),
         ["dist", rest @ ..] => dist::run(rest),
         ["dist-check", rest @ ..] => dist::check::run(rest),
+        ["cross", rest @ ..] => cross::run(rest),
         ["console", rest @ ..] => console::run(rest),
         ["lsp", rest @ ..] => lsp::test(rest),
         ["lsp-corpus", rest @ ..] => lsp::corpus(rest),

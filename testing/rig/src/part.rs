@@ -28,6 +28,12 @@ const CONSOLE_PACKAGES: [&str; 4] =
     ["playwright-core@1.66.1", "axe-core@4.14.1", "typescript@7.1.2", "@types/node@20.19.43"];
 const MCP_FOR_PYTHON: &str = "mcp==2.4.1";
 const MCP_FOR_NODE: &str = "@modelcontextprotocol/sdk@1.32.3";
+const CROSS_PACKAGES: [&str; 4] = [
+    "rust=1.94.0",
+    "rust-std-aarch64-apple-darwin=1.94.0",
+    "rust-std-aarch64-unknown-linux-gnu=1.94.0",
+    "zig=0.15.2",
+];
 /// Written last, so that an interrupted installation is repeated. It lists the packages, so that a new pin is installed.
 const MARKER: &str = ".installed";
 
@@ -46,6 +52,8 @@ pub enum Part {
     Console,
     /// The official MCP clients for Python and TypeScript.
     Mcp,
+    /// Rust with its standard libraries for macOS and Linux on ARM, and zig, which compiles C for macOS.
+    Cross,
     /// etcd, the control plane and kubectl of a minor version, such as 34.
     Kubernetes(u8),
     /// Helm of a major version: 3 or 4.
@@ -70,6 +78,7 @@ impl Part {
     pub fn all() -> impl Iterator<Item = Self> {
         [Self::Terraform, Self::HashicorpTerraform, Self::Moto, Self::SignOn, Self::Console, Self::Mcp]
             .into_iter()
+            .chain([Self::Cross])
             .chain([3, 4].map(Self::Helm))
             .chain(KUBERNETES_MINORS.map(Self::Kubernetes))
     }
@@ -121,6 +130,7 @@ impl Part {
             Self::Terraform => TERRAFORM_PACKAGES.map(str::to_owned).to_vec(),
             Self::HashicorpTerraform => vec![HASHICORP_TERRAFORM.to_owned()],
             Self::Helm(major) => vec![if major == 3 { HELM_3 } else { HELM_4 }.to_owned()],
+            Self::Cross => CROSS_PACKAGES.map(str::to_owned).to_vec(),
             Self::Moto => vec![MOTO.to_owned()],
             Self::Mcp => vec![MCP_FOR_PYTHON.to_owned(), MCP_FOR_NODE.to_owned()],
             Self::Console => CONSOLE_PACKAGES.map(str::to_owned).to_vec(),
@@ -157,6 +167,7 @@ impl fmt::Display for Part {
             Self::Terraform => formatter.write_str("terraform"),
             Self::HashicorpTerraform => formatter.write_str("hashicorp-terraform"),
             Self::Moto => formatter.write_str("moto"),
+            Self::Cross => formatter.write_str("cross"),
             Self::Mcp => formatter.write_str("mcp"),
             Self::Console => formatter.write_str("console"),
             Self::SignOn => formatter.write_str("sign-on"),

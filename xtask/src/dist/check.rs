@@ -43,7 +43,8 @@ fn install(source: &str, prefix: &str) -> Result<&'static str, TaskError> {
     Ok("bin/formwork")
 }
 
-fn try_out(binary: &Path, home: &Path) -> Result<(), TaskError> {
+/// Runs `init`, `apply`, an empty plan and the console in a new home.
+pub(crate) fn try_out(binary: &Path, home: &Path) -> Result<(), TaskError> {
     std::fs::create_dir(home).map_err(failed(home))?;
     let formwork = |line: &str| {
         let mut command = Command::new(binary);

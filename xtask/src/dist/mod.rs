@@ -204,7 +204,7 @@ fn read(path: &Path) -> Result<Vec<u8>, TaskError> {
     fs::read(path).map_err(failed(path))
 }
 
-fn failed(path: &Path) -> impl FnOnce(io::Error) -> TaskError {
+pub(crate) fn failed(path: &Path) -> impl FnOnce(io::Error) -> TaskError {
     move |source| TaskError::File { path: path.display().to_string(), source }
 }
 
