@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 const MOST_PAGES: usize = 120;
-/// Words are counted as `wc -w` counts them, outside code blocks and generated pages.
+/// Words are counted as `wc -w` counts them, outside code blocks, comments and generated pages.
 const MOST_WORDS: usize = 100_000;
 const GENERATED: [&str; 6] = [
     "docs/reference/cli.md",
@@ -36,7 +36,7 @@ fn excess(pages: &Pages<'_>) -> Option<String> {
     let manual = || pages.iter().filter(|(path, _)| path.starts_with("docs/"));
     let count = manual().count();
     let written = manual().filter(|(path, _)| !GENERATED.contains(path));
-    let lines = written.flat_map(|(_, text)| prose(text)).filter(|(_, line)| !is_fence(line));
+    let lines = written.flat_map(|(_, text)| prose(text));
     let words: usize = lines.map(|(_, line)| line.split_whitespace().count()).sum();
     (count > MOST_PAGES || words > MOST_WORDS).then(|| {
         format!("docs/ has {count} pages and {words} words: shorten it to {MOST_PAGES} and {MOST_WORDS}")
@@ -65,13 +65,21 @@ fn broken_links(pages: &Pages<'_>, exists: impl Fn(&str) -> bool) -> Vec<String>
     found
 }
 
-/// The numbered lines outside code blocks.
-fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let mut is_code = false;
-    (1..).zip(text.lines()).filter(move |(_, line)| {
-        is_code ^= is_fence(line);
-        !is_code
-    })
+/// The numbered lines outside code blocks, and outside the comments that tell the tests how to run them.
+fn prose(text: &str) -> Vec<(usize, &str)> {
+    let mut lines = Vec::new();
+    let mut in_code = false;
+    let mut in_comment = false;
+    for (number, line) in (1..).zip(text.lines()) {
+        if in_comment || (!in_code && line.trim_start().starts_with("<!--")) {
+            in_comment = !line.contains("-->");
+        } else if is_fence(line) {
+            in_code = !in_code;
+        } else if !in_code {
+            lines.push((number, line));
+        }
+    }
+    lines
 }
 
 fn is_fence(line: &str) -> bool {
@@ -80,7 +88,7 @@ fn is_fence(line: &str) -> bool {
 
 /// The anchors that GitHub gives to a page's headings.
 fn anchors(text: &str) -> impl Iterator<Item = String> {
-    prose(text).filter(|(_, line)| line.starts_with('#')).map(|(_, line)| {
+    prose(text).into_iter().filter(|(_, line)| line.starts_with('#')).map(|(_, line)| {
         let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
         title.chars().filter(|letter| letter.is_alphanumeric() || "-_".contains(*letter)).collect()
     })
@@ -107,7 +115,10 @@ mod tests {
         let words = |count| "word ".repeat(count);
         let mut pages = Pages::from([("docs/a.md", words(MOST_WORDS)), ("README.md", words(1))]);
         pages.insert(GENERATED[0], words(1));
-        pages.insert("docs/example.md", "```sh\nformwork apply\n```\n".to_owned());
+        pages.insert(
+            "docs/example.md",
+            "<!-- setup\ncd shop\n-->\n<!-- exit: 3 -->\n```sh\nformwork apply\n```\n".to_owned(),
+        );
         assert_eq!(excess(&pages), None);
         pages.insert("docs/b.md", words(1));
         assert!(excess(&pages).is_some_and(|message| message.contains("4 pages and 100001 words")));

@@ -1,18 +1,18 @@
-//! Runs the `sh` blocks of the README, the tutorials and the examples, one page after another in one data directory.
+//! Runs the commands of the README, the manual and the examples, and compares their output with the pages.
 //!
-//! Each page is one script, which must succeed. A comment on the line before a block changes that:
-//!
-//! - `<!-- not run: REASON -->` skips the block;
-//! - `<!-- exit: N -->` expects that exit code from the block's last command;
-//! - `<!-- output -->`, before a block of another language, expects the page's commands to print each of its lines.
+//! `page.rs` describes the comments with which a page controls that.
+
+mod output;
+mod page;
 
 use crate::common::{Home, PATIENCE, finish_within};
 use crate::plugins::processes::{repository, script, write_program};
 use formwork_example_handler::{Options, Service, router};
+use formwork_rig::{Part, Terraform, close_environment, or_skip};
 use formwork_store::testing::TestPostgres;
 use formwork_test_server::{RouterServer, free_port};
-use std::ffi::OsStr;
-use std::fmt::Write as _;
+use page::Page;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -23,58 +23,44 @@ const HANDLER: &str = "127.0.0.1:50480";
 /// The server's address in the pages. It is replaced by a free port too.
 const SERVER: &str = "127.0.0.1:5047";
 
-/// The AWS emulator's port in its tutorial, which is replaced too.
+/// A page that starts this program needs the AWS provider too.
+const EMULATOR: &str = "moto_server";
+
+/// The emulator's port in the pages, which is replaced too.
 const EMULATOR_PORT: &str = "5000";
 
-/// Stops what a page has left running, which a failure would otherwise leak.
-const CLEAN_UP: &str = "trap 'kill $(jobs -p) 2> /dev/null || true' EXIT";
+/// The pages show this in the place of the directory in which they run.
+const SHOWN_DIRECTORY: &str = "/home/you";
 
-/// The page that needs the AWS emulator.
-const AWS_TUTORIAL: &str = "docs/tutorial/first-provider.md";
+/// Joins stderr to stdout as a terminal does, and keeps the trace of commands apart. The trap stops what a page has left
+/// running, which a failure would otherwise leak.
+const PRELUDE: &str =
+    "exec 9>&2 2>&1; BASH_XTRACEFD=9; set -x; trap 'kill $(jobs -p) 2> /dev/null || true' EXIT";
 
-/// A page as a script, the lines that it must print, and the commands that it skips.
-#[derive(Debug, Default, PartialEq)]
-struct Page {
-    script: String,
-    output: Vec<String>,
-    skipped: Vec<String>,
+/// Where a page runs.
+struct Site<'a> {
+    home: &'a Home,
+    directory: &'a Path,
+    /// The address of the example handler.
+    handler: &'a str,
+    postgres: Option<&'a TestPostgres>,
 }
 
-fn parse(markdown: &str) -> Page {
-    let mut page = Page::default();
-    let (mut lines, mut previous) = (markdown.lines(), "");
-    while let Some(line) = lines.next() {
-        let marker = previous.strip_prefix("<!-- ").and_then(|rest| rest.strip_suffix(" -->"));
-        previous = line;
-        let Some(language) = line.trim_start().strip_prefix("```") else { continue };
-        let block: Vec<&str> = lines.by_ref().take_while(|line| line.trim() != "```").collect();
-        let text = block.join("\n");
-        match (language, marker.map(|marker| marker.split_once(": ").unwrap_or((marker, "")))) {
-            ("sh", None) => _ = writeln!(page.script, "{text}"),
-            ("sh", Some(("exit", code))) => {
-                let _ = writeln!(page.script, "set +e\n{text}\nstatus=$?\nset -e\ntest $status = {code}");
-            }
-            ("sh", Some(("not run", reason))) if !reason.is_empty() => {
-                page.skipped.extend(block.iter().map(|&line| line.to_owned()));
-            }
-            ("sh" | "bash" | "shell" | "console", _) => panic!("use `sh` and a known marker for:\n{text}"),
-            (_, Some(("output", _))) => page.output.extend(block.iter().map(|line| line.trim().to_owned())),
-            _ => {}
-        }
-    }
-    page
+fn read(file: &Path) -> Page {
+    Page::parse(&fs::read_to_string(file).expect("it is text"))
 }
 
-/// The pages, in the order in which they run.
-fn pages() -> Vec<PathBuf> {
-    let within = |directory: &str| {
-        let entries = fs::read_dir(repository(directory)).expect("it exists");
-        let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("an entry").path()).collect();
-        paths.sort();
-        paths
-    };
-    let examples = within("examples").into_iter().map(|example| example.join("README.md"));
-    let all = [repository("README.md")].into_iter().chain(within("docs/tutorial")).chain(examples);
+fn files_in(directory: &str) -> Vec<PathBuf> {
+    let entries = fs::read_dir(repository(directory)).expect("it exists");
+    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("an entry").path()).collect();
+    paths.sort();
+    paths
+}
+
+/// The README, the tutorials and the examples, in the order in which they run.
+fn walkthroughs() -> Vec<PathBuf> {
+    let examples = files_in("examples").into_iter().map(|example| example.join("README.md"));
+    let all = [repository("README.md")].into_iter().chain(files_in("docs/tutorial")).chain(examples);
     all.filter(|path| path.is_file()).collect()
 }
 
@@ -104,36 +90,86 @@ fn start_handler() -> RouterServer {
     RouterServer::start(router(Service::new(options).expect("a handler")))
 }
 
-/// Runs a page in a directory, with the programs in `home`. Returns what went wrong.
-fn run_page(
-    file: &Path,
-    home: &Home,
-    directory: &Path,
-    handler: &str,
-    variables: &[(&str, &OsStr)],
-) -> Option<String> {
-    let page = parse(&fs::read_to_string(file).expect("it is text"));
-    let path = format!("{}:{}", home.path().display(), std::env::var("PATH").unwrap_or_default());
+/// A shell with the programs that a page needs, or `None` after printing which is missing.
+fn shell_for(page: &Page, site: &Site<'_>) -> Option<Command> {
+    let home = site.home.path();
     let mut bash = Command::new("bash");
-    let script = page.script.replace(HANDLER, handler).replace(SERVER, &format!("127.0.0.1:{}", free_port()));
-    let script = if file.ends_with(AWS_TUTORIAL) {
-        script.replace(EMULATOR_PORT, &free_port().to_string())
-    } else {
-        script
-    };
-    bash.args(["-eux", "-o", "pipefail", "-c", &format!("{CLEAN_UP}\n{script}")]);
-    bash.current_dir(directory).env_clear().env("PATH", &path).envs(variables.iter().copied());
-    bash.env("HOME", home.path()).env("TMPDIR", home.path());
+    close_environment(&mut bash, home).env("TMPDIR", home).current_dir(site.directory);
+    let mut path = vec![home.to_owned()];
+    let mut needs: Vec<&str> = page.needs.iter().map(String::as_str).collect();
+    if page.script.contains(EMULATOR) {
+        path.push(or_skip(Part::Moto.locate())?.join("bin"));
+        needs.push("hashicorp/aws");
+    }
+    if let Some(server) = site.postgres {
+        bash.env("PGHOST", server.directory());
+    }
+    for need in needs {
+        match need {
+            "postgres" => _ = site.postgres?,
+            _ if cfg!(not(feature = "terraform")) => return None,
+            "tofu" => {
+                let tofu = or_skip(or_skip(Terraform::locate())?.tofu(home))?;
+                let settings = tofu.get_envs().filter(|(name, _)| *name == "TF_CLI_CONFIG_FILE");
+                bash.envs(settings.filter_map(|(name, value)| Some((name, value?))));
+                path.extend(Path::new(tofu.get_program()).parent().map(Path::to_owned));
+            }
+            // No registry can be reached, so the page must find its provider installed.
+            provider => {
+                let mirror = or_skip(Terraform::locate())?.mirror();
+                let mut add = site.home.command(&["provider", "add", provider, "--mirror"]);
+                close_environment(&mut add, home).arg(mirror);
+                finish_within(add.spawn().expect("it starts"), PATIENCE).ok();
+            }
+        }
+    }
+    path.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
+    bash.env("PATH", std::env::join_paths(path).expect("no directory has a colon"));
+    Some(bash)
+}
+
+/// Runs a page, and returns what went wrong.
+fn run_page(file: &Path, site: &Site<'_>) -> Option<String> {
+    let page = read(file);
+    let mut bash = shell_for(&page, site)?;
+    let mut script =
+        page.script.replace(HANDLER, site.handler).replace(SERVER, &format!("127.0.0.1:{}", free_port()));
+    if script.contains(EMULATOR) {
+        script = script.replace(EMULATOR_PORT, &free_port().to_string());
+    }
+    bash.args(["-eu", "-o", "pipefail", "-c", &format!("{PRELUDE}\n{script}")]);
     bash.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let ran = finish_within(bash.spawn().expect("it starts"), PATIENCE * 4);
-    let printed = || ran.stdout.lines().chain(ran.stderr.lines()).map(str::trim);
-    let missing: Vec<_> = page.output.iter().filter(|line| !printed().any(|it| it == *line)).collect();
-    let has_failed = ran.code != Some(0) || !missing.is_empty();
-    has_failed.then(|| format!("{}\nnot printed: {missing:?}\n{}", file.display(), ran.shown()))
+
+    let mut printed = ran.stdout.clone();
+    for directory in [site.directory, site.home.path()] {
+        printed = printed.replace(&*directory.to_string_lossy(), SHOWN_DIRECTORY);
+    }
+    let missing: Vec<&str> =
+        page.outputs.iter().filter_map(|shown| output::first_missing(shown, &printed)).collect();
+    if ran.code == Some(0) && missing.is_empty() {
+        return None;
+    }
+    Some(format!("{}\nnot printed: {missing:#?}\n{}", file.display(), ran.shown()))
+}
+
+/// Runs a page in an empty home of its own.
+fn run_alone(file: &Path, postgres: Option<&TestPostgres>) -> Option<String> {
+    let home = Home::called("formwork");
+    run_page(file, &Site { home: &home, directory: home.path(), handler: HANDLER, postgres })
 }
 
 fn needs_clusters(file: &Path) -> bool {
     file.ends_with("kubernetes.md") || file.ends_with("kubernetes/README.md")
+}
+
+fn needs_emulator(file: &Path) -> bool {
+    read(file).script.contains(EMULATOR)
+}
+
+fn assert_none(failures: impl Iterator<Item = String>) {
+    let failures: Vec<String> = failures.collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 /// Runs the pages that need the clusters of a home's kubeconfig. Returns what went wrong.
@@ -141,10 +177,12 @@ fn needs_clusters(file: &Path) -> bool {
 pub(super) fn run_kubernetes_pages(home: &Home) -> Vec<String> {
     let checkout = home.path().join("checkout");
     check_out(&checkout, HANDLER);
-    let pages = pages().into_iter().filter(|file| needs_clusters(file));
-    pages.filter_map(|file| run_page(&file, home, &checkout, HANDLER, &[])).collect()
+    let site = Site { home, directory: &checkout, handler: HANDLER, postgres: None };
+    let pages = walkthroughs().into_iter().filter(|file| needs_clusters(file));
+    pages.filter_map(|file| run_page(&file, &site)).collect()
 }
 
+/// They share one data directory, as they do for a reader who follows one after another.
 #[test]
 fn every_command_of_the_readme_the_tutorials_and_the_examples_works() {
     let server = match TestPostgres::start() {
@@ -156,44 +194,30 @@ fn every_command_of_the_readme_the_tutorials_and_the_examples_works() {
     let handler_server = start_handler();
     let handler = handler_server.address().to_string();
     check_out(&checkout, &handler);
-    let run = |file: &PathBuf| {
-        run_page(file, &home, &checkout, &handler, &[("PGHOST", server.directory().as_os_str())])
-    };
-    let failures: Vec<String> = pages()
-        .iter()
-        .filter(|file| !needs_clusters(file) && !file.ends_with(AWS_TUTORIAL))
-        .filter_map(run)
-        .collect();
-    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    let site = Site { home: &home, directory: &checkout, handler: &handler, postgres: Some(&server) };
+    let pages = walkthroughs().into_iter().filter(|file| !needs_clusters(file) && !needs_emulator(file));
+    assert_none(pages.filter_map(|file| run_page(&file, &site)));
 }
 
 #[test]
-#[cfg(feature = "terraform")]
-fn the_aws_tutorial_works_against_the_emulator() {
-    use formwork_rig::{Part, Terraform, close_environment, or_skip};
-    let Some((terraform, moto)) = or_skip(Terraform::locate()).zip(or_skip(Part::Moto.locate())) else {
-        return;
-    };
-    let home = Home::called("formwork");
-    let python = moto.join("bin");
-    // No registry can be reached, so the page must find its provider installed.
-    let mut add = home.command(&["provider", "add", "hashicorp/aws", "--mirror"]);
-    close_environment(&mut add, home.path()).arg(terraform.mirror());
-    finish_within(add.spawn().expect("it starts"), PATIENCE).ok();
-    let mut closed = Command::new("bash");
-    close_environment(&mut closed, home.path());
-    closed.env("PATH", format!("{}:{}:/usr/bin:/bin", home.path().display(), python.display()));
-    let variables: Vec<_> = closed.get_envs().filter_map(|(name, value)| name.to_str().zip(value)).collect();
-    let failure = run_page(&repository(AWS_TUTORIAL), &home, home.path(), HANDLER, &variables);
-    assert!(failure.is_none(), "{}", failure.unwrap_or_default());
+fn the_aws_tutorials_work_against_the_emulator() {
+    let pages: Vec<PathBuf> = walkthroughs().into_iter().filter(|file| needs_emulator(file)).collect();
+    assert!(!pages.is_empty());
+    assert_none(pages.iter().filter_map(|file| run_alone(file, None)));
+}
+
+#[test]
+fn the_examples_of_the_how_to_and_concept_pages_work() {
+    let server = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")).ok();
+    let pages = [files_in("docs/how-to"), files_in("docs/concepts")].concat();
+    assert_none(pages.iter().filter_map(|file| run_alone(file, server.as_ref())));
 }
 
 /// They would wait for Cargo's lock, or need a network. The tests of the two packages and `cargo xtask rig` do their work.
 #[test]
 fn the_tutorials_skip_only_the_commands_that_compile_or_download() {
-    let tutorials = pages().into_iter().filter(|file| file.starts_with(repository("docs/tutorial")));
-    let skipped: Vec<String> =
-        tutorials.flat_map(|file| parse(&fs::read_to_string(file).expect("it is text")).skipped).collect();
+    let skipped: BTreeSet<String> =
+        files_in("docs/tutorial").iter().flat_map(|file| read(file).skipped).collect();
     let expected = [
         "cargo run --quiet -p formwork-example-handler -- --control &",
         "kill %cargo",
@@ -203,15 +227,5 @@ fn the_tutorials_skip_only_the_commands_that_compile_or_download() {
         ". moto/bin/activate",
         "pip install 'moto[server]==5.2.7'",
     ];
-    assert_eq!(skipped, expected);
-}
-
-#[test]
-fn markers_skip_a_block_or_state_its_exit_code_or_output() {
-    let page = parse(
-        "```sh\none\n```\n<!-- not run: it is slow -->\n```sh\ntwo\n```\n<!-- exit: 3 -->\n```sh\nthree\n```\n\
-         ```yaml\nfour\n```\n<!-- output -->\n```text\n  five\n```\n",
-    );
-    let script = "one\nset +e\nthree\nstatus=$?\nset -e\ntest $status = 3\n".to_owned();
-    assert_eq!(page, Page { script, output: vec!["five".to_owned()], skipped: vec!["two".to_owned()] });
+    assert_eq!(skipped, expected.map(str::to_owned).into());
 }
