@@ -21,8 +21,14 @@ for argument do
   shift
   case $argument in --target=*) ;; *) set -- "$@" "$argument" ;; esac
 done
-exec "$ZIG" cc -target aarch64-macos "$@"
+exec "$ZIG" cc -target aarch64-macos -I "$(dirname "$0")" "$@"
 "#;
+
+/// mimalloc includes two headers of Apple's SDK that zig lacks. These declare the part that it uses.
+const APPLE_HEADERS: [(&str, &str); 2] = [
+    ("CommonCrypto/CommonCryptoError.h", "enum { kCCSuccess = 0 };\n"),
+    ("CommonCrypto/CommonRandom.h", "int CCRandomGenerateBytes(void *bytes, unsigned long count);\n"),
+];
 
 /// Makes the kernel hand ARM programs to the emulator, and then runs the arguments.
 ///
@@ -54,7 +60,11 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 fn check_for_macos() -> Result<(), TaskError> {
     let tools = Part::Cross.install()?;
     let compiler = build_directory().join("zig-for-macos");
-    write_program(&compiler, ZIG_FOR_MACOS)?;
+    write(&compiler, ZIG_FOR_MACOS)?;
+    fs::set_permissions(&compiler, fs::Permissions::from_mode(0o755)).map_err(failed(&compiler))?;
+    for (name, declaration) in APPLE_HEADERS {
+        write(&build_directory().join(name), declaration)?;
+    }
     let mut check = cross_cargo(&tools, "check", MACOS);
     check.args(["--workspace", "--all-targets", "--all-features", "--keep-going"]);
     check.env("ZIG", tools.join("bin/zig")).env("CC_aarch64_apple_darwin", &compiler);
@@ -103,11 +113,11 @@ fn build_directory() -> PathBuf {
     root().join("target/cross")
 }
 
-fn write_program(path: &Path, script: &str) -> Result<(), TaskError> {
-    fs::create_dir_all(build_directory())
-        .and_then(|()| fs::write(path, script))
-        .and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o755)))
-        .map_err(failed(path))
+fn write(path: &Path, text: &str) -> Result<(), TaskError> {
+    if let Some(directory) = path.parent() {
+        fs::create_dir_all(directory).map_err(failed(directory))?;
+    }
+    fs::write(path, text).map_err(failed(path))
 }
 
 /// Runs a command with this process's stdout and stderr.
