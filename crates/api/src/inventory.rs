@@ -24,6 +24,11 @@ pub struct Stats {
 /// stacks that a request declares are planned and applied with them.
 pub const PROVIDERS_HEADER: &str = "formwork-providers";
 
+/// The header that limits a request to the stacks and formations of one environment, as a query:
+/// `project=shop&environment=dev`. Its optional `named` is a stack that the user has named, or an address in one. An older
+/// server ignores the header.
+pub const ENVIRONMENT_HEADER: &str = "formwork-environment";
+
 /// A version of a provider that stacks or formations use.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]

@@ -79,7 +79,9 @@ pub use formwork_http::Proxies;
 pub use history::{
     Blame, BlamedOperation, BlamedProperty, MAX_SOURCE_TEXT, Provenance, Rollback, Rotation, SOURCE_HEADER,
 };
-pub use inventory::{InstalledPlugin, PROVIDERS_HEADER, PluginSchema, ProviderUse, Stats, TargetsReaped};
+pub use inventory::{
+    ENVIRONMENT_HEADER, InstalledPlugin, PROVIDERS_HEADER, PluginSchema, ProviderUse, Stats, TargetsReaped,
+};
 pub use known_refusal::KnownRefusal;
 pub use large_answer::LargeAnswer;
 pub use lookup::{Lookup, LookupAnswer, LookupRequest, RecordedLookup};

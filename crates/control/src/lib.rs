@@ -65,6 +65,7 @@ mod query;
 mod reviews;
 pub mod rule_engine;
 mod rules;
+mod selection;
 mod services;
 mod state_edit;
 mod tally;
@@ -143,8 +144,8 @@ pub use formwork_engine::{Clock, Discovered, Discoveries, Requester, Undiscovere
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
 pub use formwork_identity::admin_token::{Home, Registration};
 pub use formwork_identity::{
-    ClientReport, Login, LoginRecord, NewToken, NewUser, Principal, Proof, Role, Standing, TokenRecord,
-    UserKind, UserView, Via,
+    ClientReport, EnvironmentSelection, Login, LoginRecord, NewToken, NewUser, Principal, Proof, Role,
+    Standing, TokenRecord, UserKind, UserView, Via,
 };
 pub use formwork_oidc::{PublicUrl, RelyingParty};
 pub use formwork_platform::{Made, UpdateMode};

@@ -69,6 +69,20 @@ pub struct Via {
     pub cutoff: Cutoff,
     /// The client's own account of the request, for the history.
     pub report: Option<Arc<ClientReport>>,
+    /// The environment that the client limits the request to.
+    pub selection: Option<Arc<EnvironmentSelection>>,
+}
+
+/// Limits a request to the stacks and formations of one environment. The client chooses it, so no permission may depend
+/// on it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EnvironmentSelection {
+    /// The id in the `formwork.json` of the client's project.
+    pub project: Option<String>,
+    /// The environment's name.
+    pub environment: String,
+    /// The stack or formation that the user has named, or an address that may begin with one.
+    pub named: Option<String>,
 }
 
 /// Where a request comes from, according to its client. None of it is verified, so no permission may depend on it.

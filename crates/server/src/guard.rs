@@ -80,6 +80,10 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
             return failure.into_response();
         }
         caller.0.via.report = crate::client_report::read(request.headers()).map(Into::into);
+        caller.0.via.selection = match crate::environment_selection::read(request.headers()) {
+            Ok(selection) => selection.map(Into::into),
+            Err(failure) => return failure.into_response(),
+        };
         if !crate::progress::is_poll(&request) {
             for extension in app.options.extensions.iter() {
                 if let Err(refusal) = extension.admit(&caller.0).await {

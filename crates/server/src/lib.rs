@@ -15,6 +15,7 @@ mod context;
 mod cookies;
 mod credential_views;
 mod endpoint;
+mod environment_selection;
 mod extension;
 mod extensions;
 mod failure;

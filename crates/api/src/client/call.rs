@@ -294,6 +294,9 @@ impl Call<'_> {
         if let Some(versions) = &self.client.provider_versions {
             request = request.header(crate::PROVIDERS_HEADER, versions);
         }
+        if let Some(environment) = &self.client.environment {
+            request = request.header(crate::ENVIRONMENT_HEADER, environment);
+        }
         if !self.headers.iter().any(|(name, _)| *name == ACCEPT) {
             request = request.header(ACCEPT, "application/json");
         }

@@ -63,6 +63,8 @@ pub struct Client {
     source: Option<String>,
     /// The value of [`PROVIDERS_HEADER`](crate::PROVIDERS_HEADER).
     provider_versions: Option<String>,
+    /// The value of [`ENVIRONMENT_HEADER`](crate::ENVIRONMENT_HEADER).
+    environment: Option<String>,
     /// The value of [`PROJECT_RULES`](crate::PROJECT_RULES), as JSON.
     project_rules: Option<std::sync::Arc<str>>,
     parallelism: Option<std::num::NonZeroU16>,
@@ -116,6 +118,7 @@ impl Client {
             traceparent: None,
             source: None,
             provider_versions: None,
+            environment: None,
             project_rules: None,
             parallelism: None,
             emergency: None,
@@ -146,6 +149,14 @@ impl Client {
     #[must_use]
     pub fn with_source(mut self, values: &[(&str, &str)]) -> Self {
         self.source = encode::query(values.iter().copied()).strip_prefix('?').map(str::to_owned);
+        self
+    }
+
+    /// The same client, whose requests are limited to an environment; without values, they are not. See
+    /// [`ENVIRONMENT_HEADER`](crate::ENVIRONMENT_HEADER).
+    #[must_use]
+    pub fn with_environment(mut self, values: &[(&str, &str)]) -> Self {
+        self.environment = encode::query(values.iter().copied()).strip_prefix('?').map(str::to_owned);
         self
     }
 

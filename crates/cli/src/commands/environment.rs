@@ -5,7 +5,7 @@ use crate::args::{Command, Global, Import, Static, TemplateArgs};
 use crate::context::{self, context};
 use crate::error::CommandError;
 use crate::ui::{hint, notice, say};
-use formwork_api::TransportError;
+use formwork_api::{KnownRefusal, TransportError};
 use formwork_diagnostics::clean;
 use std::path::Path;
 
@@ -79,6 +79,12 @@ pub(crate) fn explain(error: &CommandError) {
             "no environment is selected. To use the variables of one, pass `--environment NAME`: `{}`",
             project.environments().join("`, `")
         ),
+        (CommandError::Refused { error, .. }, _)
+            if KnownRefusal::of(&error.body.message) == Some(KnownRefusal::UnknownAddress) =>
+        {
+            let Some(environment) = project.environment() else { return };
+            format!("the environment `{environment}` is selected, so a label refers to its stacks")
+        }
         _ => return,
     };
     say(format_args!("note: {}", clean(&note)));

@@ -13,6 +13,7 @@ mod console;
 mod deploy;
 mod drift;
 mod environment;
+mod environment_stacks;
 mod explain;
 mod export;
 mod files;
@@ -141,7 +142,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
             Command::Static(Static::Login(arguments)) if arguments.username.is_none() => {
                 sign_in::login(&arguments).await
             }
-            command => {
+            mut command => {
                 let rules = rules::to_send(&command)?;
                 let mut session = Session::connect(&global, need(&command)).await?;
                 if session.was_interrupted() {
@@ -150,6 +151,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                 }
                 session.send_rules(&rules);
                 history::report_source(&mut session, &global, &command);
+                Box::pin(environment_stacks::limit(&mut session, &mut command)).await;
                 let outcome = Box::pin(dispatch(&session, command)).await.map_err(rules::explain_old_agent);
                 let was_canceled = session.leave().await;
                 outcome.map(|exit| if was_canceled { Exit::Interrupted } else { exit })

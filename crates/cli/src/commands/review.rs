@@ -35,7 +35,12 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
             print_decoded(&scope.output, &found, |page| json::print_text(&shown::list(page)))?;
         }
         args::Review::Show { review, all_properties } => {
-            show(&review.output, &get(session, &path(review, ""), &[]).await?, *all_properties)?;
+            let response = get(session, &path(review, ""), &[]).await?;
+            let stored: Review = decode(&response)?;
+            if stored.environment.is_some() {
+                check_environment(&stored, "show")?;
+            }
+            show(&review.output, &response, *all_properties)?;
         }
         args::Review::Approve(verdict) => decide(session, verdict, "approve").await?,
         args::Review::Reject(verdict) => decide(session, verdict, "reject").await?,

@@ -118,6 +118,17 @@ impl Session {
             .collect()
     }
 
+    /// A client whose requests cover only the stacks of the selected environment; `None` if none is selected.
+    pub(crate) fn client_in_environment(&self) -> Option<Client> {
+        self.inner.client_in_environment(None)
+    }
+
+    /// Makes its requests cover only the stacks of the selected environment. `named` is the stack that the user has named,
+    /// or an address in one.
+    pub(crate) fn limit_to_environment(&mut self, named: Option<&str>) {
+        self.inner.limit_to_environment(named);
+    }
+
     /// Fails if a plan would create again what this machine's own state has.
     pub(crate) async fn demand_nothing_left_behind(
         &self,

@@ -230,6 +230,25 @@ impl Session {
         self.source.iter().chain(&self.origin).map(|(name, value)| (*name, value.as_str())).collect()
     }
 
+    /// A client whose requests cover only the stacks of the selected environment; `None` if none is selected. `named` is
+    /// the stack that the user has named, or an address in one.
+    pub fn client_in_environment(&self, named: Option<&str>) -> Option<Client> {
+        let mut values: Vec<(&str, &str)> =
+            self.origin.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        if values.iter().all(|(name, _)| *name != "environment") {
+            return None;
+        }
+        values.extend(named.map(|named| ("named", named)));
+        Some(self.client.clone().with_environment(&values))
+    }
+
+    /// Makes all its requests those of [`client_in_environment`](Self::client_in_environment).
+    pub fn limit_to_environment(&mut self, named: Option<&str>) {
+        if let Some(client) = self.client_in_environment(named) {
+            self.client = client;
+        }
+    }
+
     /// Makes its plans and operations pass the [rules of a project](crate::project::rules).
     pub fn send_rules(&mut self, rules: &std::collections::BTreeMap<String, String>) {
         self.client = self.client.clone().with_project_rules(rules);

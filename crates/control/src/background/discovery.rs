@@ -114,7 +114,10 @@ impl Discovery {
             access::demand(p, &stack_request(ACTION, &project, "*"))?;
             let named: Effects = target.iter().map(|name| Effect::UseTarget((*name).to_owned())).collect();
             let cleared = self.pipeline.authoriser.clear(p, &project, Purpose::Apply, named).await?;
-            let closed = cleared.closed_targets(Purpose::Apply).await?;
+            let mut closed = cleared.closed_targets(Purpose::Apply).await?;
+            if target.is_none() {
+                closed.extend(crate::selection::targets_of_others(&*self.reader, p, &project).await?);
+            }
             let mut rows = self.reader.rows(&target_stack(&project)).await?;
             rows.retain(|row| !closed.contains(row.label.as_str()));
             ReapedTargets::among(&rows).demand_none_of(target.map(TargetName::from).as_ref())?;

@@ -7,6 +7,7 @@ use crate::forma::FormaStacks;
 use crate::forma::stacks::StackRecord;
 use crate::formation::{FormationRecord, live_formations, live_in};
 use crate::query::Query;
+use crate::selection::{covers_formation, covers_stack};
 use crate::services::Services;
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{ProjectId, StackId};
@@ -52,7 +53,7 @@ impl WatchedStacks {
         let stacks = self.stacks.stack_records(project, query, "stack").await?;
         let mut formations = live_formations(&*self.reader, project).await?;
         formations.retain(|formation| query.allows("stack", &formation.doc.name));
-        Ok(plannable(p, project, stacks, formations))
+        plannable(p, project, stacks, formations, &query.only("stack").unwrap_or_default())
     }
 
     /// The same for background work, which logs a damaged record and goes on with the others.
@@ -64,7 +65,7 @@ impl WatchedStacks {
         let stacks = self.stacks.readable_stacks(project).await?;
         let objects = self.reader.objects(&live_in(project)).await?.items;
         let formations = objects.into_iter().map(FormationRecord::decode).filter_map(reported).collect();
-        Ok(plannable(p, project, stacks, formations))
+        plannable(p, project, stacks, formations, &[])
     }
 }
 
@@ -73,17 +74,22 @@ fn plannable(
     project: &ProjectId,
     stacks: Vec<StackRecord>,
     formations: Vec<FormationRecord>,
-) -> Vec<StackRef> {
+    in_query: &[&str],
+) -> Result<Vec<StackRef>, ControlError> {
     let mut found = Vec::new();
     for stack in stacks {
-        if access::may(p, &stack_request(PLAN, project, &stack.doc.label)) {
+        if access::may(p, &stack_request(PLAN, project, &stack.doc.label))
+            && covers_stack(p, &stack.doc, in_query)?
+        {
             found.push(StackRef { id: stack.id, name: stack.doc.label });
         }
     }
     for formation in formations {
-        if access::may(p, &formation.question("formations:PlanFormation")) {
+        if access::may(p, &formation.question("formations:PlanFormation"))
+            && covers_formation(p, &formation, in_query)?
+        {
             found.push(StackRef { id: formation.id, name: formation.doc.name });
         }
     }
-    found
+    Ok(found)
 }

@@ -4,7 +4,7 @@ use super::effects::PolicyEdits;
 use super::left_behind::FormaRun;
 use super::origin::Origin;
 use super::plan::stack_labels;
-use super::stacks::{NamedStack, RecordChanges, all_stacks};
+use super::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks};
 use super::start::show_or_start;
 use super::{FormaPlanner, FormaStacks, Formae};
 use crate::access::actors::EXPIRER;
@@ -15,7 +15,7 @@ use crate::deploy::{
     PreparedPlan, Purpose, check_declared_protection, each_ref, retry_if_outdated,
 };
 use crate::query::{DESTROYABLE, Query, SearchableRow};
-use crate::{AppliedForma, ControlError, Principal, RequestOptions};
+use crate::{AppliedForma, ControlError, EnvironmentSelection, Principal, RequestOptions};
 use async_trait::async_trait;
 use formwork_core_model::{
     Desired, Diagnostic, DiagnosticCode, Expr, Json, Label, Matching, Mode, OnFailure, OperationKind,
@@ -66,6 +66,21 @@ enum RowFilter<'a> {
 }
 
 impl RowFilter<'_> {
+    /// The stacks outside the request's environment, which a query searches only if it names them.
+    fn unsearched<'s>(&self, options: &RequestOptions, stacks: &'s [StackRecord]) -> BTreeSet<&'s str> {
+        let (Self::Found(query), Some(environment)) = (self, &options.environment) else {
+            return BTreeSet::new();
+        };
+        let selection = EnvironmentSelection {
+            project: options.source.project.clone(),
+            environment: environment.to_string(),
+            named: None,
+        };
+        let named = query.only("stack").unwrap_or_default();
+        let others = stacks.iter().filter(|stack| !stack.doc.owner().is_in(&selection));
+        others.map(|stack| stack.doc.label.as_str()).filter(|label| !named.contains(label)).collect()
+    }
+
     fn has(&self, stack: &str, row: &Row) -> bool {
         match self {
             Self::Declared { targets, .. } if stack == TARGET_STACK => targets.contains(row.label.as_str()),
@@ -128,14 +143,20 @@ struct DestroySet {
 }
 
 impl DestroySet {
-    fn of(request: &DestroyForma, all: &[(String, Vec<Row>)]) -> Result<Self, ControlError> {
+    fn of(
+        request: &DestroyForma,
+        stacks: &[StackRecord],
+        all: &[(String, Vec<Row>)],
+    ) -> Result<Self, ControlError> {
         let wanted = request.what.row_filter()?;
+        let unsearched = wanted.unsearched(&request.options, stacks);
+        let is_asked = |label: &str, row: &Row| wanted.has(label, row) && !unsearched.contains(label);
         let live = || {
             let rows = all.iter().flat_map(|(label, rows)| rows.iter().map(move |row| (label, row)));
             rows.filter(|(_, row)| row.is_live())
         };
         let asked: BTreeSet<RowId> =
-            live().filter(|(label, row)| wanted.has(label, row)).map(|(_, row)| row.id.clone()).collect();
+            live().filter(|(label, row)| is_asked(label, row)).map(|(_, row)| row.id.clone()).collect();
         let mut referrers: BTreeMap<&RowId, Vec<(&String, &Row)>> = BTreeMap::new();
         for (label, row) in live() {
             for reference in &row.references {
@@ -248,7 +269,7 @@ impl Formae {
             let mut all = self.stacks.stack_rows(&project).await?;
             let stacks = all_stacks(&*self.reader, &project).await?;
             super::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
-            let DestroySet { doomed, asked, along } = DestroySet::of(request, &all)?;
+            let DestroySet { doomed, asked, along } = DestroySet::of(request, &stacks, &all)?;
             if doomed.is_empty() {
                 demand_known(&*self.reader, p, &project).await?;
             }

@@ -8,6 +8,7 @@ use crate::access::stacks::stack_request;
 use crate::damaged::reported;
 use crate::deploy::interrupted_renames::InterruptedRenames;
 use crate::query::Query;
+use crate::selection::{Owner, covers_stack};
 use crate::{ApplyForma, ControlError, EnvironmentName, Principal, access};
 use formwork_core_model::{
     Action, Desired, Digest, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, Timestamp, digest_of,
@@ -98,6 +99,11 @@ pub(super) struct FormerStack {
 }
 
 impl StackDoc {
+    pub(crate) fn owner(&self) -> Owner {
+        let environment = self.source_environment.as_ref().map(ToString::to_string);
+        Owner { project: self.source_project.clone(), environment }
+    }
+
     /// The record after a forma is applied. An omitted description is kept. So are the policies of a stack that the
     /// forma does not declare and, in a patch, the policies that it does not name.
     fn declared(label: &str, declared: Option<&Stack>, mode: Mode, before: Option<&Self>) -> Self {
@@ -402,6 +408,7 @@ impl FormaStacks {
         forma.inputs.as_ref().map(|inputs| digest_of(&self.key, &Json::from(inputs.digest.as_str())))
     }
 
+    /// The [records](Self::stack_records) that the caller may list, in the environment that it has selected.
     pub(crate) async fn visible_stacks(
         &self,
         p: &Principal,
@@ -409,10 +416,16 @@ impl FormaStacks {
         query: &Query,
         field: &str,
     ) -> Result<Vec<StackRecord>, ControlError> {
-        let mut stacks = self.stack_records(project, query, field).await?;
+        let stacks = self.stack_records(project, query, field).await?;
         let may = |label: &str| access::may(p, &stack_request("stacks:ListStacks", project, label));
-        stacks.retain(|stack| may(&stack.doc.label));
-        Ok(stacks)
+        let in_query = query.only(field).unwrap_or_default();
+        let mut visible = Vec::new();
+        for stack in stacks {
+            if may(&stack.doc.label) && covers_stack(p, &stack.doc, &in_query)? {
+                visible.push(stack);
+            }
+        }
+        Ok(visible)
     }
 }
 

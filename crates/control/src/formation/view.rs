@@ -7,7 +7,7 @@ use super::{Deploy, FormationRecords, FormationViews};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::operations::{OperationView, operation_view};
-use crate::{ControlError, Principal, TemplateInput, access};
+use crate::{ControlError, Principal, TemplateInput, access, selection};
 use formwork_core_model::{
     Diagnostics, Failure, Json, OperationId, ProjectId, Row, RowStatus, StackId, Timestamp,
 };
@@ -79,6 +79,7 @@ impl FormationRecords {
         if record.doc.status == FormationStatus::Deleted || !access::sees(p, &record.project) {
             return Err(missing());
         }
+        selection::demand_formation(p, &record)?;
         Ok(record)
     }
 }
@@ -153,10 +154,17 @@ impl FormationViews {
                     access::may(p, &AccessRequest::new("formations:GetFormation", project, srn))
                 })
             };
-            let page = if p.is_unlimited() {
+            // A damaged record stays, so that it is reported.
+            let is_selected = |object: &StoredObject| {
+                p.via.selection.is_none()
+                    || FormationRecord::decode(object.clone())
+                        .ok()
+                        .is_none_or(|record| selection::lists_formation(p, &record))
+            };
+            let page = if p.is_unlimited() && p.via.selection.is_none() {
                 self.reader.objects(&query).await?
             } else {
-                page_where(&*self.reader, query, |object| Ok(may_get(object))).await?
+                page_where(&*self.reader, query, |object| Ok(may_get(object) && is_selected(object))).await?
             };
             let items =
                 page.items.into_iter().map(|object| self.view(FormationRecord::decode(object)?, None));

@@ -7,6 +7,7 @@ use crate::forma::address::{Address, find};
 use crate::forma::state::Listed;
 use crate::operations::{CommandList, CommandQuery};
 use crate::query::Query;
+use crate::selection::{SelectedOperations, covers_formation};
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{OperationId, OperationRecord, ProjectId, Row, StackId, Timestamp};
 use formwork_forma_model::stack_id;
@@ -48,6 +49,7 @@ impl History {
         Box::pin(async move {
             let project = access::project_of(p, asked.project_id.as_ref())?;
             let query = crate::operations::Operations::command_query(p, asked)?;
+            let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
             let stack = filter.stack.as_deref();
             let rows = match &filter.resource {
                 Some(name) => self.rows_named(p, &project, stack, name).await?,
@@ -70,7 +72,7 @@ impl History {
                     if filter.since.is_some_and(|since| record.started_at < since) || found.len() > limit {
                         break 'pages;
                     }
-                    if !crate::operations::passes(p, &query, &record) {
+                    if !crate::operations::passes(p, &query, &record) || !selected.covers(&record).await? {
                         continue;
                     }
                     if is_skipping {
@@ -146,7 +148,9 @@ impl History {
             stacks.insert(stack_id(project, label), label.to_owned());
         }
         for record in crate::formation::live_formations(&*self.reader, project).await? {
-            if access::may(p, &record.question("formations:GetFormation")) {
+            if access::may(p, &record.question("formations:GetFormation"))
+                && covers_formation(p, &record, &[])?
+            {
                 stacks.insert(record.id, record.doc.name);
             }
         }

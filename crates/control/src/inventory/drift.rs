@@ -133,9 +133,8 @@ impl DriftReports {
                 .clear(p, &project, Purpose::Plan, Effect::Stack(label.to_owned()).into())
                 .await?;
             let stack = self.stacks.known_stack(&project, label).await?;
-            if stack.record.is_none() {
-                return Err(ControlError::not_found("Stack", label));
-            }
+            let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
+            crate::selection::demand_stack(p, &record.doc)?;
             self.drift_of(p, &project, &stack.id, label).await
         })
     }

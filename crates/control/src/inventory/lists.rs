@@ -13,7 +13,7 @@ use formwork_core_model::{Json, NativeId, Path, ProjectId, Row, Timestamp, TypeN
 use formwork_forma_model::extract::UNMANAGED;
 use futures_util::future::BoxFuture;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The project and filter of an inventory list.
 #[derive(Clone, Debug, Default)]
@@ -258,6 +258,17 @@ impl Inventory {
         })
     }
 
+    /// The labels of the targets that the caller may not list, or that only other environments use.
+    async fn unlisted_targets(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+    ) -> Result<BTreeSet<String>, ControlError> {
+        let mut unlisted = self.pipeline.authoriser.unlisted_targets(p, project).await?;
+        unlisted.extend(crate::selection::targets_of_others(&*self.reader, p, project).await?);
+        Ok(unlisted)
+    }
+
     /// The discovered objects that match a query and are still unmanaged.
     pub(super) async fn unmanaged(
         &self,
@@ -270,7 +281,7 @@ impl Inventory {
             return Ok(unmanaged);
         }
         let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
-        let closed = self.pipeline.authoriser.unlisted_targets(p, project).await?;
+        let closed = self.unlisted_targets(p, project).await?;
         for doc in self.stacks.found_docs(project).await? {
             if !closed.contains(doc.target.as_str())
                 && query.passes(&doc)
@@ -296,7 +307,7 @@ impl Inventory {
             let project = access::project_of(p, asked.project_id.as_ref())?;
             let query = Query::maybe(asked.query.as_deref(), &TARGETS)?;
             access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
-            let closed = self.pipeline.authoriser.unlisted_targets(p, &project).await?;
+            let closed = self.unlisted_targets(p, &project).await?;
             let mut targets = Vec::new();
             for row in self.reader.rows(&target_stack(&project)).await? {
                 let Some(object) = &row.current else { continue };
@@ -335,9 +346,11 @@ impl Inventory {
             let query = Query::maybe(asked.query.as_deref(), &POLICIES)?;
             // Do not filter the stacks: a policy selected by one stack is shown with all the stacks that use it.
             let stacks = self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await?;
-            // A policy that no visible stack uses is shown only to callers who may list all stacks.
+            // A policy that no visible stack uses is shown only to callers who list all stacks.
             let mut named = self.stacks.named_policies(&project).await?;
-            if !access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
+            if p.via.selection.is_some()
+                || !access::may(p, &stack_request("stacks:ListStacks", &project, "*"))
+            {
                 let has = |label: &str| {
                     stacks.iter().any(|stack| {
                         stack.doc.policies.iter().any(|it| label_of(it).as_deref() == Some(label))

@@ -4,6 +4,7 @@
 use super::{Operations, follows, operation_view, stacks_of};
 use crate::access::actors::source;
 use crate::query::{COMMANDS, Query, Searchable, truth};
+use crate::selection::{SelectedOperations, demand_operation};
 use crate::state_edit::StateEdit;
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{
@@ -221,10 +222,12 @@ impl Operations {
         Box::pin(async move {
             let project = access::project_of(p, asked.project_id.as_ref())?;
             let query = Self::command_query(p, asked)?;
+            let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
             let mut found = match query.only("id") {
-                Some(ids) => self.operations_named(ids).await?,
+                Some(ids) => selected.among(self.operations_named(ids).await?).await?,
                 None => {
-                    self.latest(&project, limit.saturating_add(1), |record| passes(p, &query, record)).await?
+                    let most = limit.saturating_add(1);
+                    self.latest(&project, &selected, most, |record| passes(p, &query, record)).await?
                 }
             };
             found.retain(|record| record.project == project && passes(p, &query, record));
@@ -262,6 +265,7 @@ impl Operations {
         Box::pin(async move {
             let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
             let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
+            demand_operation(&*self.reader, p, &record).await?;
             let view = operation_view(&*self.reader, &self.secrets, record).await?;
             let state = self.command_state(&view.record).await?;
             let updates =
@@ -321,6 +325,7 @@ impl Operations {
     ) -> Result<Vec<OperationRecord>, ControlError> {
         let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
         let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
+        demand_operation(&*self.reader, p, &record).await?;
         if record.status.is_final() && !self.awaits_restore(&record).await? {
             let message = format!("Command '{id}' is not in progress any more.");
             return Err(ControlError::of(ErrorCode::CommandAlreadyEnded, message));
@@ -339,6 +344,8 @@ impl Operations {
         let mut running: Vec<OperationRecord> =
             open.into_iter().filter_map(|open| open.record.ok()).collect();
         running.retain(|record| record.project == project && passes(p, &query, record));
+        let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
+        let mut running = selected.among(running).await?;
         if asked.query.is_none() {
             // The newest comes last.
             running.retain(|record| record.actor == p.actor);
@@ -371,6 +378,7 @@ impl Operations {
     async fn latest(
         &self,
         project: &ProjectId,
+        selected: &SelectedOperations<'_>,
         most: usize,
         passes: impl Fn(&OperationRecord) -> bool,
     ) -> Result<Vec<OperationRecord>, ControlError> {
@@ -382,8 +390,11 @@ impl Operations {
             before = Some(*last);
             for (number, record) in batch {
                 match record {
-                    Ok(record) if passes(&record) => found.push(record),
-                    Ok(_) => {}
+                    Ok(record) => {
+                        if passes(&record) && selected.covers(&record).await? {
+                            found.push(record);
+                        }
+                    }
                     // A damaged record fails a request for that record, but must not break the list.
                     Err(error) => tracing::warn!(number, %error, "an operation is not listed"),
                 }

@@ -72,9 +72,11 @@ impl Operations {
     ) -> BoxFuture<'a, Result<OperationRecord, ControlError>> {
         Box::pin(async move {
             let found = self.reader.operation(id).await?;
-            found
+            let record = found
                 .filter(|record| follows(p, record))
-                .ok_or_else(|| ControlError::not_found("Operation", id.as_str()))
+                .ok_or_else(|| ControlError::not_found("Operation", id.as_str()))?;
+            crate::selection::demand_operation(&*self.reader, p, &record).await?;
+            Ok(record)
         })
     }
 

@@ -25,6 +25,7 @@ use crate::deploy::approval::{Decision, Participant, Requirements, ReviewRecord,
 use crate::deploy::later_secrets::SecretHistory;
 use crate::forma::{Formae, State};
 use crate::formation::{FormationRecords, Formations};
+use crate::selection::Owner;
 use crate::services::Services;
 use crate::writes::write_all;
 use crate::{ClientReport, ControlError, Principal, access};
@@ -158,7 +159,10 @@ impl Reviews {
             let mut found = self.all(&project).await?;
             let ReviewFilter { status, stack, source } = filter;
             found.retain(|record| {
+                let project = record.doc.report.project.clone().filter(|_| stack.is_none());
+                let owner = Owner { project, environment: record.doc.environment.clone() };
                 sees(p, record)
+                    && owner.is_selected_by(p)
                     && status.is_none_or(|status| record.doc.status == status)
                     && source.is_none_or(|source| record.doc.source == source)
                     && stack.is_none_or(|stack| shown_stacks(p, record).iter().any(|name| name == stack))

@@ -116,7 +116,9 @@ async fn get<T: DeserializeOwned>(
     path: &str,
     query: &[(&str, &str)],
 ) -> Result<Option<T>, CommandError> {
-    match session.client().request(HttpMethod::Get, path, query, None).await.map_err(CommandError::from) {
+    // The source's other users are mostly in other environments.
+    let client = session.client().clone().with_environment(&[]);
+    match client.request(HttpMethod::Get, path, query, None).await.map_err(CommandError::from) {
         Ok(answer) => Ok(Some(decode(&answer.body.unwrap_or_default())?)),
         Err(CommandError::Api { error, .. }) if error.status == 403 => {
             say(format_args!(

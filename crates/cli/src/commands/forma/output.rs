@@ -2,10 +2,11 @@
 
 use crate::args::ShowOutput;
 use crate::commands::answer::{print_output, send_request};
+use crate::commands::environment_stacks;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::{json, literal, say, text, value_diff};
+use crate::ui::{json, literal, notice, say, text, value_diff};
 use formwork_api::view::{FormationOutputs, decode};
 use formwork_api::{HttpMethod, Page, PropertyChange, StackOutputs};
 use formwork_client::project::id::Source;
@@ -37,6 +38,9 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
         }
         (chosen, _) => chosen.unwrap_or_default(),
     };
+    if let Some(other) = environment_stacks::other_environment(&chosen) {
+        notice::warn(&format!("the stack `{}` belongs to the environment `{other}`", chosen.stack));
+    }
     if arguments.reveal {
         reveal(session, &project, &mut chosen, arguments.name.as_ref()).await?;
     }

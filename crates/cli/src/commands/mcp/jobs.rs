@@ -4,7 +4,9 @@ use super::project;
 use crate::args::{self, Assignment, Command, Mcp, ParameterArgs, Static};
 use crate::commands::answer::send_request;
 use crate::commands::language::Language;
-use crate::commands::{command, drift, forma, formation_name, review, rules, stacks, template_values};
+use crate::commands::{
+    command, drift, environment_stacks, forma, formation_name, review, rules, stacks, template_values,
+};
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
 use crate::session::supervision::{ReviewRequest, Supervision, TakenPlan, Warnings, forbidden};
@@ -55,6 +57,7 @@ impl Scope<'_> {
         match job {
             Job::Schemas | Job::Explain(_) => unreachable!("the worker answers these before it connects"),
             Job::Read(requests) => {
+                environment_stacks::limit_requests(session, requests.iter().find_map(named_in)).await;
                 let mut responses = Vec::new();
                 for request in &requests {
                     let mut response = self.get(session, request).await?;
@@ -64,6 +67,7 @@ impl Scope<'_> {
                 Ok(responses.into())
             }
             Job::Operation { id, seconds } => {
+                session.limit_to_environment(None);
                 if self.arguments.allow_apply {
                     session.resume(&id).await?;
                 }
@@ -282,6 +286,8 @@ impl Scope<'_> {
                 project.require_environment()?;
             }
         }
+        // Only now, because the supervision must know the targets of every environment.
+        environment_stacks::limit_requests(session, stack.as_deref()).await;
         let flags = stack.iter().map(|name| flag("stack", name)).collect();
         let mut command = self.parse("drift", file.as_deref().zip(source.as_ref()), flags)?;
         formation_name::resolve(session, &mut command).await?;
@@ -289,6 +295,15 @@ impl Scope<'_> {
         let Static::Drift(arguments) = command else { unreachable!("`drift` parses as itself") };
         drift::survey(session, &arguments).await
     }
+}
+
+/// The stack that a request names, or its address.
+fn named_in(request: &Get) -> Option<&str> {
+    request.query.iter().find_map(|(name, value)| match name.as_str() {
+        "stack" => Some(value.as_str()),
+        "address" | "resource" => environment_stacks::address(value),
+        _ => None,
+    })
 }
 
 /// Marks the commands of a response that no process runs. Returns whether it has marked any.

@@ -89,12 +89,13 @@ impl State {
         label: &str,
     ) -> Result<Records, ControlError> {
         let stack = self.stacks.known_stack(project, label).await?;
-        if stack.record.is_none() {
+        let Some(record) = &stack.record else {
             return Err(ControlError::new(
                 WireCode::ResourceNotFound,
                 format!("There is no stack '{label}'."),
             ));
-        }
+        };
+        crate::selection::demand_stack(p, &record.doc)?;
         self.pipeline.locks.demand_idle(p, &stack.id).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(Row::is_live);

@@ -173,7 +173,9 @@ impl Extractor {
             let mut closed = BTreeSet::new();
             if sees_all {
                 closed = self.pipeline.authoriser.unlisted_targets(p, &project).await?;
-                self.add_found(&project, (&query, &closed), &mut material).await?;
+                let mut skipped = crate::selection::targets_of_others(&*self.reader, p, &project).await?;
+                skipped.extend(closed.iter().cloned());
+                self.add_found(&project, (&query, &skipped), &mut material).await?;
             }
             if material.resources.is_empty() {
                 return self.extract_formation(p, &project, &query, &request).await;

@@ -1,0 +1,271 @@
+//! Limits a command to the stacks of the selected environment. The server does the filtering.
+
+use crate::args::{Command, Commands, Export, Inventory, Review, State, Static, Status};
+use crate::context::context;
+use crate::session::Session;
+use crate::ui::notice;
+use formwork_api::view::decode;
+use formwork_api::{Client, HttpMethod, StackOutputs, StateEntry};
+use formwork_client::project::Project;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeSet;
+
+/// The way in which a command keeps to the selected environment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Limit<'a> {
+    /// Its requests cover only the environment's stacks. It may name a stack, or an address in one.
+    Requests(Option<&'a str>),
+    /// It plans a change, which must see the dependents in every stack. The server refuses to change another environment's.
+    Plan,
+    /// It is about no stack, or it checks the environment itself.
+    None,
+}
+
+/// Limits the session, or completes the command's short names, if an environment is selected.
+pub(super) async fn limit(session: &mut Session, command: &mut Command) {
+    let (Command::Static(command), Some(client)) = (command, session.client_in_environment()) else { return };
+    match limit_of(command) {
+        Limit::Requests(named) => limit_requests(session, named).await,
+        Limit::Plan => complete_names(&client, command).await,
+        Limit::None => {}
+    }
+}
+
+/// Makes the session's requests cover only the environment's stacks, and warns if the server cannot do that.
+pub(super) async fn limit_requests(session: &mut Session, named: Option<&str>) {
+    let Some(client) = session.client_in_environment() else { return };
+    session.limit_to_environment(named);
+    if session.is_embedded() {
+        return;
+    }
+    let stacks: Vec<StackOutputs> = list(&client, "/outputs", None).await;
+    if stacks.iter().any(|stack| other_environment(stack).is_some()) {
+        notice::warn(
+            "the server is too old to select by environment, so this command also covers the stacks of other \
+             environments; upgrade and restart it",
+        );
+    }
+}
+
+/// The environment of a stack of this project, if another one is selected.
+pub(super) fn other_environment(stack: &StackOutputs) -> Option<&str> {
+    let context = context();
+    let selected = context.environment()?;
+    let project = context.project().ok()?.map(Project::id);
+    let is_own_project = stack.source_project.is_none() || stack.source_project.as_deref() == project;
+    stack.source_environment.as_deref().filter(|name| is_own_project && *name != selected)
+}
+
+/// A name, if it may begin with a stack. A label alone names no stack, even if one is called the same.
+pub(super) fn address(name: &str) -> Option<&str> {
+    name.contains('/').then_some(name)
+}
+
+fn limit_of(command: &Static) -> Limit<'_> {
+    let named = match command {
+        Static::State(State::List { stack, name, .. }) => stack.as_deref().or(name.as_deref()),
+        Static::State(State::Show { resource, name, .. }) => name.as_deref().or_else(|| address(resource)),
+        Static::Inventory(
+            Inventory::Resources(list)
+            | Inventory::Stacks(list)
+            | Inventory::Targets(list)
+            | Inventory::Policies(list),
+        ) => list.of.stack.as_deref(),
+        Static::History(history) => history.stack().or_else(|| history.resource.as_deref().and_then(address)),
+        Static::Blame(blame) => blame.stack.as_deref().or_else(|| address(&blame.resource)),
+        Static::Export(Export::Terraform(export)) => Some(export.stack.as_str()),
+        Static::Review(Review::List { stack, .. }) => stack.as_deref(),
+        Static::Drift(drift) => drift.stack(),
+        Static::Sync(sync) => sync.of.stack.as_deref(),
+        Static::Command(Commands::List(list)) => list.stack.as_deref(),
+        Static::Cancel(cancel) => cancel.stack.as_deref(),
+        // Outputs are how stacks share values, so `--stack` reads those of any.
+        Static::Output(output) if output.stack.is_some() => return Limit::None,
+        Static::Output(_)
+        | Static::Extract(_)
+        | Static::Discover(_)
+        | Static::Command(Commands::Status(_))
+        | Static::Status(Status::Command(_))
+        | Static::ListFormations(_)
+        | Static::GetFormation(_)
+        | Static::ListFormationEvents(_)
+        | Static::ListFormationRevisions(_)
+        | Static::GetFormationRevision(_)
+        | Static::DiffFormationRevisions(_)
+        | Static::GetOperation(_)
+        | Static::WatchOperation(_)
+        | Static::CancelOperation(_) => None,
+        Static::Apply(_)
+        | Static::Destroy(_)
+        | Static::State(State::Mv { .. } | State::Rm { .. })
+        | Static::Rollback(_)
+        | Static::Rotate(_)
+        | Static::PlanFormation(_)
+        | Static::CreateFormation(_)
+        | Static::UpdateFormation(_)
+        | Static::DeleteFormation(_)
+        | Static::ApplyPlan(_) => return Limit::Plan,
+        _ => return Limit::None,
+    };
+    Limit::Requests(named)
+}
+
+/// Puts the stack before each label that a command edits. A review keeps the names, and is applied without a selection.
+async fn complete_names(client: &Client, command: &mut Static) {
+    let (names, project_id): (Vec<&mut String>, _) = match command {
+        Static::State(State::Mv { source, scope, .. }) => (vec![source], scope.project_id.as_deref()),
+        Static::State(State::Rm { resources, scope, .. }) => {
+            (resources.iter_mut().collect(), scope.project_id.as_deref())
+        }
+        Static::Rotate(rotate) => (vec![&mut rotate.generator], rotate.scope.project_id.as_deref()),
+        _ => return,
+    };
+    let entries: Vec<StateEntry> = list(client, "/state", project_id).await;
+    for name in names {
+        if let Some(stack) = stack_of(name, &entries) {
+            *name = format!("{stack}/{name}");
+        }
+    }
+}
+
+/// The only stack that has a short name: `LABEL`, `LABEL@TARGET` or `CALL/ADDRESS`.
+fn stack_of<'e>(name: &str, entries: &'e [StateEntry]) -> Option<&'e str> {
+    let is_within = |start: &str| name.strip_prefix(start).is_some_and(|rest| rest.starts_with('/'));
+    if entries.iter().any(|entry| is_within(&entry.stack)) {
+        return None;
+    }
+    let is_named = |entry: &&StateEntry| {
+        name == entry.label || is_within(&entry.label) || name == format!("{}@{}", entry.label, entry.target)
+    };
+    let mut stacks: BTreeSet<&str> =
+        entries.iter().filter(is_named).map(|entry| entry.stack.as_str()).collect();
+    stacks.pop_first().filter(|_| stacks.is_empty())
+}
+
+/// A list, which is empty if the request fails. The command's own request then reports the failure.
+async fn list<T: DeserializeOwned>(client: &Client, path: &str, project_id: Option<&str>) -> Vec<T> {
+    let query = Vec::from_iter(project_id.map(|id| ("project_id", id)));
+    let answer = client.request(HttpMethod::Get, path, &query, None).await;
+    answer.ok().and_then(|answer| decode(&answer.body?).ok()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::args;
+    use std::ffi::OsString;
+
+    /// The commands whose requests are limited, each with its arguments.
+    const LIMITED: [(&str, &str); 28] = [
+        ("state list", ""),
+        ("state show", "a"),
+        ("inventory resources", ""),
+        ("inventory stacks", ""),
+        ("inventory targets", ""),
+        ("inventory policies", ""),
+        ("history", ""),
+        ("blame", "a"),
+        ("output", ""),
+        ("drift", ""),
+        ("sync", ""),
+        ("discover", ""),
+        ("extract", ""),
+        ("export terraform", "--stack a --out b"),
+        ("review list", ""),
+        ("command list", ""),
+        ("command status", ""),
+        ("status command", ""),
+        ("cancel", ""),
+        ("list-formations", ""),
+        ("get-formation", "a"),
+        ("list-formation-events", "a"),
+        ("list-formation-revisions", "a"),
+        ("get-formation-revision", "a --revision 1"),
+        ("diff-formation-revisions", "a --from 1 --to 2"),
+        ("get-operation", "a"),
+        ("watch-operation", "a"),
+        ("cancel-operation", "a"),
+    ];
+
+    /// The commands that plan a change.
+    const PLANNING: [(&str, &str); 12] = [
+        ("plan", "a.pkl"),
+        ("apply", "a.pkl"),
+        ("destroy", "a.pkl"),
+        ("state mv", "a b"),
+        ("state rm", "a"),
+        ("rollback", "a --to b"),
+        ("rotate", "a"),
+        ("plan-formation", "--template-file a"),
+        ("create-formation", "--name a --template-file b"),
+        ("update-formation", "a --template-file b"),
+        ("delete-formation", "a"),
+        ("apply-plan", "a"),
+    ];
+
+    /// The other commands, with their subcommands. They are about no stack, or check the environment themselves.
+    const OTHERS: &str = "init, validate, fmt, lsp, console, rules, mcp, version, eval, graph, import, project, types, \
+        review show, review approve, review reject, review apply, review require, review lift, status agent, \
+        validate-formation, formation-schema, get-plan, list-projects, create-project, get-project, update-project, \
+        delete-project, get-project-prices, update-project-prices, upload-file, download-file, upload-file-base64, \
+        download-file-base64, listen, validate-orchestration, list-tokens, create-token, delete-token, login, \
+        bootstrap-user, get-current-user, list-users, create-user, get-user, delete-user, attach-user-policies, \
+        list-audit-entries, chat, admin, server, provider, module, chart, plugin, schema, explain, pkl, configure, \
+        completions, list-commands, logout, whoami, change-password, update-user, create-service-account, list-logins, \
+        delete-login, list-identity-providers, create-identity-provider, get-identity-provider, \
+        update-identity-provider, delete-identity-provider, list-sign-on-rules, create-sign-on-rule, get-sign-on-rule, \
+        update-sign-on-rule, delete-sign-on-rule";
+
+    fn limit_in(command: &str, arguments: &str, check: impl Fn(Limit<'_>) -> bool) {
+        let line = format!("formwork {command} {arguments}");
+        let words = line.split_whitespace().map(OsString::from);
+        let invocation = args::parse(words, |_| Vec::new()).expect(&line);
+        assert!(matches!(&invocation.command, Command::Static(parsed) if check(limit_of(parsed))), "{line}");
+    }
+
+    fn leaves(command: &clap::Command, path: &str) -> Vec<String> {
+        if !command.has_subcommands() {
+            return vec![path.to_owned()];
+        }
+        let below = |sub: &clap::Command| leaves(sub, &format!("{path} {}", sub.get_name()));
+        command.get_subcommands().flat_map(below).collect()
+    }
+
+    #[test]
+    fn every_command_says_how_it_keeps_to_an_environment() {
+        for (command, arguments) in LIMITED {
+            limit_in(command, arguments, |limit| matches!(limit, Limit::Requests(_)));
+        }
+        for (command, arguments) in PLANNING {
+            limit_in(command, arguments, |limit| limit == Limit::Plan);
+        }
+        let tree = args::command_tree();
+        let own =
+            tree.get_subcommands().filter(|sub| <Static as clap::Subcommand>::has_subcommand(sub.get_name()));
+        let mut unknown: Vec<String> = own.flat_map(|sub| leaves(sub, sub.get_name())).collect();
+        unknown.retain(|leaf| {
+            let is_other = |other: &str| leaf == other || leaf.starts_with(&format!("{other} "));
+            LIMITED.iter().chain(&PLANNING).all(|(command, _)| command != leaf)
+                && !OTHERS.split(", ").any(is_other)
+        });
+        assert!(unknown.is_empty(), "decide in `limit_of` how these use `--environment`: {unknown:?}");
+    }
+
+    #[test]
+    fn a_short_name_is_completed_only_if_one_stack_has_it() {
+        let entries =
+            [("web", "web"), ("web", "conf"), ("web", "both"), ("db", "both")].map(|(stack, label)| {
+                let mut entry = StateEntry::default();
+                entry.stack = stack.to_owned();
+                entry.label = label.to_owned();
+                entry.target = "here".to_owned();
+                entry
+            });
+        for name in ["web", "conf", "conf@here", "conf/aws_vpc.this"] {
+            assert_eq!(stack_of(name, &entries), Some("web"), "{name}");
+        }
+        for name in ["both", "web/web", "prod/conf", "missing"] {
+            assert_eq!(stack_of(name, &entries), None, "{name}");
+        }
+    }
+}
