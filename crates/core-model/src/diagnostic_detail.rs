@@ -10,6 +10,13 @@ use std::sync::Arc;
 pub enum DiagnosticDetail {
     /// A property, a method, a type or a module of Pkl does not exist.
     UnknownName,
+    /// The address of an import, or of an `amends` or `extends` clause, leads to no module.
+    UnknownModule {
+        /// The address as it is written.
+        address: Arc<str>,
+        /// Whether the module gets its name from the address, as in an `import` clause without `as`.
+        is_named_by_address: bool,
+    },
     /// A name does not exist, and others are near it. Writing one of those in its place is the whole correction.
     MisspeltName {
         /// The name as it is written.

@@ -31,6 +31,16 @@ pub struct InstalledSchema {
 }
 
 impl InstalledSchema {
+    /// The names of the installed and built-in plugins, sorted. Not each of them has a schema to depend on.
+    pub fn plugin_names(options: &HostOptions) -> Vec<String> {
+        let found = installed::find(&options.directories).into_iter().flatten();
+        let mut names: Vec<String> = found.map(|plugin| plugin.name).collect();
+        names.extend(options.built_in.plugins.iter().map(|plugin| plugin.name.to_owned()));
+        names.sort();
+        names.dedup();
+        names
+    }
+
     /// The schemas with these names that a project can depend on. No process is started and nothing is evaluated.
     pub fn named(options: &HostOptions, names: &[&str]) -> Vec<Self> {
         let of = |it: Installed, scratch| Self {

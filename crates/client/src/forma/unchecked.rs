@@ -88,6 +88,7 @@ fn is_independent_of_lookups(detail: &DiagnosticDetail) -> bool {
     matches!(
         detail,
         DiagnosticDetail::UnknownName
+            | DiagnosticDetail::UnknownModule { .. }
             | DiagnosticDetail::MisspeltName { .. }
             | DiagnosticDetail::WrongType
             | DiagnosticDetail::DuplicateMember

@@ -165,10 +165,12 @@ pub fn detail_of(error: &DetailedError) -> Option<DiagnosticDetail> {
             DiagnosticDetail::UnexpectedNull
         }
         Detail::WrongType { .. } => DiagnosticDetail::WrongType,
-        Detail::UnknownMember { .. }
-        | Detail::UnknownType { .. }
-        | Detail::UnknownImport { .. }
-        | Detail::UnknownModule { .. } => DiagnosticDetail::UnknownName,
+        Detail::UnknownMember { .. } | Detail::UnknownType { .. } | Detail::UnknownImport { .. } => {
+            DiagnosticDetail::UnknownName
+        }
+        Detail::UnknownModule { .. } | Detail::UnknownDependency { .. } => {
+            unknown_module(error).unwrap_or(DiagnosticDetail::UnknownName)
+        }
         Detail::DuplicateMember { .. } => DiagnosticDetail::DuplicateMember,
         // The first line of the message has all of the constraint only if that is on one line.
         Detail::ViolatedConstraint { source } if !source.contains('\n') => {
@@ -187,6 +189,16 @@ pub fn detail_of(error: &DetailedError) -> Option<DiagnosticDetail> {
         Detail::Refused { .. } => DiagnosticDetail::Refused,
         _ => return None,
     })
+}
+
+/// The detail of an address in the author's files that leads to no module. The error itself has only the resolved URI.
+fn unknown_module(error: &DetailedError) -> Option<DiagnosticDetail> {
+    let place = error.place().filter(|place| !super::sources::is_foreign(&place.uri))?;
+    let code: String = place.text.chars().skip((place.column as usize).saturating_sub(1)).collect();
+    let (address, rest) = code.split_once('"')?.1.split_once('"')?;
+    let is_clause = place.text.trim_start().starts_with("import ");
+    let is_named_by_address = is_clause && !rest.trim_start().starts_with("as ");
+    Some(DiagnosticDetail::UnknownModule { address: address.into(), is_named_by_address })
 }
 
 /// Whether a place is part of another.
