@@ -55,7 +55,7 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
     let planned: Plan = decode(&planned)?;
     error::print_details(&planned.warnings, Severity::Warning, source.as_ref());
     let options = plan::Options { source: source.as_ref(), all_properties: arguments.all_properties };
-    let changed = plan::print(&planned, options);
+    let changed = plan::print_of_resources(&planned, options);
     super::unread::reject_blind_plan(&planned.warnings)?;
     // Scripts for `soat` rely on the result of a plan being only in its output.
     if let Some(exit) = super::refusals::report(&planned.refusals, &std::sync::Arc::default())

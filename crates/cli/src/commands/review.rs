@@ -2,6 +2,7 @@
 
 use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::deploy::{follow, unknown_outcomes};
+use super::forma::applied_outputs;
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
 use crate::context::context;
 use crate::error::CommandError;
@@ -11,8 +12,8 @@ use crate::ui::progress::Next;
 use crate::ui::text::{lines, shell_word};
 use crate::ui::{error, hint, inventory, json, plan, plan_report, review as shown, say, table};
 use formwork_api::view::{FormaResult, decode};
-use formwork_api::{ApprovalRequirement, Client, HttpMethod, Review, SupersededReviews};
-use formwork_core_model::{OperationStatus, Severity, SourceMap};
+use formwork_api::{ApprovalRequirement, Client, HttpMethod, Operation, Review, SupersededReviews};
+use formwork_core_model::{OperationStatus, Severity, SourceMap, StackId};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -393,7 +394,7 @@ pub(super) async fn follow_applied(
         return Ok(exit);
     }
     let apply = operation;
-    let operation = session.client().get_operation(apply).await?.operation;
+    let Operation { operation, formation_id, .. } = session.client().get_operation(apply).await?;
     let mut document = json!(operation);
     let for_machine = (id.output.output_consumer == args::Consumer::Machine).then_some(&mut document);
     if operation.status != OperationStatus::Succeeded
@@ -402,5 +403,17 @@ pub(super) async fn follow_applied(
         return Ok(exit);
     }
     print_output(&id.output, &document, || Ok(()))?;
+    if operation.status == OperationStatus::Succeeded
+        && id.output.output_consumer == args::Consumer::Human
+        && matches!(review.command.as_str(), "apply" | "rollback")
+    {
+        let outputs = if formwork_forma::is_forma_stack(&StackId::from(formation_id.as_str())) {
+            let stacks = review.stacks.iter().cloned().collect();
+            Box::pin(applied_outputs::of_stacks(session, Some(&review.project_id), &stacks)).await
+        } else {
+            Box::pin(applied_outputs::of_formation(session, &formation_id)).await
+        };
+        applied_outputs::print(&outputs, false);
+    }
     Ok(exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref()))
 }

@@ -84,7 +84,8 @@ pub(super) fn listed(resources: &[DriftedResource], values: Values, style: Style
         };
         let (kind, label) =
             (padded(&clean(&resource.resource_type), types), padded(&clean(&resource.logical_id), labels));
-        let id = clean(&resource.physical_resource_id) + &place(resource.place.as_ref());
+        let id =
+            clean(&super::object_id::short(&resource.physical_resource_id)) + &place(resource.place.as_ref());
         let _ = writeln!(text, "  {} {kind}  {label}   {}", symbol.style(tone), id.style(style.quiet));
         if let Some(reason) = &resource.reason {
             let _ = writeln!(text, "      unreadable: {}", clean(reason));

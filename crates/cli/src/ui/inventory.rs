@@ -1,6 +1,6 @@
 //! Resources, stacks, targets and policies, as tables on stdout.
 
-use super::{json, table, text};
+use super::{json, object_id, table, text};
 use crate::ui::style::Styles;
 use formwork_api::view::DriftedResource;
 use formwork_api::{DiscoverAnswer, FormaPolicy, FormaResource, FormaStack, FormaTarget};
@@ -9,8 +9,9 @@ use std::io;
 
 /// Prints a table of resources.
 pub(crate) fn print_resources(found: Vec<FormaResource>) -> io::Result<()> {
-    let row =
-        |it: FormaResource| [it.stack, it.type_name, it.label, it.target, it.native_id.unwrap_or_default()];
+    let row = |it: FormaResource| {
+        [it.stack, it.type_name, it.label, it.target, object_id::short(&it.native_id.unwrap_or_default())]
+    };
     let columns = ["Stack", "Type", "Label", "Target", "NativeID"];
     json::print_text(&table::of(columns, found.into_iter().map(row), "no resources"))
 }

@@ -89,7 +89,9 @@ pub(crate) fn print(notice: Notice<'_>) {
 fn pending_deletes(operation: &str, undoing: &str, deletes: &[RollbackDelete]) -> String {
     let mut lines = vec![format!("operation {operation} was interrupted, and its {undoing} would delete:")];
     for RollbackDelete { stack, type_name, label, native_id } in deletes {
-        let object = native_id.as_ref().map_or("if it was created", |id| id.as_str());
+        let object = native_id
+            .as_ref()
+            .map_or_else(|| "if it was created".to_owned(), |id| super::object_id::short(id.as_str()));
         lines.push(clean(&format!("  - {type_name} {stack}/{label} ({object})")));
     }
     lines.join("\n")

@@ -2,11 +2,12 @@
 
 use super::condensed::{self, Field, Shared};
 use super::excerpt::{self, Extent};
+use super::plan_summary::{self, Coverage, Summary};
 use super::value_diff::{self, Entry, Line};
-use super::{literal, partial_text};
+use super::{literal, object_id, partial_text};
 use crate::error::SourceText;
 use crate::ui::style::Styles;
-use crate::ui::text::columns;
+use crate::ui::text::{columns, listed};
 use formwork_api::view::{self, Plan};
 use formwork_api::{
     CauseKind, InnerChange, PlanDiff, PropertyChange, SettingChange, ShownAction, SourcePlace,
@@ -27,12 +28,14 @@ const LONG_TEXT: usize = 1 << 20;
 const PLACE_COLUMN: usize = 61;
 /// The indentation of everything below a change.
 const INDENT: usize = 6;
+/// The columns for the names of the attributes that are known only after the apply.
+const UNKNOWN_NAMES_WIDTH: usize = 60;
 
 /// The action of a change in a module that runs one of its provider's actions.
-const INVOKE: &str = "invoke";
+pub(super) const INVOKE: &str = "invoke";
 
 /// Each action with its symbol and its words in the summary.
-static ACTIONS: [(ShownAction, &str, &str); 10] = [
+pub(super) static ACTIONS: [(ShownAction, &str, &str); 10] = [
     (ShownAction::Create, "+", "to create"),
     (ShownAction::Adopt, "«", "to adopt"),
     (ShownAction::Update, "~", "to update"),
@@ -54,16 +57,47 @@ pub(crate) struct Options<'a> {
     pub(crate) all_properties: bool,
 }
 
-/// Prints a plan and returns whether it changes anything.
-pub(crate) fn print(planned: &Plan, options: Options<'_>) -> bool {
+/// Prints a plan with its summary.
+pub(crate) fn print(planned: &Plan, options: Options<'_>) {
+    print_changes(planned, options);
+    print_summary(planned);
+}
+
+/// Prints a plan that has not compared the outputs, with its summary. Returns whether it changes anything.
+pub(crate) fn print_of_resources(planned: &Plan, options: Options<'_>) -> bool {
+    let changed = print_in_parts(planned, options, Coverage::Resources);
+    print_summary(planned);
+    changed
+}
+
+/// Prints a plan without its summary, and returns whether it changes anything.
+pub(crate) fn print_changes(planned: &Plan, options: Options<'_>) -> bool {
+    print_in_parts(planned, options, Coverage::Everything)
+}
+
+/// Prints the counts of a plan, and names the objects that it deletes or replaces.
+pub(crate) fn print_summary(planned: &Plan) {
+    super::write(format_args!("{}", Summary::of(planned).closing(Styles::new())));
+}
+
+fn print_in_parts(planned: &Plan, options: Options<'_>, coverage: Coverage) -> bool {
     let write_if_long = |text: &mut String| {
         if text.len() > LONG_TEXT {
             super::write(format_args!("{}", std::mem::take(text)));
         }
     };
-    let (text, changed) = render_in_parts(planned, options, Styles::new(), write_if_long);
+    let (text, changed) = render_in_parts(planned, options, coverage, Styles::new(), write_if_long);
     super::write(format_args!("{text}"));
     changed
+}
+
+/// The action that a change is listed under. An overwrite needs no symbol, since its properties follow its title.
+pub(super) fn listed_action(change: &view::Change) -> ShownAction {
+    match &change.effect.shown_action {
+        ShownAction::Overwrite => ShownAction::Adopt,
+        ShownAction::Record => ShownAction::NoOp,
+        action => action.clone(),
+    }
 }
 
 /// Prints the notes on targets that count as unchanged, such as one that was applied from another checkout.
@@ -99,18 +133,12 @@ impl Change<'_> {
         Some(Brief { causes, fields: condensed::fields(&properties, INDENT), summary })
     }
 
-    /// The action that it is listed under. An overwrite needs no symbol, since its properties follow its title.
     fn action(&self) -> ShownAction {
-        match &self.0.effect.shown_action {
-            ShownAction::Overwrite => ShownAction::Adopt,
-            ShownAction::Record => ShownAction::NoOp,
-            action => action.clone(),
-        }
+        listed_action(self.0)
     }
 
-    /// Its stack; targets are in none.
     fn stack(&self) -> Option<&str> {
-        self.0.stack.as_deref().filter(|stack| *stack != TARGET_STACK)
+        plan_summary::stack_of(self.0)
     }
 
     /// Where a move comes from, in words.
@@ -165,45 +193,39 @@ impl Change<'_> {
             _ => false,
         };
         let links = self.0.cause.iter().zip(&self.0.cause_kinds);
-        links.filter(|(_, kind)| !is_shown(**kind)).map(|(link, _)| link.text.as_str()).collect()
+        let causes = links.filter(|(_, kind)| !is_shown(**kind)).map(|(link, _)| link.text.as_str());
+        // In a destroy every step has one of these causes. They are a part of the plan's hash, and have no kind of their own.
+        let obvious = [format!("`{}` is destroyed", self.0.logical_id), "the stack is deleted".to_owned()];
+        causes.filter(|cause| !obvious.iter().any(|text| text == cause)).collect()
     }
 }
 
-/// The plan as text, and whether it changes anything. Unchanged resources are counted, not listed.
+/// The plan as text without its summary, and whether it changes anything. Unchanged resources are counted, not listed.
 pub(super) fn render(planned: &Plan, options: Options<'_>, style: Styles) -> (String, bool) {
-    render_in_parts(planned, options, style, |_| {})
+    render_in_parts(planned, options, Coverage::Everything, style, |_| {})
 }
 
 /// Like [`render`], but `drain` may take the text so far after each change.
 fn render_in_parts(
     planned: &Plan,
     options: Options<'_>,
+    coverage: Coverage,
     style: Styles,
     drain: impl Fn(&mut String),
 ) -> (String, bool) {
     let all: Vec<Change<'_>> = planned.changes.iter().map(Change).collect();
-    let settings = &planned.settings;
+    let summary = Summary::of(planned);
     let shown: Vec<&Change<'_>> = all.iter().filter(|change| change.action() != ShownAction::NoOp).collect();
-    // One stack is named in the heading, several at each change.
-    let stacks: BTreeSet<&str> = shown
-        .iter()
-        .filter_map(|it| it.stack())
-        .chain(settings.iter().filter_map(|it| it.stack.as_deref()))
-        .collect();
-    let heading = match stacks.first() {
-        Some(stack) if stacks.len() == 1 => format!("Plan for stack {}", clean(stack)),
-        _ => "Plan".to_owned(),
-    };
     let creates = shown.iter().filter(|change| change.action() == ShownAction::Create).count();
     let resources = all.iter().filter(|change| change.0.stack.as_deref() != Some(TARGET_STACK));
     let targets: BTreeSet<&String> = resources
         .flat_map(|change| change.0.details.target.iter().chain(&change.0.details.new_target))
         .collect();
     let mut page = Page {
-        text: format!("{}   {}\n", heading.style(style.strong), summary(&all, settings.len())),
+        text: summary.heading(coverage, style),
         source: options.source,
         style,
-        names_stacks: stacks.len() > 1,
+        names_stacks: summary.stacks.len() > 1,
         names_targets: targets.len() > 1,
         lists_creates: options.all_properties || creates <= MAX_DETAILED_CREATES,
         extent: if options.all_properties { Extent::Whole } else { Extent::Excerpt },
@@ -224,7 +246,7 @@ fn render_in_parts(
         page.text.push_str(&shared.legend());
         page.is_spaced = true;
     }
-    for setting in settings {
+    for setting in &summary.settings {
         page.setting(setting);
     }
     let mut text = page.text
@@ -243,7 +265,7 @@ fn render_in_parts(
     if let Some(checks) = rule_checks(planned) {
         let _ = writeln!(text, "\n{checks}");
     }
-    if planned.restores && (!shown.is_empty() || !settings.is_empty()) {
+    if planned.restores && summary.changes_anything() {
         text.push_str("\nIf a step fails, the apply is undone (--on-failure restore).\n");
     }
     if let Some(hash) = &planned.plan_hash {
@@ -252,7 +274,7 @@ fn render_in_parts(
     for denied in &planned.unauthorized_actions {
         let _ = writeln!(text, "not permitted: {} ({})", clean(&denied.logical_id), clean(&denied.action));
     }
-    (text, !shown.is_empty() || !settings.is_empty())
+    (text, summary.changes_anything())
 }
 
 /// The name that `--force` takes for each entry of a plan's drift: its label, or its address if another resource of the
@@ -295,33 +317,6 @@ pub(super) fn rule_checks(planned: &Plan) -> Option<String> {
     let checks = planned.rule_checks?;
     let counted = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
     Some(format!("{} checked {}.", counted(checks.rules, "rule"), counted(checks.changes, "change")))
-}
-
-/// The counts of a plan's first line.
-pub(super) fn counts(planned: &Plan) -> String {
-    summary(&planned.changes.iter().map(Change).collect::<Vec<_>>(), planned.settings.len())
-}
-
-fn summary(changes: &[Change<'_>], settings: usize) -> String {
-    let mut parts = Vec::new();
-    for (action, _, words) in &ACTIONS {
-        if *action == ShownAction::NoOp && settings > 0 {
-            parts.push(format!("{settings} setting{} to change", if settings == 1 { "" } else { "s" }));
-        }
-        let count = changes.iter().filter(|change| change.action() == *action).count();
-        parts.extend((count > 0).then(|| format!("{count} {words}")));
-    }
-    let inner = ACTIONS.iter().filter_map(|(action, _, words)| {
-        let all = changes.iter().flat_map(|change| &change.0.details.inner_changes);
-        let count = all.filter(|inner| inner.action == action.as_str()).count();
-        (count > 0).then(|| format!("{count} {words}"))
-    });
-    let mut inner: Vec<String> = inner.collect();
-    let all_inner = changes.iter().flat_map(|change| &change.0.details.inner_changes);
-    let invoked = all_inner.filter(|inner| inner.action == INVOKE).count();
-    inner.extend((invoked > 0).then(|| format!("{invoked} to invoke")));
-    parts.extend((!inner.is_empty()).then(|| format!("in modules: {}", inner.join(", "))));
-    if parts.is_empty() { "nothing to do".to_owned() } else { parts.join(" · ") }
 }
 
 /// The text of a plan while it is written.
@@ -369,7 +364,7 @@ impl Page<'_> {
             && *id != change.0.logical_id
             && details.inner_changes.is_empty()
         {
-            let _ = write!(text, "   id {id}");
+            let _ = write!(text, "   id {}", object_id::short(id));
         }
         text
     }
@@ -411,7 +406,8 @@ impl Page<'_> {
         let length = self.text.len();
         if matches!(action, ShownAction::ReplaceCleanup | ShownAction::ReplaceRetained) {
             // The label refers to the replacement, so the old object is identified by its id.
-            self.note(change.0.physical_resource_id.as_deref().unwrap_or_default(), self.style.quiet);
+            let id = object_id::short(change.0.physical_resource_id.as_deref().unwrap_or_default());
+            self.note(&id, self.style.quiet);
         }
         let mut properties = Vec::new();
         if action != ShownAction::Create || self.lists_creates {
@@ -499,7 +495,7 @@ impl Page<'_> {
             ACTIONS.iter().find(|(known, ..)| known == action).map_or(other, |(_, symbol, _)| *symbol);
         let tone = match symbol {
             "+" => self.style.done,
-            "-" => self.style.error,
+            "-" | "±" => self.style.error,
             _ => self.style.warning,
         };
         if self.is_spaced {
@@ -515,6 +511,14 @@ impl Page<'_> {
     }
 
     fn properties(&mut self, properties: &[(String, &PropertyChange)], is_new: bool) {
+        let unknown: Vec<&str> = properties
+            .iter()
+            .filter(|(_, property)| is_computed(property))
+            .map(|(name, _)| name.as_str())
+            .collect();
+        let shares_line = unknown.len() > 1;
+        let properties: Vec<_> =
+            properties.iter().filter(|(_, property)| !(shares_line && is_computed(property))).collect();
         let width = value_diff::name_width(properties.iter().map(|(name, _)| name.as_str()));
         for (name, property) in properties {
             let before = property.before.as_ref();
@@ -536,6 +540,13 @@ impl Page<'_> {
                 let _ = writeln!(self.text, "{}", text.style(tone.style(self.style)));
             }
         }
+        if shares_line {
+            let names = match self.extent {
+                Extent::Whole => unknown.join(", "),
+                Extent::Excerpt => listed(&unknown, UNKNOWN_NAMES_WIDTH),
+            };
+            self.note(&format!("{names}  (known after apply)"), Style::new());
+        }
     }
 
     /// A source location with the padding that aligns it after `used` columns.
@@ -547,6 +558,17 @@ impl Page<'_> {
         let padding = PLACE_COLUMN.saturating_sub(used).max(3);
         format!("{:padding$}{}:{}", "", clean(file), place.line)
     }
+}
+
+/// Whether all that can be said of a property is that the apply will give it a value.
+fn is_computed(property: &PropertyChange) -> bool {
+    let is_bare = |after: &Value| {
+        after.as_object().is_some_and(|members| members.len() == 1)
+            && after[PropertyChange::UNKNOWN].as_array().is_some_and(Vec::is_empty)
+    };
+    property.before.is_none()
+        && property.forces_replacement.is_empty()
+        && property.after.as_ref().is_some_and(is_bare)
 }
 
 fn forces_replacement(property: &PropertyChange) -> String {
@@ -664,6 +686,32 @@ mod tests {
             ]},
         ]});
         insta::assert_snapshot!(text(&planned, Options::default()));
+    }
+
+    #[test]
+    fn the_attributes_that_are_known_after_the_apply_share_a_line() {
+        let plan = |outputs: Vec<String>, all_properties| {
+            let create = json!({"logical_id": "a", "resource_type": "t", "action": "create", "outputs": outputs, "properties": [
+                {"name": "vpc", "after": {"$unknown": ["s/net.id"]}},
+            ]});
+            text(&json!({ "changes": [create] }), Options { source: None, all_properties })
+        };
+        let short = plan(vec!["arn".to_owned(), "id".to_owned()], false);
+        assert!(
+            short.ends_with("vpc  (known after apply: s/net.id)\n      arn, id  (known after apply)\n"),
+            "{short}"
+        );
+        let many: Vec<String> = (10..40).map(|at| format!("name{at}")).collect();
+        assert!(plan(many.clone(), false).ends_with("name16 and 23 more  (known after apply)\n"));
+        assert!(plan(many, true).ends_with("name38, name39  (known after apply)\n"));
+    }
+
+    #[test]
+    fn a_replacement_has_the_colour_of_a_delete() {
+        let planned = json!({ "changes": [{"logical_id": "a", "resource_type": "t", "action": "replace"}] });
+        let style = Styles::new();
+        let (text, _) = render(&view::decode(&planned).expect("a plan"), Options::default(), style);
+        assert!(text.contains(&"±".style(style.error).to_string()), "{text:?}");
     }
 
     #[test]

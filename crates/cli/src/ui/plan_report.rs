@@ -1,5 +1,6 @@
 //! A plan on stdout, as text or as a comment for a pull request.
 
+use super::plan_summary::Summary;
 use super::style::Styles;
 use super::{json, plan};
 use crate::args::PlanFormat;
@@ -7,12 +8,15 @@ use anstream::adapter::strip_str;
 use formwork_api::Detail;
 use formwork_api::view::FormaResult;
 use formwork_diagnostics::clean;
+use owo_colors::Style;
 use std::fmt::Write as _;
 use std::io;
 
 /// The maximum sizes of the plan in a comment and of its warnings. GitHub rejects more than 65,536 characters in all.
 const PLAN_BYTES: usize = 54_000;
 const WARNING_BYTES: usize = 10_000;
+/// The part of the plan's size that its summary may take.
+const SUMMARY_BYTES: usize = 4_000;
 
 /// Prints a plan and returns whether it changes anything.
 ///
@@ -25,21 +29,31 @@ pub(crate) fn print(
 ) -> io::Result<bool> {
     let (text, changed) = plan::render(&planned.plan, options, Styles::new());
     let is_coloured = anstream::AutoStream::choice(&io::stdout()) != anstream::ColorChoice::Never;
+    let summary = Summary::of(&planned.plan);
     json::print_text(&match format {
-        PlanFormat::Text if is_coloured => text,
-        PlanFormat::Text => strip_str(&text).to_string(),
-        PlanFormat::Markdown => markdown(planned, &strip_str(&text).to_string()),
+        PlanFormat::Text if is_coloured => text + &summary.closing(Styles::new()),
+        PlanFormat::Text => strip_str(&(text + &summary.closing(Styles::new()))).to_string(),
+        PlanFormat::Markdown => markdown(planned, &summary, &strip_str(&text).to_string()),
     })?;
     Ok(changed)
 }
 
 /// The comment. Everything that a user or a provider wrote is inside a code block, where Markdown, HTML and mentions
 /// have no effect; outside there are only fixed words and counts.
-fn markdown(planned: &FormaResult, text: &str) -> String {
-    let mut comment = format!("<!-- formwork-plan -->\n### Formwork plan: {}\n", plan::counts(&planned.plan));
+fn markdown(planned: &FormaResult, summary: &Summary<'_>, text: &str) -> String {
+    let counts = if summary.is_empty() { "No changes".to_owned() } else { summary.counts(Style::new()) };
+    let mut comment = format!("<!-- formwork-plan -->\n### Formwork plan: {counts}\n");
+    // A comment is read from the top, and a long one is cut, so the objects at risk come first.
+    let risks: Vec<String> = (summary.risk_lines().iter())
+        .map(|line| format!("{} {}", if line.deletes { '-' } else { '!' }, line.text))
+        .collect();
+    if !risks.is_empty() {
+        comment += &code_block("diff", &risks.iter().map(String::as_str).collect::<Vec<_>>(), SUMMARY_BYTES);
+    }
     // With its symbol in the first column, a create is green and a delete is red.
     let lines: Vec<&str> = text.lines().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
-    comment += &code_block("diff", &lines, PLAN_BYTES);
+    let room = PLAN_BYTES.saturating_sub(comment.len());
+    comment += &code_block("diff", &lines, room);
     // A long text is cut before this line.
     if let Some(checks) = plan::rule_checks(&planned.plan).filter(|line| !comment.contains(line.as_str())) {
         let _ = writeln!(comment, "\n{checks}");

@@ -42,6 +42,18 @@ pub(crate) fn fitted(text: &str, most: usize) -> String {
     cut
 }
 
+/// Lists as many names as fit in `most` columns, at least one, and counts the others.
+pub(crate) fn listed(names: &[&str], most: usize) -> String {
+    let mut used = 0;
+    let fitting = names.iter().take_while(|name| {
+        used += columns(name) + 2;
+        used <= most + 2
+    });
+    let (shown, others) = names.split_at(fitting.count().max(1).min(names.len()));
+    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    shown.join(", ") + &more
+}
+
 /// Escapes the characters in JSON text that a terminal would act on; JSON itself escapes only those below U+0020. JSON
 /// is ASCII outside its strings, so each such character is inside one, where an escape is valid.
 pub(crate) fn json(text: String) -> String {
@@ -82,6 +94,14 @@ mod tests {
         assert_eq!(fitted("日本語", 5), "日本…");
         assert_eq!(fitted("日本語", 4), "日…");
         assert_eq!(fitted("abc", 0), "");
+    }
+
+    #[test]
+    fn a_list_counts_the_names_that_do_not_fit() {
+        assert_eq!(listed(&["ab", "cd", "ef"], 10), "ab, cd, ef");
+        assert_eq!(listed(&["ab", "cd", "ef"], 9), "ab, cd and 1 more");
+        assert_eq!(listed(&["ab", "cd"], 0), "ab and 1 more");
+        assert_eq!(listed(&[], 9), "");
     }
 
     #[test]

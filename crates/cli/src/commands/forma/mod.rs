@@ -1,5 +1,6 @@
 //! The commands on formae: apply, destroy, eval, graph, inventory.
 
+pub(super) mod applied_outputs;
 mod extract;
 mod inventory;
 pub(super) mod lookups;

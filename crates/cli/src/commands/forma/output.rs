@@ -6,9 +6,9 @@ use crate::commands::environment_stacks;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::{json, literal, notice, say, text, value_diff};
+use crate::ui::{json, notice, outputs, say, text};
 use formwork_api::view::{FormationOutputs, decode};
-use formwork_api::{HttpMethod, Page, PropertyChange, StackOutputs};
+use formwork_api::{HttpMethod, Page, StackOutputs};
 use formwork_client::project::id::Source;
 use formwork_diagnostics::clean;
 use serde_json::Value;
@@ -66,24 +66,6 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
     Ok(Exit::Done)
 }
 
-/// Warns of each output without a value in the stacks of a source. It says nothing if the outputs cannot be read.
-pub(super) async fn warn_of_unavailable(session: &Session, project: Option<&str>, source: &Source) {
-    let query = Vec::from_iter(project.map(|id| ("project_id", id)));
-    let answer = send_request(session, HttpMethod::Get, "/outputs", &query, None, &Arc::default()).await;
-    let stacks: Vec<StackOutputs> = answer.ok().and_then(|it| decode(&it).ok()).unwrap_or_default();
-    let context = crate::context::context();
-    let environment = context.environment();
-    let is_own = |it: &&StackOutputs| {
-        (source.project.is_none() || it.source_project == source.project)
-            && environment.is_none_or(|own| it.source_environment.as_deref().is_none_or(|name| name == own))
-    };
-    for stack in stacks.iter().filter(is_own) {
-        for name in &stack.unavailable {
-            say(format_args!("warning: {} (stack `{}`)", unavailable(name), clean(&stack.stack)));
-        }
-    }
-}
-
 /// Fetches the value of one secret output, or of all.
 async fn reveal(
     session: &Session,
@@ -109,17 +91,7 @@ fn all(stack: &StackOutputs, arguments: &ShowOutput) -> Result<Exit, CommandErro
         if names(stack).next().is_none() {
             say(format_args!("no outputs; declare them in `outputs {{ }}` and apply"));
         }
-        let names: Vec<String> =
-            stack.outputs.keys().chain(&stack.secret).map(|name| literal::name(name)).collect();
-        let width = value_diff::name_width(names.iter().map(String::as_str));
-        let lines = names.iter().zip(stack.outputs.values()).flat_map(|(name, value)| {
-            let value = PropertyChange::plain(name, None, Some(value)).after.unwrap_or_default();
-            value_diff::created(name, &value, 0, width)
-        });
-        let masks = names[stack.outputs.len()..].iter().map(|name| format!("{name:width$}  (secret)"));
-        json::print_text(
-            &lines.map(|line| line.text).chain(masks).map(|line| line + "\n").collect::<String>(),
-        )
+        json::print_text(&outputs::render(stack))
     })?;
     Ok(Exit::Done)
 }
@@ -129,7 +101,7 @@ fn names(stack: &StackOutputs) -> impl Iterator<Item = &String> {
     stack.outputs.keys().chain(&stack.secret).chain(&stack.unavailable)
 }
 
-fn unavailable(name: &str) -> String {
+pub(super) fn unavailable(name: &str) -> String {
     format!(
         "the output `{}` has no value: it refers to something that does not exist, or an operation in it fails. If it \
          refers to a secret, add `.opaque` to the reference",
@@ -168,6 +140,14 @@ fn choose(
     Ok(stacks.pop())
 }
 
+/// The outputs of a formation, in the form of a stack's.
+pub(super) fn of_formation(formation: FormationOutputs) -> StackOutputs {
+    let mut stack = StackOutputs::default();
+    stack.stack = formation.name;
+    stack.outputs = formation.outputs.unwrap_or_default();
+    stack
+}
+
 /// The outputs of the project's formations.
 async fn formations(session: &Session, project: Option<&str>) -> Result<Vec<StackOutputs>, CommandError> {
     let project = crate::commands::stacks::named_tenant(session, project).await?;
@@ -185,11 +165,7 @@ async fn formations(session: &Session, project: Option<&str>) -> Result<Vec<Stac
         };
         let page: Page<FormationOutputs> = decode(&page)?;
         let is_empty = page.data.is_empty();
-        for formation in page.data {
-            let mut outputs = StackOutputs::default();
-            (outputs.stack, outputs.outputs) = (formation.name, formation.outputs.unwrap_or_default());
-            all.push(outputs);
-        }
+        all.extend(page.data.into_iter().map(of_formation));
         if is_empty || all.len() as u64 >= page.total {
             return Ok(all);
         }

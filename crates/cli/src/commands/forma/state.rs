@@ -228,7 +228,7 @@ fn format_table(entries: Vec<StateEntry>) -> String {
             it.type_name,
             it.label,
             it.target,
-            it.id.unwrap_or_default(),
+            crate::ui::object_id::short(&it.id.unwrap_or_default()),
             it.status,
             it.deletion_policy,
         ]

@@ -382,9 +382,10 @@ impl FormationChange {
         )
     }
 
-    /// Whether it deploys a template to a formation that exists.
-    pub(super) fn is_update(&self) -> bool {
-        matches!(&self.action, Action::Deploy(deploy) if deploy.existing.is_some())
+    /// The id of the formation that it deploys a template to, if that exists.
+    pub(super) fn updated_id(&self) -> Option<&str> {
+        let Action::Deploy(deploy) = &self.action else { return None };
+        deploy.existing.as_ref().map(|formation| formation.id.as_str())
     }
 
     /// The change as the body of a review.

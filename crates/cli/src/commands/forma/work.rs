@@ -3,7 +3,7 @@
 use super::options::RequestOptions;
 use super::parked::Parked;
 use super::template::FormationChange;
-use super::{output, plan_file, plan_scope, selection};
+use super::{applied_outputs, plan_file, plan_scope, selection};
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::deploy::{follow, unknown_outcomes};
@@ -20,10 +20,11 @@ use crate::ui::progress::Next;
 use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::{error, inventory as shown, plan, plan_report, say};
 use formwork_api::view::{FormaResult, decode};
-use formwork_api::{ErrorDetail, FormaCommand, ShownAction};
+use formwork_api::{ErrorDetail, FormaCommand, Operation, ShownAction};
 
 use formwork_core_model::{ErrorCode, OperationStatus, Severity, SourceMap, WireCode};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -79,6 +80,13 @@ impl StateEdit {
             Self::Rotate(body) => serde_json::json!({ "rotation": body }),
         }
     }
+}
+
+/// The response to a request that was not only planned.
+struct Begun {
+    response: Value,
+    /// The stacks whose outputs the command may end with.
+    stacks: BTreeSet<String>,
 }
 
 /// The options for planning, confirming and running one request.
@@ -187,28 +195,38 @@ impl Work<'_> {
             change.reject_drift(&planned)?;
         }
         if skips_deploy {
-            say(format_args!("{}: nothing changes, so nothing was deployed", self.verb));
-            if self.is_machine() {
-                print(&response, self.output.output_schema)?;
-            }
-            return Ok(Exit::Done);
+            return self.report_undeployed(session, &response).await;
         }
         if !self.yes && matches!(self.route, Route::Commands) && changes_only_descriptions(&planned) {
             // Scripts of the first release do this, and no object is at stake.
             crate::ui::notice::warn(
                 "only a description changes, so it is stored without confirmation; any other change needs `--yes`",
             );
-        } else if changed && !self.ask_confirmation()? {
+        } else if changed && !self.ask_confirmation(&planned, refused.is_some())? {
             say(format_args!("{}: nothing was done", self.verb));
             return Ok(Exit::Failed);
         }
+        let stacks = applied_outputs::stacks_of(&request, &planned);
         // The hash makes the server reject any plan but the one that was shown.
         request.simulate = false;
         request.plan_hash = planned.plan.plan_hash;
         // The plan may be large, so free it before the operation runs.
         drop((planned.plan.changes, response));
-        let begun = self.submit(session, &request, parked, &drawn).await?;
-        self.finish(session, &request, begun).await
+        let response = self.submit(session, &request, parked, &drawn).await?;
+        self.finish(session, &request, Begun { response, stacks }).await
+    }
+
+    /// Ends the apply of a template that needs no deploy.
+    async fn report_undeployed(&self, session: &Session, response: &Value) -> Result<Exit, CommandError> {
+        say(format_args!("{}: nothing changes, so nothing was deployed", self.verb));
+        if self.is_machine() {
+            print(response, self.output.output_schema)?;
+        } else if let Route::Formation(change) = &self.route
+            && let Some(id) = change.updated_id()
+        {
+            applied_outputs::print(&Box::pin(applied_outputs::of_formation(session, id)).await, false);
+        }
+        Ok(Exit::Done)
     }
 
     /// Writes a plan to its file, and says how to apply it.
@@ -230,7 +248,7 @@ impl Work<'_> {
     /// operation, and `--submit` finds nothing to review.
     fn is_needless_guarded_deploy(&self, planned: &FormaResult) -> bool {
         let decisions = self.options.decisions;
-        matches!(&self.route, Route::Formation(change) if change.is_update())
+        matches!(&self.route, Route::Formation(change) if change.updated_id().is_some())
             && needs_approval(planned)
             && planned.plan.refusals.is_empty()
             && decisions.adopt.is_empty()
@@ -333,16 +351,21 @@ impl Work<'_> {
         request: &mut FormaCommand,
         parked: Option<&Parked>,
         drawn: &Arc<SourceMap>,
-    ) -> Result<Option<Value>, CommandError> {
+    ) -> Result<Option<Begun>, CommandError> {
         request.simulate = false;
-        let mut answer = self.submit(session, request, parked, drawn).await;
+        let answer = self.submit(session, request, parked, drawn).await;
         request.simulate = true;
-        if let Ok(begun) = &mut answer {
-            self.show(request, &self.result_of(begun)?, drawn)?;
-        }
-        let refusal = match &answer {
-            Err(CommandError::Refused { error, .. }) if error.status < 500 => &error.body,
-            _ => return answer.map(Some),
+        let failure = match answer {
+            Ok(mut response) => {
+                let planned = self.result_of(&mut response)?;
+                self.show(request, &planned, drawn)?;
+                return Ok(Some(Begun { response, stacks: applied_outputs::stacks_of(request, &planned) }));
+            }
+            Err(failure) => failure,
+        };
+        let refusal = match &failure {
+            CommandError::Refused { error, .. } if error.status < 500 => &error.body,
+            _ => return Err(failure),
         };
         if refusal.known_meta().unknown_fields.is_some() {
             return Ok(None);
@@ -354,7 +377,7 @@ impl Work<'_> {
         if refusal.code != WireCode::ValidationFailed.as_str() || has_decisions {
             self.show(request, &decode(&self.submit(session, request, parked, drawn).await?)?, drawn)?;
         }
-        answer.map(Some)
+        Err(failure)
     }
 
     /// Decodes a response. Its changes may be large, so they are moved out of it unless machine output needs them.
@@ -385,10 +408,13 @@ impl Work<'_> {
         }
         let changed = match self.output.plan_format {
             Some(format) => plan_report::print(planned, self.shown, format)?,
-            None => plan::print(&planned.plan, self.shown),
+            None => plan::print_changes(&planned.plan, self.shown),
         };
         plan::print_target_notes(&planned.plan);
         shown::print_drift(&planned.drift);
+        if self.output.plan_format.is_none() {
+            plan::print_summary(&planned.plan);
+        }
         if self.simulate && self.verb == "rollback" && selection::is_stopped_by_drift(request, planned) {
             let names = plan::drift_names(planned);
             let labels: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -418,12 +444,12 @@ impl Work<'_> {
         &self,
         session: &Session,
         request: &FormaCommand,
-        begun: Value,
+        Begun { response: begun, stacks }: Begun,
     ) -> Result<Exit, CommandError> {
         let machine = self.is_machine();
         let Some(operation) = &begun["command_id"].as_str().map(str::to_owned) else {
             decode::<FormaResult>(&begun)?;
-            self.check_outputs(session, request).await;
+            self.print_outputs(session, request, &stacks, None).await;
             if machine {
                 print(&begun, self.output.output_schema)?;
             }
@@ -437,7 +463,7 @@ impl Work<'_> {
             crate::commands::command::print_detailed(session, operation).await?;
         }
         let id = operation;
-        let operation = session.client().get_operation(id).await?.operation;
+        let Operation { operation, formation_id, .. } = session.client().get_operation(id).await?;
         let mut document =
             if machine { serde_json::to_value(&operation).unwrap_or_default() } else { Value::Null };
         if operation.status != OperationStatus::Succeeded
@@ -450,25 +476,34 @@ impl Work<'_> {
             print(&document, self.output.output_schema)?;
         }
         if operation.status == OperationStatus::Succeeded {
-            self.check_outputs(session, request).await;
+            self.print_outputs(session, request, &stacks, Some(&formation_id)).await;
         }
         Ok(exit_code(session, operation.status == OperationStatus::Succeeded, operation.error.as_ref()))
     }
 
-    /// Warns of the outputs that an apply leaves without a value.
-    async fn check_outputs(&self, session: &Session, request: &FormaCommand) {
-        let has_outputs = |it: &Value| it["Outputs"].as_object().is_some_and(|outputs| !outputs.is_empty());
-        let may_have_outputs = request.forma.as_ref().map_or(request.plan.is_some(), |forma| {
-            has_outputs(forma) || forma["Stacks"].as_array().is_some_and(|it| it.iter().any(has_outputs))
-        });
-        if self.verb == "apply" && may_have_outputs {
-            Box::pin(output::warn_of_unavailable(
-                session,
-                request.project_id.as_deref(),
-                &self.options.source,
-            ))
-            .await;
+    /// Ends an apply or a rollback with the outputs of its stacks, or for a template with those of its formation.
+    async fn print_outputs(
+        &self,
+        session: &Session,
+        request: &FormaCommand,
+        stacks: &BTreeSet<String>,
+        formation_id: Option<&str>,
+    ) {
+        if !matches!(self.verb, "apply" | "rollback") {
+            return;
         }
+        let project = match &self.route {
+            Route::State(StateEdit::RollBack(rollback)) => rollback.project_id.as_deref(),
+            _ => request.project_id.as_deref(),
+        };
+        let outputs = match (&self.route, formation_id) {
+            (Route::Formation(_), Some(id)) if !self.is_machine() => {
+                Box::pin(applied_outputs::of_formation(session, id)).await
+            }
+            (Route::Formation(_), _) => Vec::new(),
+            _ => Box::pin(applied_outputs::of_stacks(session, project, stacks)).await,
+        };
+        applied_outputs::print(&outputs, self.is_machine());
     }
 
     /// Sends the request, and again after each wait for a lock that it needs. A plan that was shown or saved is named by
@@ -551,8 +586,12 @@ impl Work<'_> {
         self.again.as_deref().map_or(Next::Same, next)
     }
 
-    /// Asks for confirmation, unless `--yes` was passed.
-    fn ask_confirmation(&self) -> Result<bool, CommandError> {
+    /// Asks for confirmation, unless `--yes` was passed. The plan's summary is the last thing before the question.
+    fn ask_confirmation(
+        &self,
+        planned: &FormaResult,
+        has_printed_errors: bool,
+    ) -> Result<bool, CommandError> {
         if self.yes {
             return Ok(true);
         }
@@ -561,6 +600,9 @@ impl Work<'_> {
                 "cannot ask for confirmation: not a terminal. Pass `--yes` to run `{}`, or `--dry-run` to see the plan",
                 self.verb
             )));
+        }
+        if has_printed_errors || self.is_machine() {
+            plan::print_summary(&planned.plan);
         }
         // A description that the forma's author marked for confirmation gets its own prompt.
         let confirms = self.confirm.is_some_and(|description| description.confirm);

@@ -7,7 +7,7 @@ mod unknown_outcome;
 
 use crate::args;
 use crate::ui::style::Styles;
-use crate::ui::text;
+use crate::ui::{object_id, text};
 use bar::Bar;
 use formwork_api::{OperationEnd, OperationEvent, PlannedStep, WaitingFor};
 use formwork_core_model::{EventAction, EventStatus, OperationStatus};
@@ -241,7 +241,7 @@ impl Progress {
                     EventAction::Decide => {}
                     _ => self.counts.done += 1,
                 }
-                let id = clean(event.physical_resource_id.as_deref().unwrap_or_default());
+                let id = clean(&object_id::short(event.physical_resource_id.as_deref().unwrap_or_default()));
                 let shared =
                     event.note.as_deref().filter(|note| note.starts_with(formwork_core_model::Event::SHARED));
                 let why = shared.map(|note| format!("  {}", clean(note))).unwrap_or_default();

@@ -1,0 +1,401 @@
+//! The first line of a plan, and its last ones, which repeat the counts and name the objects that are at risk.
+
+use super::plan::{ACTIONS, INVOKE, listed_action};
+use super::style::Styles;
+use super::text::{self, fitted};
+use formwork_api::view::{Change, Plan};
+use formwork_api::{SettingChange, ShownAction};
+use formwork_core_model::{ErrorCode, TARGET_STACK};
+use formwork_diagnostics::clean;
+use indexmap::IndexMap;
+use owo_colors::{OwoColorize as _, Style};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+/// The most lines that name objects. With the counts and the question, they fit a terminal of 24 rows.
+const MAX_RISK_LINES: usize = 16;
+/// The columns for the labels of one type, and for a plugin's warnings.
+const DETAIL_WIDTH: usize = 60;
+
+/// The parts of a stack that a plan has compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Coverage {
+    Everything,
+    /// Only its resources, so its outputs may change although the plan is empty.
+    Resources,
+}
+
+/// The way in which a change puts an object at risk, in the order of the summary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Risk {
+    Replace,
+    Delete,
+    /// An adoption changes the object.
+    Overwrite,
+    /// The object stays, but the state loses its record and any generated secret.
+    Forget,
+    /// The object is changed in place, and its plugin warns of that, as when a column is dropped.
+    Warning,
+}
+
+impl Risk {
+    fn of(action: &ShownAction) -> Option<Self> {
+        match action {
+            ShownAction::Replace => Some(Self::Replace),
+            ShownAction::Delete | ShownAction::ReplaceCleanup => Some(Self::Delete),
+            ShownAction::Overwrite => Some(Self::Overwrite),
+            ShownAction::Forget | ShownAction::ReplaceRetained => Some(Self::Forget),
+            _ => None,
+        }
+    }
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Replace => "replace",
+            Self::Delete => "delete",
+            Self::Overwrite => "overwrite",
+            Self::Forget => "forget",
+            Self::Warning => "warning",
+        }
+    }
+
+    fn deletes(self) -> bool {
+        matches!(self, Self::Replace | Self::Delete)
+    }
+}
+
+/// An object that a plan puts at risk.
+struct Endangered<'a> {
+    type_name: &'a str,
+    name: String,
+    warnings: &'a [String],
+}
+
+/// A line of the summary that names objects.
+pub(super) struct RiskLine {
+    /// The text, which is safe for a terminal.
+    pub(super) text: String,
+    /// Whether the objects are deleted or replaced.
+    pub(super) deletes: bool,
+}
+
+/// A plan as a whole.
+pub(super) struct Summary<'a> {
+    planned: &'a Plan,
+    /// The settings that are shown and counted.
+    pub(super) settings: Vec<&'a SettingChange>,
+    /// The stacks with a change that is shown.
+    pub(super) stacks: BTreeSet<&'a str>,
+}
+
+impl<'a> Summary<'a> {
+    pub(super) fn of(planned: &'a Plan) -> Self {
+        let changed = || planned.changes.iter().filter(|change| !change.effect.shown_action.is_unchanged());
+        let mut settings: Vec<&SettingChange> =
+            planned.settings.iter().filter(|setting| !is_first_owner(setting)).collect();
+        // A plan that needs confirmation must show a reason.
+        if settings.is_empty() && changed().next().is_none() {
+            settings = planned.settings.iter().collect();
+        }
+        let stacks = changed()
+            .filter_map(stack_of)
+            .chain(settings.iter().filter_map(|setting| setting.stack.as_deref()))
+            .collect();
+        Self { planned, settings, stacks }
+    }
+
+    /// Whether the plan changes a resource or a setting.
+    pub(super) fn changes_anything(&self) -> bool {
+        !self.settings.is_empty()
+            || self.planned.changes.iter().any(|change| !change.effect.shown_action.is_unchanged())
+    }
+
+    /// Whether applying the plan writes to the state, even if that counts as no change.
+    fn records(&self) -> bool {
+        let takeover = Some(ErrorCode::WrongCluster.as_str());
+        self.planned.changes.iter().any(|change| change.effect.shown_action == ShownAction::Record)
+            || self.planned.warnings.iter().any(|warning| warning.precise_code() == takeover)
+    }
+
+    /// Whether applying the plan would succeed and do nothing.
+    pub(super) fn is_empty(&self) -> bool {
+        !self.changes_anything() && !self.records() && self.planned.refusals.is_empty()
+    }
+
+    /// The plan's first line, and for a plan that only records, a second.
+    pub(super) fn heading(&self, coverage: Coverage, style: Styles) -> String {
+        let title = match coverage {
+            _ if !self.is_empty() => self.title("Plan"),
+            Coverage::Everything => "No changes".to_owned(),
+            Coverage::Resources => "No changes to resources".to_owned(),
+        };
+        let mut text = self.line(&title, style);
+        if !self.changes_anything() && self.records() {
+            text.push_str("\nNo object changes, but the apply updates the state.\n");
+        }
+        text
+    }
+
+    /// The plan's last lines, after an empty one; nothing if it changes nothing.
+    pub(super) fn closing(&self, style: Styles) -> String {
+        if !self.changes_anything() {
+            return String::new();
+        }
+        let mut text = format!("\n{}", self.line(&self.title("Summary"), style));
+        for line in self.risk_lines() {
+            let tone = if line.deletes { style.error } else { style.warning };
+            let _ = writeln!(text, "  {}", line.text.style(tone));
+        }
+        text
+    }
+
+    /// One stack is named in the title, several at each change.
+    fn title(&self, noun: &str) -> String {
+        match self.stacks.first() {
+            Some(stack) if self.stacks.len() == 1 => format!("{noun} for stack {}", clean(stack)),
+            _ => noun.to_owned(),
+        }
+    }
+
+    fn line(&self, title: &str, style: Styles) -> String {
+        let counts = self.counts(style.error);
+        let gap = if counts.is_empty() { "" } else { "   " };
+        format!("{}{gap}{counts}\n", title.style(style.strong))
+    }
+
+    /// The number of changes for each action. Those that delete objects have the style `danger`.
+    pub(super) fn counts(&self, danger: Style) -> String {
+        let changes = &self.planned.changes;
+        let counted = |count: usize, action: &ShownAction, words: &str| {
+            let tone = if deletes(action) { danger } else { Style::new() };
+            (count > 0).then(|| format!("{count} {words}").style(tone).to_string())
+        };
+        let count_inner = |action: &str| {
+            let all = changes.iter().flat_map(|change| &change.details.inner_changes);
+            all.filter(|inner| inner.action == action).count()
+        };
+        let mut parts = Vec::new();
+        let mut inner = Vec::new();
+        for (action, _, words) in &ACTIONS {
+            let settings = self.settings.len();
+            if *action == ShownAction::NoOp && settings > 0 {
+                parts.push(format!("{settings} setting{} to change", if settings == 1 { "" } else { "s" }));
+            }
+            let count = changes.iter().filter(|change| listed_action(change) == *action).count();
+            parts.extend(counted(count, action, words));
+            inner.extend(counted(count_inner(action.as_str()), action, words));
+        }
+        inner.extend(counted(count_inner(INVOKE), &ShownAction::from(INVOKE), "to invoke"));
+        parts.extend((!inner.is_empty()).then(|| format!("in modules: {}", inner.join(", "))));
+        parts.join(" · ")
+    }
+
+    /// The lines that name the objects at risk. Each risk has its share of them, so that many deletes cannot hide a
+    /// replacement.
+    pub(super) fn risk_lines(&self) -> Vec<RiskLine> {
+        let by_risk = self.endangered();
+        let share = MAX_RISK_LINES / by_risk.len().max(1);
+        let width = by_risk.keys().map(|risk| risk.word().len()).max().unwrap_or(0);
+        let mut lines = Vec::new();
+        for (risk, objects) in &by_risk {
+            let texts: Vec<String> = if objects.len() <= share {
+                objects.iter().map(named).collect()
+            } else {
+                by_type(objects, share)
+            };
+            for text in texts {
+                let text = format!("{:width$}  {}", risk.word(), clean(&text));
+                lines.push(RiskLine { text, deletes: risk.deletes() });
+            }
+        }
+        lines
+    }
+
+    fn endangered(&self) -> BTreeMap<Risk, Vec<Endangered<'a>>> {
+        let mut found: BTreeMap<Risk, Vec<Endangered<'a>>> = BTreeMap::new();
+        for change in &self.planned.changes {
+            let type_name = change.resource_type.as_str();
+            let label = match stack_of(change) {
+                Some(stack) if self.stacks.len() > 1 => format!("{stack}/{}", change.logical_id),
+                _ => change.logical_id.clone(),
+            };
+            let action = &change.effect.shown_action;
+            let warnings = change.details.warnings.as_slice();
+            let is_warned_of = *action == ShownAction::Update && !warnings.is_empty();
+            if let Some(risk) = Risk::of(action).or(is_warned_of.then_some(Risk::Warning)) {
+                // The label belongs to the replacement, which stays.
+                let is_old = matches!(action, ShownAction::ReplaceCleanup | ShownAction::ReplaceRetained);
+                let name = if is_old { format!("{label} (its old object)") } else { label.clone() };
+                found.entry(risk).or_default().push(Endangered { type_name, name, warnings });
+            }
+            for inner in &change.details.inner_changes {
+                let action = match ShownAction::from(inner.action.as_str()) {
+                    ShownAction::Adopt if inner.destroys => ShownAction::Overwrite,
+                    action => action,
+                };
+                if let Some(risk) = Risk::of(&action) {
+                    let name = format!("{label}/{}", inner.address);
+                    found.entry(risk).or_default().push(Endangered { type_name, name, warnings: &[] });
+                }
+            }
+        }
+        found
+    }
+}
+
+/// Whether an action deletes an object. A replacement does.
+fn deletes(action: &ShownAction) -> bool {
+    Risk::of(action).is_some_and(Risk::deletes)
+}
+
+/// The stack of a change; targets are in none.
+pub(super) fn stack_of(change: &Change) -> Option<&str> {
+    change.stack.as_deref().filter(|stack| *stack != TARGET_STACK)
+}
+
+/// Whether a setting only records the project or the environment of a stack that had none.
+fn is_first_owner(setting: &SettingChange) -> bool {
+    matches!(setting.kind.as_str(), "project" | "environment") && setting.change.before.is_none()
+}
+
+fn named(object: &Endangered<'_>) -> String {
+    let mut line = format!("{}  {}", object.type_name, object.name);
+    if !object.warnings.is_empty() {
+        let _ = write!(line, "   {}", fitted(&object.warnings.join("; "), DETAIL_WIDTH));
+    }
+    line
+}
+
+/// At most `most` lines, one for each type. The types that a plugin warns of come first, since they may hold data.
+fn by_type(objects: &[Endangered<'_>], most: usize) -> Vec<String> {
+    let mut ordered: Vec<&Endangered<'_>> = objects.iter().collect();
+    ordered.sort_by_key(|object| object.warnings.is_empty());
+    let mut types: IndexMap<&str, Vec<&str>> = IndexMap::new();
+    for object in ordered {
+        types.entry(object.type_name).or_default().push(&object.name);
+    }
+    let shown = if types.len() > most { most.saturating_sub(1) } else { most };
+    let mut lines: Vec<String> = (types.iter().take(shown))
+        .map(|(type_name, names)| format!("{type_name}  {}", text::listed(names, DETAIL_WIDTH)))
+        .collect();
+    let others: usize = types.values().skip(shown).map(Vec::len).sum();
+    if others > 0 {
+        lines.push(format!("and {others} more of {} other types", types.len() - shown));
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use anstream::adapter::strip_str;
+    use serde_json::{Value, json};
+
+    fn change(action: &str, type_name: &str, label: &str) -> Value {
+        json!({ "stack": "s", "logical_id": label, "resource_type": type_name, "action": action })
+    }
+
+    fn plan(planned: &Value) -> Plan {
+        formwork_api::view::decode(planned).expect("a plan")
+    }
+
+    fn heading(planned: &Value) -> String {
+        strip_str(&Summary::of(&plan(planned)).heading(Coverage::Everything, Styles::new())).to_string()
+    }
+
+    fn closing(changes: &[Value]) -> String {
+        strip_str(&Summary::of(&plan(&json!({ "changes": changes }))).closing(Styles::new())).to_string()
+    }
+
+    #[test]
+    fn the_summary_names_each_object_at_risk_also_in_a_module() {
+        let mut table = change("update", "Table", "customers");
+        table["warnings"] = json!(["drops the column email and its data"]);
+        let mut call = change("update", "Module", "net");
+        call["inner_changes"] = json!([
+            { "address": "subnet.a", "action": "delete" },
+            { "address": "subnet.b", "action": "create" },
+        ]);
+        let changes = [change("create", "File", "new"), table, call, change("replace", "File", "a\u{1b}[2J")];
+        assert_eq!(
+            closing(&changes).lines().collect::<Vec<_>>(),
+            [
+                "",
+                "Summary for stack s   1 to create · 2 to update · 1 to replace · in modules: 1 to create, 1 to delete",
+                "  replace  File  a␛[2J",
+                "  delete   Module  net/subnet.a",
+                "  warning  Table  customers   drops the column email and its data",
+            ]
+        );
+    }
+
+    #[test]
+    fn deletes_and_replacements_are_red() {
+        let planned =
+            plan(&json!({ "changes": [change("replace", "File", "a"), change("update", "File", "b")] }));
+        let style = Styles::new();
+        let text = Summary::of(&planned).closing(style);
+        for red in ["1 to replace", "replace  File  a"] {
+            assert!(text.contains(&red.style(style.error).to_string()), "{text:?}");
+        }
+        assert!(text.contains("   1 to update · "), "{text:?}");
+    }
+
+    #[test]
+    fn many_deletes_hide_neither_a_replacement_nor_another_type() {
+        let mut changes: Vec<Value> =
+            (100..400).map(|at| change("delete", "File", &format!("page-{at}"))).collect();
+        changes.extend([change("delete", "Database", "orders"), change("replace", "Key", "signing")]);
+        assert_eq!(
+            closing(&changes).lines().skip(2).collect::<Vec<_>>(),
+            [
+                "  replace  Key  signing",
+                "  delete   File  page-100, page-101, page-102, page-103, page-104, page-105 and 294 more",
+                "  delete   Database  orders",
+            ]
+        );
+        let types: Vec<Value> = (0..40).map(|at| change("delete", &format!("T{at}"), "a")).collect();
+        let text = closing(&types);
+        assert_eq!(text.lines().count(), 2 + MAX_RISK_LINES, "{text}");
+        assert!(text.ends_with("  delete  and 25 more of 25 other types\n"), "{text}");
+    }
+
+    #[test]
+    fn only_a_plan_that_does_nothing_says_no_changes() {
+        let same = change("no-op", "File", "a");
+        assert_eq!(heading(&json!({ "changes": [] })), "No changes\n");
+        assert_eq!(heading(&json!({ "changes": [same] })), "No changes   1 unchanged\n");
+        assert_eq!(closing(std::slice::from_ref(&same)), "");
+        let output = json!({ "kind": "output", "stack": "s", "name": "url", "after": "a" });
+        assert_eq!(
+            heading(&json!({ "changes": [same], "settings": [output] })),
+            "Plan for stack s   1 setting to change · 1 unchanged\n"
+        );
+        let mut recorded = same;
+        recorded["shown_action"] = "record".into();
+        recorded["destroys"] = false.into();
+        assert_eq!(
+            heading(&json!({ "changes": [recorded] })),
+            "Plan   1 unchanged\n\nNo object changes, but the apply updates the state.\n"
+        );
+    }
+
+    #[test]
+    fn the_owner_of_a_stack_counts_if_it_changes_hands_or_is_the_only_change() {
+        let create = change("create", "File", "a");
+        let mut owner = json!({ "kind": "project", "stack": "s", "name": "", "after": "mine" });
+        assert_eq!(
+            heading(&json!({ "changes": [create], "settings": [owner] })),
+            "Plan for stack s   1 to create\n"
+        );
+        assert_eq!(
+            heading(&json!({ "changes": [], "settings": [owner] })),
+            "Plan for stack s   1 setting to change\n"
+        );
+        owner["before"] = "theirs".into();
+        assert_eq!(
+            heading(&json!({ "changes": [create], "settings": [owner] })),
+            "Plan for stack s   1 to create · 1 setting to change\n"
+        );
+    }
+}
