@@ -199,6 +199,15 @@ impl HostChecker {
         self.refuse_host(p, p.scope.as_ref(), refusal.map(|refusal| (label, refusal))).await
     }
 
+    /// Whether the caller may connect to a target, for a check that is left out otherwise. No refusal is audited.
+    pub(super) fn may_reach(&self, p: &Principal, target: &Row) -> bool {
+        let Some(host) = &self.host else { return true };
+        sent(target).is_some_and(|properties| {
+            let change = self.target_change(Config::declared(properties, None), None);
+            refusal_to_connect(host, &change, is_limited(p)).is_none()
+        })
+    }
+
     fn target_change(&self, after: Config, before: Option<&Stored>) -> TargetChange<'_> {
         TargetChange {
             after,

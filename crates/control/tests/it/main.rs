@@ -46,6 +46,7 @@ mod secret_forms;
 mod shared_targets;
 mod state;
 mod unread;
+mod unused_targets;
 mod whole_numbers;
 mod world;
 

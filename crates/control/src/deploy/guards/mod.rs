@@ -64,6 +64,7 @@ guards! {
     in_use,
     rehearsed,
     unverified_targets,
+    unused_targets,
     rules,
     // As late as it can be, so that little time is left for another operation to come between.
     outdated,
