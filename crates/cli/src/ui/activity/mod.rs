@@ -50,9 +50,11 @@ pub(crate) fn during<T>(phase: Phase, work: impl FnOnce() -> T) -> T {
 /// Decides what the command shows. Call it after [`machine::choose`].
 pub(crate) fn choose(global: &Global) {
     let has_line =
-        global.plans && global.progress == Progress::Auto && !machine::is_chosen() && terminal::is_capable();
+        global.plans && matches!(global.progress, Progress::Auto | Progress::Plain) && !machine::is_chosen();
+    let is_plain = global.progress == Progress::Plain || !terminal::is_capable();
     let mut state = state::lock();
     state.has_line = has_line;
+    state.next_plain_line = is_plain.then(terminal::first_plain_line);
     state.timings = global.timings.then(timings::ServerTimes::default);
     drop(state);
     if has_line || global.timings {

@@ -16,6 +16,7 @@ static STATE: LazyLock<Mutex<State>> = LazyLock::new(|| {
         timeline: Timeline::new(Phase::Other, now),
         timings: None,
         has_line: false,
+        next_plain_line: None,
         drawn: None,
         silent_since: now,
         request: None,
@@ -28,6 +29,8 @@ pub(super) struct State {
     pub(super) timings: Option<ServerTimes>,
     /// Whether the command shows a status line.
     pub(super) has_line: bool,
+    /// Where the line cannot be erased, it is printed instead: the earliest time of the next one.
+    pub(super) next_plain_line: Option<Instant>,
     /// The line that is on the screen.
     pub(super) drawn: Option<String>,
     /// The time of the last output or answer.

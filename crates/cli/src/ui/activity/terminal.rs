@@ -1,4 +1,4 @@
-//! Draws the status line, and erases it.
+//! Draws the status line, and erases it. Where that is not possible, it is printed from time to time.
 //!
 //! It has a thread of its own, because evaluating and planning keep the command's threads busy. Nothing waits for that
 //! thread: it ends with the process.
@@ -18,6 +18,8 @@ const DELAY: Duration = Duration::from_millis(500);
 /// How long a request runs before the server is asked for its progress.
 const POLL_DELAY: Duration = Duration::from_millis(200);
 const REDRAW: Duration = Duration::from_millis(100);
+/// The time between two lines that are printed, and in a log before the first.
+const PLAIN_INTERVAL: Duration = Duration::from_secs(15);
 /// The width to assume if the terminal does not report one.
 const WIDTH: usize = 80;
 /// Erases from the cursor's row down, which includes the rows that a narrower terminal has wrapped the line into.
@@ -27,6 +29,11 @@ const ERASE: &str = "\r\u{1b}[J";
 pub(super) fn is_capable() -> bool {
     io::stderr().is_terminal()
         && Environment::from_process().path(name::TERM).is_some_and(|kind| kind.as_os_str() != "dumb")
+}
+
+/// The earliest time of the first line that is printed. A person is waiting for it, but a log only needs a sign of life.
+pub(super) fn first_plain_line() -> Instant {
+    Instant::now() + if io::stderr().is_terminal() { DELAY } else { PLAIN_INTERVAL }
 }
 
 /// Erases the line, and locks stderr so that it is not drawn again during a write.
@@ -71,11 +78,25 @@ async fn redraw_forever(finish: fn()) {
 fn redraw(ctrl_c: &mut Option<Signal>) {
     let mut stderr = io::stderr().lock();
     let mut state = state::lock();
-    if let Some(request) = state.request.as_mut().filter(|request| request.since.elapsed() >= POLL_DELAY) {
+    // The server is not asked long before its report can be shown.
+    let is_wanted =
+        state.timings.is_some() || state.next_plain_line.is_none_or(|next| next <= Instant::now() + DELAY);
+    if is_wanted
+        && let Some(request) = state.request.as_mut().filter(|request| request.since.elapsed() >= POLL_DELAY)
+    {
         start_polling(request);
     }
     if state.timings.is_some() {
         catch(ctrl_c);
+    }
+    if let Some(next) = state.next_plain_line {
+        if next <= Instant::now()
+            && let Some(text) = current_line(&state)
+        {
+            let _ = stderr.write_all(format!("{text}\n").as_bytes());
+            state.next_plain_line = Some(Instant::now() + PLAIN_INTERVAL);
+        }
+        return;
     }
     if !is_in_foreground() {
         // The shell has the terminal, and has written below the line.

@@ -300,7 +300,14 @@ pub fn finish_within(mut child: Child, patience: Duration) -> Ran {
     let stderr = reader(child.stderr.take().map(|pipe| Box::new(pipe) as Box<dyn Read + Send>));
     let code = wait_within(&mut child, patience);
     let read = |thread: thread::JoinHandle<String>| thread.join().expect("it was read");
-    Ran { code, stdout: read(stdout), stderr: read(stderr) }
+    Ran { code, stdout: read(stdout), stderr: without_status_lines(&read(stderr)) }
+}
+
+/// Removes the lines such as `… 15s  planning`, which a plan prints only on a busy machine.
+fn without_status_lines(text: &str) -> String {
+    let is_status =
+        |line: &str| line.strip_prefix("… ").is_some_and(|rest| rest.starts_with(char::is_numeric));
+    text.split_inclusive('\n').filter(|line| !is_status(line)).collect()
 }
 
 fn wait_within(child: &mut Child, patience: Duration) -> Option<i32> {
