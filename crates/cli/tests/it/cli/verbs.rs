@@ -41,6 +41,11 @@ fn memories(home: &Home) -> Vec<String> {
 
 /// Runs a command on a terminal. When it asks, calls `meanwhile` and types the answer. Returns the exit code.
 fn answering(home: &Home, line: &str, answer: &str, meanwhile: impl FnOnce()) -> Option<i32> {
+    answering_to(home, line, answer, |_| meanwhile())
+}
+
+/// Like [`answering`], but `meanwhile` gets the text up to the question.
+fn answering_to(home: &Home, line: &str, answer: &str, meanwhile: impl FnOnce(&str)) -> Option<i32> {
     let master = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).expect("a terminal");
     grantpt(&master).expect("granted");
     unlockpt(&master).expect("unlocked");
@@ -55,7 +60,7 @@ fn answering(home: &Home, line: &str, answer: &str, meanwhile: impl FnOnce()) ->
         assert!(read.is_ok(), "it did not ask: {}", String::from_utf8_lossy(&seen));
         seen.extend(byte);
     }
-    meanwhile();
+    meanwhile(&String::from_utf8_lossy(&seen));
     writeln!(terminal, "{answer}").expect("typed");
     // Reading ends with an error when the command has left the terminal.
     std::thread::spawn(move || terminal.read_to_end(&mut seen));
@@ -99,6 +104,26 @@ fn a_template_is_planned_created_updated_and_destroyed_by_name() {
     assert!(memories(&home).is_empty());
     run(&home, "destroy --name site --yes").exits(1);
     run(&home, "apply site.yaml --name site -p Title=again --yes").ok();
+}
+
+#[test]
+fn the_question_follows_the_counts_and_the_deletes_and_an_apply_ends_with_its_outputs() {
+    let home = deployed();
+    home.write("other.yaml", SITE.replace("Notes", "Diary"));
+    let apply = "apply other.yaml --name site -p Title=two --color never";
+    let ends_with_summary = |shown: &str| {
+        let last: Vec<&str> = shown.lines().skip_while(|line| !line.starts_with("Summary")).collect();
+        let counts = "Summary for stack site   1 to create · 1 to delete · 1 setting to change";
+        assert_eq!(last, [counts, "  delete  memory  Notes", "", "Apply this plan? [y/N] "], "{shown}");
+    };
+    assert_eq!(answering_to(&home, apply, "n", ends_with_summary), Some(1));
+
+    let applied = run(&home, &format!("{apply} --yes")).ok();
+    let id = run(&home, "output notes --name site").ok().stdout;
+    let outputs = format!("\nOutputs of stack site\n  notes  \"{}\"\n", id.trim());
+    assert!(applied.stderr.ends_with(&outputs), "{}", applied.stderr);
+    let again = run(&home, &format!("{apply} --yes")).ok().stderr;
+    assert!(again.starts_with("No changes   1 unchanged\n") && again.ends_with(&outputs), "{again}");
 }
 
 #[test]

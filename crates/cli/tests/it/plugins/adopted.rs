@@ -51,7 +51,7 @@ fn what_somebody_else_made_is_taken_over_without_a_change() {
     apply(&["--yes"]);
     assert_eq!(server.ask("shop", STATE), before, "taking over changes nothing");
     let again = told(&apply(&["--yes"]));
-    assert!(again.contains("Plan   15 unchanged"), "{again}");
+    assert!(again.contains("   15 unchanged\n"), "{again}");
 
     // From here on it is like any other forma: a change at its line, and nothing else.
     let main = home.path().join("shop/main.pkl");

@@ -51,7 +51,7 @@ impl Site {
         let plan = self.run("reconcile", &["--simulate"]).ok().stderr;
         self.run("reconcile", &["--yes"]).ok();
         self.run("reconcile", &["--simulate", "--detailed-exitcode"]).ok();
-        let varies = |line: &&str| line.starts_with("plan hash:") || line.contains("value  \"site-");
+        let varies = |line: &&str| line.starts_with("plan hash:");
         plan.lines().filter(|line| !varies(line)).collect::<Vec<_>>().join("\n")
     }
 

@@ -34,6 +34,24 @@ forma {{
 }
 
 const A: &str = r#"local a = new fs.File { label = "a"; path = "a.txt"; content = "text" }"#;
+
+#[test]
+fn every_apply_ends_with_the_outputs_and_shows_no_secret() {
+    let outputs = r#"outputs { path = a.res.path; token = formae.value("canary").opaque }"#;
+    let (home, _) = project(&format!("{A}\n{outputs}"), "a");
+    let first = run(&home, "plan --out the.plan").ok().stdout;
+    assert!(!first.contains("that owns"), "{first}");
+    for command in ["apply --plan the.plan --yes", "apply --yes"] {
+        let shown = run(&home, command).ok().shown();
+        let is_last = shown.ends_with("\nOutputs of stack s\n  path   \"a.txt\"\n  token  (secret)\n");
+        assert!(is_last && !shown.contains("canary"), "{shown}");
+    }
+    let for_machine = run(&home, "apply --yes --json").ok();
+    assert!(!for_machine.stderr.contains("Outputs"), "{}", for_machine.stderr);
+    let destroyed = run(&home, "destroy --yes").ok().shown();
+    assert!(destroyed.contains("\n  delete  LOCAL::FS::File  a\n"), "{destroyed}");
+    assert!(!destroyed.contains("is destroyed") && !destroyed.contains("Outputs"), "{destroyed}");
+}
 const B: &str =
     r#"new fs.File { label = "b"; path = "b.txt"; content = formae.embed("file = \(a.res.path);") }"#;
 
