@@ -28,4 +28,4 @@ pub use formwork_forma_model::{
     Safeguards, Schemas, Selection, SourceInputs, Stack, Target, TypeSchema, desired, is_forma_stack,
     platform, stack_id, versions, without_encoding,
 };
-pub use lower::{FormaError, FormaRequest, Invalid, detail_of, evaluate, properties};
+pub use lower::{FormaError, FormaRequest, Invalid, detail_of, evaluate, properties, syntax_diagnostic};

@@ -1,6 +1,6 @@
 //! The diagnostics that the editor shows: each document's own, and the findings of each forma's last check.
 
-use crate::check::Finding;
+use crate::check::{Finding, text_of};
 use crate::documents::{Document, Documents, range};
 use crate::wire::Output;
 use crate::workspace::copies_directory;
@@ -115,13 +115,15 @@ fn own_errors(document: &Document) -> Vec<Diagnostic> {
         return Vec::new();
     }
     let errors = document.module.errors().into_iter().take(MAX_SHOWN);
+    let text = document.module.text();
     errors
-        .map(|error| Diagnostic {
-            range: range(document.module.text(), error.span),
+        .map(|error| (error.span, formwork_forma::syntax_diagnostic(text.as_str(), &error)))
+        .map(|(span, found)| Diagnostic {
+            range: range(text, span),
             severity: Some(DiagnosticSeverity::Error),
             code: Some(Code::String(DiagnosticCode::SyntaxError.as_str().to_owned())),
             source: Some("formwork".to_owned()),
-            message: Message::String(error.to_string()),
+            message: Message::String(text_of(&found, found.hint.as_deref())),
             code_description: None,
             tags: None,
             related_information: None,

@@ -4,8 +4,8 @@ use super::{ResourceHead, Walk};
 use crate::library::Drawn;
 use crate::{Forma, Named};
 use formwork_core_model::{
-    Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment,
-    SourceNode, Suggest,
+    Diagnostic, DiagnosticCode, DiagnosticDetail, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref,
+    RefTarget, Segment, SourceNode, Suggest,
 };
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -159,8 +159,9 @@ impl Walk<'_, '_, '_> {
             "The {what} `{used}` isn't in the forma: add it to `forma {{ }}`, or name an existing one with a `formae.{reference}`"
         );
         let mut diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path.clone(), message);
-        if let Some(hint) = suggest.hint(used, sorted(declared.iter().copied())) {
-            diagnostic = diagnostic.hint(hint);
+        if let Some(near) = suggest.nearest(used, sorted(declared.iter().copied())) {
+            let detail = DiagnosticDetail::MisspeltName { name: used.into(), meant: vec![near.into()] };
+            diagnostic = diagnostic.hint(format!("did you mean `{near}`?")).detail(detail);
         }
         self.push_at(diagnostic);
     }

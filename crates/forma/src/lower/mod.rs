@@ -23,6 +23,7 @@ pub(crate) mod thrown;
 mod values;
 
 pub use report::detail_of;
+pub use stopped::syntax_diagnostic;
 pub(crate) use values::KEEP_STORED;
 
 use crate::library::Drawn;

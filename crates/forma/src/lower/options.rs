@@ -165,7 +165,7 @@ impl Walk<'_, '_, '_> {
                 Some(span) => warning.at(self.place(span)),
                 None => warning,
             };
-            self.push(warning.hint(hint));
+            self.push(Diagnostic { detail: super::hints::unread_detail(name), ..warning.hint(hint) });
         }
         Ok(())
     }

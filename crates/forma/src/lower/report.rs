@@ -165,9 +165,8 @@ pub fn detail_of(error: &DetailedError) -> Option<DiagnosticDetail> {
             DiagnosticDetail::UnexpectedNull
         }
         Detail::WrongType { .. } => DiagnosticDetail::WrongType,
-        Detail::UnknownMember { .. } | Detail::UnknownType { .. } | Detail::UnknownImport { .. } => {
-            DiagnosticDetail::UnknownName
-        }
+        Detail::UnknownMember { name, similar, .. } => misspelling(error.code, name, similar),
+        Detail::UnknownType { .. } | Detail::UnknownImport { .. } => DiagnosticDetail::UnknownName,
         Detail::UnknownModule { .. } | Detail::UnknownDependency { .. } => {
             unknown_module(error).unwrap_or(DiagnosticDetail::UnknownName)
         }
@@ -199,6 +198,17 @@ fn unknown_module(error: &DetailedError) -> Option<DiagnosticDetail> {
     let is_clause = place.text.trim_start().starts_with("import ");
     let is_named_by_address = is_clause && !rest.trim_start().starts_with("as ");
     Some(DiagnosticDetail::UnknownModule { address: address.into(), is_named_by_address })
+}
+
+/// The detail for an unknown name. A method cannot take the place of a property, nor a property that of a method.
+fn misspelling(code: ErrorCode, name: &Arc<str>, similar: &[Arc<str>]) -> DiagnosticDetail {
+    let alike = similar.iter().filter(|other| other.ends_with(')') == (code == ErrorCode::UnknownMethod));
+    let meant: Vec<Arc<str>> =
+        alike.filter_map(|other| other.split('(').next()).take(MAX_NOTES - 1).map(Arc::from).collect();
+    if meant.is_empty() {
+        return DiagnosticDetail::UnknownName;
+    }
+    DiagnosticDetail::MisspeltName { name: Arc::clone(name), meant }
 }
 
 /// Whether a place is part of another.

@@ -4,9 +4,9 @@ use super::Invalid;
 use super::report::to_diagnostic;
 use super::sources::{is_foreign, shown_place, shown_uri};
 use super::thrown::Thrown;
-use formwork_core_model::{Diagnostics, SourceFile, SourceMap};
+use formwork_core_model::{Diagnostic, Diagnostics, SourceFile, SourceMap};
 use formwork_forma_model::conceal::concealed;
-use pkl_core::DetailedError;
+use pkl_core::{Detail, DetailedError, Error, ErrorCode, SourcePlace, TraceFrame};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -34,4 +34,20 @@ impl Invalid {
         found.push(to_diagnostic(error).at(Some(shown_place(file, place))));
         Some(Self { found, source_map: concealed(source_map) })
     }
+}
+
+/// The diagnostic that an evaluation gives for a syntax error in a text, without its place. An editor finds such errors
+/// without evaluating.
+pub fn syntax_diagnostic(text: &str, found: &pkl_parser::Diagnostic) -> Diagnostic {
+    let (before, rest) = text.split_at_checked(found.span.start as usize).unwrap_or((text, ""));
+    let before = before.rsplit('\n').next().unwrap_or_default().trim_start_matches('\u{feff}');
+    let column = u32::try_from(before.chars().count() + 1).unwrap_or(u32::MAX);
+    // A hint needs only the line's text and the column.
+    let line = [before, rest.lines().next().unwrap_or_default()].concat();
+    let place = SourcePlace { uri: "file:".into(), line: 1, column, width: 1, end: (1, column), text: line };
+    let trace = vec![TraceFrame { place, member: String::new(), link: None }];
+    let mut error =
+        DetailedError::from(Error { code: ErrorCode::Syntax, message: found.to_string(), hint: None, trace });
+    error.detail = found.detail.as_ref().map(|detail| Box::new(Detail::of_syntax(detail)));
+    to_diagnostic(&error)
 }

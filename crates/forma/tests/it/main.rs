@@ -3,7 +3,9 @@
 mod documents;
 mod engine;
 mod extract;
+mod following_hints;
 mod formae;
+mod hint_cases;
 mod hints;
 mod library;
 mod lowering;

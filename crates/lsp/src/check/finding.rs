@@ -129,30 +129,65 @@ impl<'a> Places<'a> {
 
     pub(super) fn finding(&self, diagnostic: &Diagnostic) -> Finding {
         let (severity, hint) = judged(diagnostic, self.lacks_environment);
-        let elsewhere =
-            diagnostic.place.iter().filter(|it| path_named(&it.file).is_none()).map(|it| format!("in {it}"));
-        // The note of a limit names flags, which the editor does not have.
-        let is_limit =
-            matches!(diagnostic.detail, Some(DiagnosticDetail::TimeLimit | DiagnosticDetail::MemoryLimit));
-        let notes: Vec<String> = if is_limit { Vec::new() } else { diagnostic.notes.clone() };
-        let lines: Vec<String> =
-            std::iter::once(formwork_forma::without_encoding(&diagnostic.message).into_owned())
-                .chain(notes)
-                .chain(elsewhere)
-                .chain(hint.map(|it| format!("hint: {it}")))
-                .collect();
         let related = diagnostic
             .related
             .iter()
             .filter_map(|it| self.locate(&it.place).map(|(path, range)| (path, range, it.message.clone())));
-        let finding = self.at(diagnostic.place.as_ref(), severity, &lines.join("\n"));
+        let finding = self.at(diagnostic.place.as_ref(), severity, &text_of(diagnostic, hint));
         Finding {
             range: self.variable_range(diagnostic).unwrap_or(finding.range),
             code: Some(diagnostic.shown_code().to_owned()),
             related: related.collect(),
+            fixes: self.corrections(diagnostic).unwrap_or_default(),
             ..finding
         }
     }
+
+    /// The fixes for a misspelt name: one for each name that may be meant.
+    fn corrections(&self, diagnostic: &Diagnostic) -> Option<Vec<Arc<Fix>>> {
+        let Some(DiagnosticDetail::MisspeltName { name, meant }) = &diagnostic.detail else { return None };
+        let place = diagnostic.place.as_ref()?;
+        let path = path_named(&place.file)?;
+        let text = self.text(&path);
+        let start = text.offset_of_place(place.line, place.column) as usize;
+        let end = text.offset_of_place(place.end_line, place.end_column) as usize;
+        let start = start + only_word(text.as_str().get(start..end)?, name)?;
+        let before = text.as_str().get(..start)?.trim_start_matches('\u{feff}');
+        let after = text.as_str().get(start + name.len()..)?;
+        let fix = |meant: &Arc<str>| {
+            let files =
+                vec![(path.clone(), format!("{before}{name}{after}"), format!("{before}{meant}{after}"))];
+            Arc::new(Fix { title: format!("Change `{name}` to `{meant}`"), files })
+        };
+        Some(meant.iter().map(fix).collect())
+    }
+}
+
+/// The offset of a word in some code: at its end, as in `bucket.res.name`, or else its only occurrence.
+fn only_word(code: &str, word: &str) -> Option<usize> {
+    let is_part = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let offsets: Vec<usize> = (code.match_indices(word).map(|(offset, _)| offset))
+        .filter(|offset| {
+            !code[..*offset].ends_with(is_part) && !code[offset + word.len()..].starts_with(is_part)
+        })
+        .collect();
+    offsets.last().copied().filter(|last| offsets.len() == 1 || last + word.len() == code.len())
+}
+
+/// The text that the editor shows for a diagnostic: its message, its notes and a hint.
+pub(crate) fn text_of(diagnostic: &Diagnostic, hint: Option<&str>) -> String {
+    let elsewhere = diagnostic.place.iter().filter(|place| path_named(&place.file).is_none());
+    // The note of a limit names flags, which the editor does not have.
+    let is_limit =
+        matches!(diagnostic.detail, Some(DiagnosticDetail::TimeLimit | DiagnosticDetail::MemoryLimit));
+    let notes: Vec<String> = if is_limit { Vec::new() } else { diagnostic.notes.clone() };
+    let lines: Vec<String> =
+        std::iter::once(formwork_forma::without_encoding(&diagnostic.message).into_owned())
+            .chain(notes)
+            .chain(elsewhere.map(|place| format!("in {place}")))
+            .chain(hint.map(|hint| format!("hint: {hint}")))
+            .collect();
+    lines.join("\n")
 }
 
 /// The severity and the hint of a diagnostic. What only the editor's confinement causes is not held against the forma.

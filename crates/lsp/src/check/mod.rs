@@ -4,7 +4,7 @@ mod finding;
 mod live;
 mod server;
 
-pub(crate) use finding::{Finding, Fix};
+pub(crate) use finding::{Finding, Fix, text_of};
 pub(crate) use server::EmptyServer;
 
 use crate::Settings;

@@ -1,7 +1,7 @@
 //! `lsp` with live state, through the binary.
 
 #[path = "../../../../lsp/tests/it/editor.rs"]
-mod editor;
+pub(super) mod editor;
 
 use crate::common::Home;
 use editor::{Editor, position};

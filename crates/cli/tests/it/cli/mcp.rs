@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{ChildStdin, ChildStdout, Stdio};
 
-struct Client {
-    input: ChildStdin,
-    output: BufReader<ChildStdout>,
+pub(super) struct Client {
+    pub(super) input: ChildStdin,
+    pub(super) output: BufReader<ChildStdout>,
 }
 
 impl Client {
     /// Sends a message, and returns the next one.
-    fn exchange(&mut self, mut message: Value) -> Value {
+    pub(super) fn exchange(&mut self, mut message: Value) -> Value {
         message["jsonrpc"] = "2.0".into();
         writeln!(self.input, "{message}").expect("sent");
         let mut line = String::new();
@@ -21,7 +21,7 @@ impl Client {
     }
 
     /// The document of a tool's result or error. The person answers a question with `content`.
-    fn call(&mut self, name: &str, arguments: &Value, content: &Value) -> Value {
+    pub(super) fn call(&mut self, name: &str, arguments: &Value, content: &Value) -> Value {
         let mut message = self.exchange(
             json!({ "id": 1, "method": "tools/call", "params": { "name": name, "arguments": arguments } }),
         );

@@ -46,6 +46,8 @@ mod records;
 #[cfg(feature = "agents")]
 mod restored;
 mod revisions;
+#[cfg(all(feature = "lsp", feature = "local", feature = "mcp"))]
+mod same_hints;
 mod secrets;
 mod shell_scripts;
 mod slow_server;

@@ -2,11 +2,11 @@
 
 use super::scopes::{Binding, Holder, Kind, Module, Reach, Variable};
 use super::top_level::DECLARING;
-use super::{code_at, hinted, is_path};
+use super::{code_at, hinted, is_path, span_of};
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
-use pkl_core::{DetailedError, Error, ErrorCode, SourcePlace, TraceFrame};
+use pkl_core::{DetailedError, Error, ErrorCode, TraceFrame};
 use pkl_parser::ast::Name;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -16,6 +16,9 @@ const DEEP: usize = 100;
 
 /// The most names of one expression that are looked up.
 const MAX_NAMES: usize = 32;
+
+/// The most uses of one name in a module that are looked up.
+const MAX_USES: usize = 200;
 
 /// The most strings that are searched for an interpolated object.
 const MAX_STRINGS: usize = 32;
@@ -58,10 +61,51 @@ impl Use {
         self.module.name(self.name)
     }
 
+    /// The lines on which other properties read this one by its bare name. They evaluate, but their author most likely
+    /// meant the hidden declaration too.
+    fn other_lines(&self) -> Vec<usize> {
+        let module = &self.module;
+        let names = module.names_in(pkl_parser::Span::new(0, u32::MAX));
+        let others = names.filter(|name| {
+            module.name(*name) == self.text() && !self.property.span.contains(name.span.start)
+        });
+        let uses = others.take(MAX_USES).filter_map(|name| Self::of(module, name));
+        let same = uses.filter(|other| other.property.at == self.property.at && other.name != self.name);
+        let mut lines: Vec<usize> = same.map(|other| module.line(other.name.span.start)).collect();
+        lines.sort_unstable();
+        lines.dedup();
+        lines
+    }
+
+    /// The way out for a name that other properties read too. `outer.` is not offered: in a nested block it would mean
+    /// this property again, without an error.
+    fn shared_way_out(&self, hidden: Binding, lines: &[usize]) -> String {
+        let name = self.text();
+        let numbers: Vec<String> = lines.iter().map(ToString::to_string).collect();
+        let places =
+            format!("here and on line{} {}", if lines.len() == 1 { "" } else { "s" }, numbers.join(", "));
+        let edit = match hidden.kind {
+            Kind::Property { reach: Reach::Module, .. } => format!("write `module.{name}` {places}"),
+            Kind::Property { reach: Reach::Outer | Reach::Alias, .. } => {
+                format!("declare `local copy = {name}` beside the outer one, and write `copy` {places}")
+            }
+            _ => format!("{}; use the new name {places}", self.edit(hidden)),
+        };
+        format!(
+            "{edit}\neach bare `{name}` in this object means its own `{name}`, and gives another value without an error"
+        )
+    }
+
     /// The edit that makes the name mean the hidden declaration, and a note that locates that one.
     fn way_out(&self, hidden: Binding) -> String {
+        let lines = if self.is_of_itself() { self.other_lines() } else { Vec::new() };
+        let edit = if lines.is_empty() { self.edit(hidden) } else { self.shared_way_out(hidden, &lines) };
+        format!("{edit}\nthe outer `{}` is on line {}", self.text(), self.module.line(hidden.at))
+    }
+
+    fn edit(&self, hidden: Binding) -> String {
         let name = self.text();
-        let edit = match hidden.kind {
+        match hidden.kind {
             Kind::Import => format!("import the module `{name}` under another name, with `as`"),
             Kind::Variable(Variable::Loop) => format!("rename the loop's variable `{name}`"),
             Kind::Variable(Variable::Let) => format!("rename the `let` variable `{name}`"),
@@ -77,8 +121,7 @@ impl Use {
                     format!("declare `local copy = {name}` beside the outer one, and write `copy`")
                 }
             },
-        };
-        format!("{edit}\nthe outer `{name}` is on line {}", self.module.line(hidden.at))
+        }
     }
 }
 
@@ -249,9 +292,4 @@ impl Walk<'_, '_, '_> {
             self.push(warning.at(self.place(span)).hint(hint));
         }
     }
-}
-
-fn span_of(module: &Module, place: &SourcePlace) -> pkl_parser::Span {
-    let (line, column) = place.end;
-    pkl_parser::Span::new(module.offset(place.line, place.column), module.offset(line, column + 1))
 }

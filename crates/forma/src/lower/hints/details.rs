@@ -1,6 +1,6 @@
 //! The hints that need only an error's detail and its line, and so also serve a module that cannot be loaded.
 
-use super::{code_at, hinted, own_place, syntax, top_level};
+use super::{code_at, conversions, hinted, misspelt, own_place, syntax, top_level};
 use pkl_core::{Detail, DetailedError, ErrorCode, MemberKind, SourcePlace};
 
 /// Terraform's functions, and the code that does the same.
@@ -31,16 +31,35 @@ const FUNCTIONS: [(&str, &str); 24] = [
     ("yamlencode", "formae.yaml(value)"),
 ];
 
+/// The types of HCL and TypeScript, and Pkl's for them.
+const TYPES: [(&str, &str); 11] = [
+    ("any", "Any"),
+    ("Array", "Listing"),
+    ("bool", "Boolean"),
+    ("Bool", "Boolean"),
+    ("boolean", "Boolean"),
+    ("int", "Int"),
+    ("Integer", "Int"),
+    ("list", "Listing"),
+    ("number", "Number"),
+    ("Record", "Mapping"),
+    ("string", "String"),
+];
+
 /// Returns the error with a hint, if its detail shows a known mistake.
 pub(in crate::lower) fn by_detail(error: &DetailedError) -> Option<DetailedError> {
     if error.advice.is_some() {
         return None;
     }
     let place = own_place(error)?;
+    if let Some(Detail::UnknownType { name }) = error.detail() {
+        let (_, meant) = TYPES.iter().find(|(known, _)| *known == &**name)?;
+        return Some(misspelt(error, meant));
+    }
     let hint = if error.code == ErrorCode::Syntax {
         syntax::hint(error.detail(), place)?
     } else {
-        hint(error.code, error.detail()?, place)?
+        hint(error, place)?
     };
     let mut explained = hinted(error, &hint);
     if error.code == ErrorCode::Syntax || matches!(error.detail(), Some(Detail::UnknownDependency { .. })) {
@@ -50,7 +69,9 @@ pub(in crate::lower) fn by_detail(error: &DetailedError) -> Option<DetailedError
     Some(explained)
 }
 
-fn hint(kind: ErrorCode, detail: &Detail, place: &SourcePlace) -> Option<String> {
+fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
+    let kind = error.code;
+    let detail = error.detail()?;
     let code = code_at(place);
     Some(match detail {
         Detail::NonLocalDeclaration | Detail::NonLocalTypedProperty => {
@@ -65,7 +86,14 @@ fn hint(kind: ErrorCode, detail: &Detail, place: &SourcePlace) -> Option<String>
         {
             top_level::unknown_when_amending(name, &owner.name, similar, place)?
         }
-        Detail::WrongType { expected, actual } => mismatch(expected, actual)?.to_owned(),
+        Detail::UnknownMember { name, owner: Some(owner), .. } => {
+            conversions::missing_member(&owner.name, name)?
+        }
+        Detail::WrongType { expected, actual } => conversions::mismatch(error, expected, actual)?,
+        Detail::MisplacedSpread { from, into } => conversions::spread(from, into)?.to_owned(),
+        Detail::MisplacedMember { class, kind: MemberKind::Entry } if &**class != "Listing" => {
+            "a block has no keys: write `name = …` in place of `[\"name\"] = …`".to_owned()
+        }
         Detail::MisplacedMember { class, kind: MemberKind::Property } => match &**class {
             "Listing" => {
                 format!(
@@ -110,32 +138,4 @@ fn import(name: &str) -> Option<String> {
         _ => return None,
     };
     Some(format!("add `import \"@formae/{directory}{name}.pkl\"` at the top of the file"))
-}
-
-fn mismatch(wanted: &str, given: &str) -> Option<&'static str> {
-    let simple = |class: &str| class.rsplit(['#', '.']).next().unwrap_or_default().to_owned();
-    let is_text = wanted == "String" || wanted.starts_with("String |");
-    let is_listed = wanted.starts_with("formae.Resource | formae.Resolvable | formae.Stack");
-    Some(match (wanted, given) {
-        _ if simple(wanted) == format!("{}Resolvable", simple(given)) => {
-            "to refer to it, add `.res` after its name"
-        }
-        (_, "Listing" | "List" | "Set") if is_listed => "to list each of its items, write `...` before it",
-        (_, "Mapping") if is_listed => "to list each of its values, write `...NAME.toMap().values`",
-        (_, "Map") if is_listed => "to list each of its values, write `...NAME.values`",
-        (_, "Null") if is_listed => "to list something only sometimes, write `when (condition) { … }`",
-        ("formae#TargetResolvable", "String") => {
-            "write `NAME.res` for a `local` target, or `new formae.TargetResolvable { label = \"…\" }`"
-        }
-        ("formae#StackResolvable", "String") => {
-            "write `NAME.res` for a `local` stack, or `new formae.StackResolvable { label = \"…\" }`"
-        }
-        ("Listing", "List" | "Set") => "add `.toListing()`",
-        ("Mapping", "Map") => "add `.toMapping()`",
-        (_, "Resource") if is_text => "for the file's text, add `.text`",
-        (_, "Dynamic") if is_text => {
-            "a string is set with `=`, without braces; for JSON, use `formae.json(…)`"
-        }
-        _ => return None,
-    })
 }

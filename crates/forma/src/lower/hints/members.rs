@@ -4,16 +4,19 @@
 //! reads one of those gets a constant in place of the resource's value, so they are never suggested.
 
 use super::scopes::{Holder, Kind, Reach};
-use super::{code_at, hinted, noted};
+use super::{code_at, hinted, misspelt, noted, suggesting};
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
 use formwork_core_model::Suggest;
-use pkl_core::{Detail, DetailedError, ErrorCode, Handle, Key, SourcePlace, View};
+use pkl_core::{ClassHandle, Detail, DetailedError, ErrorCode, Handle, Key, SourcePlace, View};
 use std::sync::Arc;
 
 /// The members of a reference that are not properties of its resource.
 const BOOKKEEPING: [&str; 8] =
     ["label", "type", "stack", "property", "visibility", "opaque", "jsonPath", "valueProperty"];
+
+/// The properties of a resource that no author sets.
+const INTERNAL: [&str; 3] = ["valueProperty", "managed", "res"];
 
 /// The names by which other tools read a secret.
 const SECRET_NAMES: [&str; 8] =
@@ -50,18 +53,51 @@ impl Walk<'_, '_, '_> {
         if class == "formae#SecretMapAccessor" && !is_assigned {
             return Some(hinted(error, &format!("for the secret with this key, write `.at(\"{name}\")`")));
         }
+        if owner.is_module && is_assigned {
+            return self.module_for_class(error, place, Some(name));
+        }
         let class = self.session.class_named(class)?;
-        let role = self.classes.role(self.session, class)?;
+        let Some(role) = self.classes.role(self.session, class) else {
+            return is_assigned.then(|| self.unknown_in_block(error, name, class)).flatten();
+        };
         let blank = self.session.blank(class);
         self.note_secret_inputs(blank);
         match role {
-            Meaning::Resource if is_assigned => Some(self.unknown_assigned(error, name, blank)),
+            Meaning::Resource if is_assigned => Some(self.unknown_assigned(error, name, class)),
             Meaning::Resource => Some(self.unknown_of_resource(error, name, blank)),
             Meaning::Reference | Meaning::Embedded if !is_assigned => {
                 Some(self.unknown_of_reference(error, name, blank))
             }
+            _ if is_assigned => self.unknown_in_block(error, name, class),
             _ => None,
         }
+    }
+
+    /// Explains a property that the body of a nested block, a configuration or a module sets, but its class lacks.
+    fn unknown_in_block(
+        &mut self,
+        error: &DetailedError,
+        name: &str,
+        class: ClassHandle,
+    ) -> Option<DetailedError> {
+        let names = self.assignable(class);
+        if let Some(near) = Suggest::default().nearest(name, names.iter().map(|name| &**name)) {
+            return Some(misspelt(error, near));
+        }
+        let has_similar = !similar(error, |_| true).is_empty();
+        (!has_similar && !names.is_empty()).then(|| noted(error, &list("its properties", &names)))
+    }
+
+    /// The properties of a class that an author sets. A hidden one often has a fixed twin with a capital, for the output.
+    fn assignable(&mut self, class: ClassHandle) -> Vec<Arc<str>> {
+        let all = self.session.property_names(class);
+        let is_twin = |name: &str| {
+            name.starts_with(char::is_uppercase)
+                && all.iter().any(|other| &**other != name && other.eq_ignore_ascii_case(name))
+        };
+        let is_offered =
+            |name: &str| !name.starts_with(['$', '_']) && !INTERNAL.contains(&name) && !is_twin(name);
+        all.iter().filter(|name| is_offered(name)).cloned().collect()
     }
 
     fn is_local_of_module(&mut self, name: &str, place: &SourcePlace) -> bool {
@@ -90,12 +126,13 @@ impl Walk<'_, '_, '_> {
         }
         super::by_detail(error).or_else(|| {
             let names = similar(error, |it| it != "valueProperty" && it != "managed");
-            Some(noted(error, listed_similar(&names)))
+            Some(with_similar(error, &names))
         })
     }
 
     /// Explains a property that a resource's body sets, but its class lacks.
-    fn unknown_assigned(&mut self, error: &DetailedError, name: &str, resource: Handle) -> DetailedError {
+    fn unknown_assigned(&mut self, error: &DetailedError, name: &str, class: ClassHandle) -> DetailedError {
+        let resource = self.session.blank(class);
         let settable = self.settable(resource);
         let hint = match name {
             "count" | "for_each" | "forEach" => {
@@ -104,16 +141,25 @@ impl Walk<'_, '_, '_> {
             "depends_on" => "write `dependsOn { other }`",
             "provider" => "write `target = other.res`, where `other` is a `formae.Target`",
             "lifecycle" => "use `formwork { protect = true }`, `replaceOrder` or `ignoreChanges { … }`",
+            "protect" | "retain" | "importId" => {
+                return hinted(error, &format!("write `formwork {{ {name} = … }}`"));
+            }
             _ => {
-                let is_offered =
-                    |it: &str| !it.ends_with(')') && !matches!(it, "valueProperty" | "managed" | "res");
-                let names = similar(error, |it| is_offered(it) && (it != "type" || contains(&settable, it)));
-                let hint = listed_similar(&names).unwrap_or_else(|| match self.inputs_of(resource) {
+                let mut offered = self.assignable(class);
+                offered.retain(|other| &**other != "type" || contains(&settable, other));
+                if let Some(near) = Suggest::default().nearest(name, offered.iter().map(|other| &**other)) {
+                    return misspelt(error, near);
+                }
+                let names = similar(error, |other| contains(&offered, other));
+                if !names.is_empty() {
+                    return with_similar(error, &names);
+                }
+                let known = match self.inputs_of(resource) {
                     Some(inputs) if inputs.is_empty() => "the module has no inputs".to_owned(),
                     Some(inputs) => list("its inputs", &inputs),
                     None => list("its properties", &settable),
-                });
-                return noted(error, Some(hint));
+                };
+                return noted(error, &known);
             }
         };
         hinted(error, hint)
@@ -133,7 +179,7 @@ impl Walk<'_, '_, '_> {
             _ if name == "id" && reference.is_some() => {
                 "for its id, write `.res` in place of `.id`".to_owned()
             }
-            (_, Some(declared)) => format!("did you mean `{declared}`?"),
+            (_, Some(declared)) => return misspelt(error, declared),
             _ if offered.is_empty() => format!("use one of its properties\n{}", list("it has", &settable)),
             _ => format!("refer to one of its values through `.res`\n{}", list("`.res` has", &offered)),
         };
@@ -150,7 +196,8 @@ impl Walk<'_, '_, '_> {
         let offered = self.referable(reference);
         let near =
             similar(error, |it| contains(&offered, it) || it.ends_with(')') && !is_internal_method(it));
-        let hint = match self.meant_reference(name, reference, &offered) {
+        let mut meant = self.meant_reference(name, reference, &offered);
+        let hint = match meant.clone() {
             Some(meant) => format!("did you mean `{meant}`?"),
             None if name == "id" && !offered.is_empty() => "for its id, write `.res` alone".to_owned(),
             None if name == "first" => "write `.at(0)` in place of `.first`".to_owned(),
@@ -158,7 +205,10 @@ impl Walk<'_, '_, '_> {
             None if offered.is_empty() && COMPUTED.contains(&name) => {
                 format!("a reference has its value only during the apply, so Pkl cannot compute its `{name}`")
             }
-            None if !near.is_empty() => format!("did you mean `{}`?", near[0]),
+            None if !near.is_empty() => {
+                meant = Some(near[0].to_owned());
+                format!("did you mean `{}`?", near[0])
+            }
             None if error.code == ErrorCode::UnknownMethod => {
                 "a reference has its value only during the apply, so Pkl's methods cannot be used on it"
                     .to_owned()
@@ -170,10 +220,9 @@ impl Walk<'_, '_, '_> {
             }
             None => "refer to one of the resource's values".to_owned(),
         };
-        if offered.is_empty() {
-            return hinted(error, &hint);
-        }
-        hinted(error, &format!("{hint}\n{}", list("`.res` has", &offered)))
+        let hint =
+            if offered.is_empty() { hint } else { format!("{hint}\n{}", list("`.res` has", &offered)) };
+        suggesting(&hinted(error, &hint), meant.as_deref().as_slice())
     }
 
     /// The code, after `.res.`, of the value that a wrong name most likely means.
@@ -259,6 +308,9 @@ fn similar(error: &DetailedError, is_wanted: impl Fn(&str) -> bool) -> Vec<&str>
     similar.iter().map(|name| &**name).filter(|name| is_wanted(name)).collect()
 }
 
-fn listed_similar(names: &[&str]) -> Option<String> {
-    (!names.is_empty()).then(|| format!("{SIMILAR}\n{}", names.join("\n")))
+/// The error with these similar names as its notes, in place of Pkl's.
+fn with_similar(error: &DetailedError, names: &[&str]) -> DetailedError {
+    let mut listed = suggesting(error, names);
+    listed.hint = (!names.is_empty()).then(|| format!("{SIMILAR}\n{}", names.join("\n")));
+    listed
 }

@@ -1,10 +1,15 @@
 //! Explains the mistakes of a forma's author, and finds those that evaluate without an error.
 //!
 //! Following a hint must lead to the intended result or to another error, never to a wrong value or to silence.
+//! Each hint has a case in `tests/hints/`, which follows it; a test fails for a hint that has none.
 
+mod blocks;
 mod calls;
+mod class_names;
+mod conversions;
 mod cycles;
 mod details;
+mod inputs;
 mod literals;
 mod members;
 mod reads;
@@ -18,14 +23,14 @@ mod values;
 pub(super) use calls::masked;
 pub(super) use details::by_detail;
 pub(super) use reads::WATCHED;
-pub(super) use top_level::unread_hint;
+pub(super) use top_level::{unread_detail, unread_hint};
 
 use super::classes::Meaning;
 use super::sources::is_foreign;
 use super::{Stop, Walk};
 use crate::Forma;
 use formwork_core_model::Span;
-use pkl_core::{DetailedError, ErrorCode, Handle, SourcePlace};
+use pkl_core::{Detail, DetailedError, ErrorCode, Handle, SourcePlace};
 use scopes::Module;
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
@@ -68,6 +73,9 @@ impl Walk<'_, '_, '_> {
         let explained = self
             .self_reference(error)
             .or_else(|| self.unknown_member(error, place))
+            .or_else(|| self.unknown_class(error, place))
+            .or_else(|| self.misplaced_member(error, place))
+            .or_else(|| self.reserved_property(error))
             .or_else(|| self.misused_value(error))
             .or_else(|| by_detail(error))
             .unwrap_or_else(|| error.clone());
@@ -136,6 +144,18 @@ fn own_place(error: &DetailedError) -> Option<&SourcePlace> {
     error.trace.iter().map(|frame| &frame.place).find(|place| !is_foreign(&place.uri))
 }
 
+/// The place of the value that lacks a type. The innermost frame of such an error is the type's.
+fn value_place(error: &DetailedError) -> Option<&SourcePlace> {
+    let mut places = error.trace.iter().skip(1).map(|frame| &frame.place);
+    places.find(|place| !is_foreign(&place.uri))
+}
+
+/// The bytes of a module that a place covers.
+fn span_of(module: &Module, place: &SourcePlace) -> pkl_parser::Span {
+    let (line, column) = place.end;
+    pkl_parser::Span::new(module.offset(place.line, place.column), module.offset(line, column + 1))
+}
+
 /// Splits the line of a place where the place begins.
 fn split_line(place: &SourcePlace) -> (&str, &str) {
     let start = place.text.char_indices().nth((place.column as usize).saturating_sub(1));
@@ -158,14 +178,34 @@ fn is_path(code: &str) -> bool {
 
 /// The error with this hint in place of Pkl's. Further lines of `hint` are notes.
 fn hinted(error: &DetailedError, hint: &str) -> DetailedError {
-    let mut hinted = error.clone();
+    let mut hinted = suggesting(error, &[]);
     hinted.advice = Some(hint.to_owned());
     hinted
 }
 
+/// The error about an unknown name, with the hint that another is meant.
+fn misspelt(error: &DetailedError, meant: &str) -> DetailedError {
+    let mut misspelt = suggesting(error, &[meant]);
+    misspelt.advice = Some(format!("did you mean `{meant}`?"));
+    misspelt
+}
+
 /// The error with these lines as its notes, in place of Pkl's hint.
-fn noted(error: &DetailedError, notes: Option<String>) -> DetailedError {
-    let mut noted = error.clone();
-    noted.hint = notes;
+fn noted(error: &DetailedError, notes: &str) -> DetailedError {
+    let mut noted = suggesting(error, &[]);
+    noted.hint = Some(notes.to_owned());
     noted
+}
+
+/// The error with these names as the similar ones. An editor offers them, so they must be those that the hint shows.
+fn suggesting(error: &DetailedError, names: &[&str]) -> DetailedError {
+    let mut suggesting = error.clone();
+    let (name, owner) = match error.detail() {
+        Some(Detail::UnknownMember { name, owner, .. }) => (Arc::clone(name), owner.clone()),
+        Some(Detail::UnknownType { name }) if !names.is_empty() => (Arc::clone(name), None),
+        _ => return suggesting,
+    };
+    let similar = names.iter().copied().map(Arc::from).collect();
+    suggesting.detail = Some(Box::new(Detail::UnknownMember { name, owner, similar }));
+    suggesting
 }

@@ -90,6 +90,22 @@ impl Module {
         })
     }
 
+    /// The names of the modules that it imports.
+    pub(super) fn imports(&self) -> impl Iterator<Item = &str> {
+        self.ast[self.root.imports].iter().filter_map(|import| match import.alias {
+            Some(alias) => Some(self.name(alias)),
+            None => self.ast.constant(import.uri).map(import_name),
+        })
+    }
+
+    /// The properties whose code contains an offset, the innermost first.
+    pub(super) fn properties_around(&self, at: u32) -> Vec<&Property> {
+        let mut around: Vec<&Property> =
+            self.ast.properties().iter().filter(|property| property.span.contains(at)).collect();
+        around.sort_by_key(|property| property.span.len());
+        around
+    }
+
     /// The offset of a line and a column, both counted from 1.
     pub(super) fn offset(&self, line: u32, column: u32) -> u32 {
         let before = self.text.split_inclusive('\n').take((line as usize).saturating_sub(1));

@@ -22,6 +22,9 @@ pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<Strin
         _ if matches!(detail, Some(Detail::DuplicateMember { name }) if &**name == "forma") => {
             "merge the two blocks into one"
         }
+        _ if matches!(detail, Some(Detail::DuplicateMember { name }) if is_block(rest, name)) => {
+            "write the block once; if it is a list, give it several items: `name { new { … }; new { … } }`"
+        }
         _ if rest.starts_with("local.") => "write the name alone, without `local.`",
         _ if rest.starts_with("<<") => "a string of several lines is written between two lines with `\"\"\"`",
         _ if expected == Some("else") && rest.starts_with('{') => {
@@ -45,6 +48,11 @@ pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<Strin
         _ => return None,
     };
     Some(hint.to_owned())
+}
+
+/// Whether code begins with `name {`.
+fn is_block(code: &str, name: &str) -> bool {
+    code.strip_prefix(name).is_some_and(|rest| rest.trim_start().starts_with('{'))
 }
 
 /// The hint for one of Terraform's top-level blocks.

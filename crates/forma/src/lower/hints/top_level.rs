@@ -3,7 +3,7 @@
 use super::{code_at, split_line};
 use crate::lower::classes::Meaning;
 use crate::lower::{Stop, Walk};
-use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Suggest};
+use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path, Suggest};
 use pkl_core::{Detail, SourcePlace};
 use std::sync::Arc;
 
@@ -66,6 +66,12 @@ pub(in crate::lower) fn unread_hint(name: &str) -> String {
     }
 }
 
+/// The detail for a top-level member that is a misspelling of one which Formwork reads.
+pub(in crate::lower) fn unread_detail(name: &str) -> Option<DiagnosticDetail> {
+    let near = Suggest::default().nearest(name, DECLARING).filter(|near| *near != name)?;
+    Some(DiagnosticDetail::MisspeltName { name: name.into(), meant: vec![near.into()] })
+}
+
 impl Walk<'_, '_, '_> {
     /// Warns of an `output` that is meant as `outputs`. Formwork never evaluates Pkl's `output`, so its errors would
     /// go unnoticed.
@@ -86,7 +92,9 @@ impl Walk<'_, '_, '_> {
         if is_misspelt {
             let message = "`output` is ignored: it only sets how `pkl eval` prints the module";
             let warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message);
-            self.push(warning.at(self.place(span)).hint("did you mean `outputs`?"));
+            let detail =
+                DiagnosticDetail::MisspeltName { name: "output".into(), meant: vec!["outputs".into()] };
+            self.push(warning.at(self.place(span)).hint("did you mean `outputs`?").detail(detail));
         }
         Ok(())
     }

@@ -236,7 +236,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The code after a collection's name that gives its values for a spread; `None` for an object with properties.
-    fn spread(&mut self, value: Handle) -> Option<&'static str> {
+    pub(super) fn spread(&mut self, value: Handle) -> Option<&'static str> {
         match self.session.view(value).ok()? {
             View::Items(_) => Some(""),
             View::Map(_) => Some(".values"),

@@ -1,31 +1,36 @@
 //! Explains a resource or a reference that is used where another kind of value is needed.
 
-use super::hinted;
+use super::conversions::is_listed;
 use super::members::{contains, list};
+use super::{code_at, hinted, is_path, value_place};
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_core::{Detail, DetailedError, Handle, View};
 
-const NOT_YET: &str = "a reference has its value only during the apply: use the value that the forma declares, \
-     without `.res`\na data source or another stack's outputs can be read earlier, with `@formae/lookup.pkl`";
+const LOOKUP: &str =
+    "a data source or another stack's outputs can be read earlier, with `@formae/lookup.pkl`";
 
 impl Walk<'_, '_, '_> {
     /// Explains an error about the type of a value.
     pub(super) fn misused_value(&mut self, error: &DetailedError) -> Option<DetailedError> {
         let hint = match error.detail()? {
-            Detail::WrongType { expected, actual } => self.mismatch(expected, actual)?,
-            Detail::WrongKeyType { actual } => self.mismatch("Int", actual)?,
-            Detail::NotIterable { actual } if self.is_reference(actual) => NOT_YET.to_owned(),
-            Detail::WrongOperands { operator, operands }
-                if operands.iter().any(|class| self.is_reference(class)) =>
-            {
+            Detail::WrongType { expected, actual } if is_listed(expected) => {
+                let module = value_place(error).and_then(|place| self.module_for_class(error, place, None));
+                return module.or_else(|| Some(hinted(error, &self.listed_object(error, actual)?)));
+            }
+            Detail::WrongType { expected, actual } => self.mismatch(error, expected, actual)?,
+            Detail::WrongKeyType { actual } => self.mismatch(error, "Int", actual)?,
+            Detail::NotIterable { actual } if self.is_reference(actual) => self.not_yet(error, actual),
+            Detail::WrongOperands { operator, operands } => {
+                let class = operands.iter().find(|class| self.is_reference(class))?;
                 match &**operator {
-                    "+" => r#"to join strings, write `formae.embed("\(NAME.res.PROPERTY) and more")`"#,
-                    "[]" => "write `.at(…)` in place of `[…]`",
-                    _ => NOT_YET,
+                    "+" => {
+                        r#"to join strings, write `formae.embed("\(NAME.res.PROPERTY) and more")`"#.to_owned()
+                    }
+                    "[]" => "write `.at(…)` in place of `[…]`".to_owned(),
+                    _ => self.not_yet(error, class),
                 }
-                .to_owned()
             }
             _ => return None,
         };
@@ -36,10 +41,33 @@ impl Walk<'_, '_, '_> {
         matches!(self.role_named(class), Some(Meaning::Reference | Meaning::Embedded))
     }
 
-    fn mismatch(&mut self, wanted: &str, given: &str) -> Option<String> {
+    /// The hint for a reference of the class `given` where Pkl needs the value itself.
+    fn not_yet(&mut self, error: &DetailedError, given: &str) -> String {
+        let mut codes = error.trace.iter().map(|frame| code_at(&frame.place)).filter(|code| is_path(code));
+        let name = codes.find_map(|code| Some(code.split_once(".res.")?.1.to_owned()));
+        let resource = given.strip_suffix("Resolvable").and_then(|class| self.session.class_named(class));
+        // Without `.res`, such a name would get the hint to add it again.
+        let hint = match (name, resource) {
+            (Some(name), Some(resource)) if !contains(&self.session.property_names(resource), &name) => format!(
+                "only the provider knows `{name}`, during the apply, so it cannot be used here: use a value that the forma declares"
+            ),
+            _ => "a reference has its value only during the apply: use the value that the forma declares, without `.res`"
+                .to_owned(),
+        };
+        format!("{hint}\n{LOOKUP}")
+    }
+
+    fn mismatch(&mut self, error: &DetailedError, wanted: &str, given: &str) -> Option<String> {
         let takes_reference = wanted.contains(".Resolvable") || wanted.contains("#Resolvable");
-        match self.role_named(given)? {
-            Meaning::Resource if takes_reference => {
+        let role = self.role_named(given)?;
+        let addition = if matches!(role, Meaning::Value) { "formae.Value" } else { "formae.Resolvable" };
+        let widened = self.widened(error, wanted, addition);
+        match role {
+            Meaning::Reference | Meaning::Embedded if widened.is_some() => {
+                Some(format!("to accept a reference, {}", widened?))
+            }
+            Meaning::Value => Some(format!("to accept a secret, {}", widened?)),
+            Meaning::Resource if takes_reference || widened.is_some() => {
                 let class = self.session.class_named(given)?;
                 let resource = self.session.blank(class);
                 let reference = self.session.probe_property(resource, "res").ok()?;
@@ -50,7 +78,7 @@ impl Walk<'_, '_, '_> {
                 Some(format!("add `.res` and the property to refer to\n{}", list("`.res` has", &offered)))
             }
             Meaning::Reference if ["Boolean", "String", "Int", "Number"].contains(&wanted) => {
-                Some(NOT_YET.to_owned())
+                Some(self.not_yet(error, given))
             }
             _ => None,
         }
