@@ -28,6 +28,10 @@ pub enum DiagnosticDetail {
     WrongType,
     /// Either of those two errors, about a null.
     UnexpectedNull,
+    /// Code of Pkl is wrong for every value of its types, as is a call with too few arguments.
+    InvalidCode,
+    /// A document has a list without a type, which is empty and so would be written as an object.
+    UntypedEmptyList,
     /// An object of Pkl defines a member twice.
     DuplicateMember,
     /// A type constraint does not hold. The message quotes only its source text.

@@ -1,11 +1,15 @@
 //! Looks at an evaluation for a host that explains mistakes: the members that nothing read, the properties of a class,
 //! and the places where a property was read.
 
+use std::ptr::from_ref;
 use std::sync::Arc;
+
+use pkl_parser::Span;
+use rustc_hash::FxHashSet;
 
 use crate::detail::DetailedError;
 use crate::heap::{Cache, PropertyKey};
-use crate::ir::MemberSource;
+use crate::ir::{IrId, MemberSource};
 use crate::session::{Handle, Session};
 use crate::value::{ModuleId, ObjectId, Value};
 use crate::view::{ClassHandle, CodeSpan, Member, SourceId};
@@ -47,6 +51,12 @@ pub struct PropertyRead {
     pub is_whole_value: bool,
     /// Whether the value was null.
     pub is_null: bool,
+    /// The body of the object that has the property, if that is an [empty list](Session::empty_list).
+    pub empty_list: Option<CodeSpan>,
+}
+
+fn body_code((module, span): (IrId, Span)) -> CodeSpan {
+    CodeSpan { source: SourceId(module), start: span.start, end: span.end, name: None }
 }
 
 impl<E: From<DetailedError>> Session<'_, '_, E> {
@@ -59,6 +69,34 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
     /// Whether a value is a module as it was imported, and not an amendment of one.
     pub fn is_module(&mut self, value: Handle) -> bool {
         matches!(value.0, Value::Object(object) if self.vm().module_with_object(object).is_some())
+    }
+
+    /// The modules, and the newest object of each class that each body has made. Objects that were freed are missing.
+    pub fn distinct_objects(&mut self) -> Vec<Handle> {
+        let heap = &self.vm().heap;
+        let mut seen = FxHashSet::default();
+        let is_distinct = |id: &ObjectId| {
+            let object = heap.object(*id);
+            // A body that has failed, or has added nothing, leaves an object without slots behind.
+            let has_own_slots =
+                object.slots != 0 && !(object.is_prototype() || object.is_view() || object.is_hollow());
+            object.is_module() || has_own_slots && seen.insert((object.class, object.body.map(from_ref)))
+        };
+        heap.object_ids().filter(is_distinct).map(|id| Handle(Value::Object(id))).collect()
+    }
+
+    /// The body that has made an object.
+    pub fn body_of(&mut self, value: Handle) -> Option<CodeSpan> {
+        let Value::Object(object) = value.0 else { return None };
+        let body = self.vm().heap.object(object).body?;
+        Some(body_code((body.module, body.span)))
+    }
+
+    /// The body of a `Dynamic` that has no member, although that body can only add elements. Such an object cannot be
+    /// told from one without properties in any other way. It is known only while the host [watches](Self::watch).
+    pub fn empty_list(&mut self, value: Handle) -> Option<CodeSpan> {
+        let Value::Object(object) = value.0 else { return None };
+        self.vm().empty_list(object).map(body_code)
     }
 
     /// The properties of an object that have a value in code, without evaluating any.
@@ -200,6 +238,7 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
             is_in_class: read.is_in_class,
             is_whole_value: read.is_whole_value,
             is_null: read.is_null,
+            empty_list: read.empty_list.map(body_code),
         });
         public.collect()
     }

@@ -170,6 +170,11 @@ impl<'ir> Heap<'ir> {
         &self.classes[id.index()]
     }
 
+    /// All objects, the newest first.
+    pub(crate) fn object_ids(&self) -> impl Iterator<Item = ObjectId> {
+        (0..self.objects.len()).rev().map(ObjectId::at)
+    }
+
     /// All classes.
     pub(crate) fn class_ids(&self) -> impl Iterator<Item = ClassId> {
         (0..self.classes.len()).map(ClassId::at)

@@ -238,6 +238,26 @@ impl Body {
             matches!(op, Op::When { .. } | Op::For { .. } | Op::Spread { .. } | Op::Predicate { .. })
         })
     }
+
+    /// Whether it spells out an element, also in a generator.
+    pub(crate) fn has_element(&self) -> bool {
+        any_op(&self.ops, &|op| matches!(op, Op::Element(_)))
+    }
+
+    /// Whether it spells out an entry or a property that is not local, also in a generator.
+    pub(crate) fn has_named_member(&self) -> bool {
+        any_op(&self.ops, &|op| matches!(op, Op::Entry { .. }))
+            || self.members.iter().any(|member| matches!(member.key, Some(PropertyKey::Named(_))))
+    }
+}
+
+/// Whether one of the operations, or one in their generators, passes a test.
+fn any_op(ops: &[Op], test: &dyn Fn(&Op) -> bool) -> bool {
+    ops.iter().any(|op| match op {
+        Op::When { then, otherwise, .. } => any_op(then, test) || any_op(otherwise, test),
+        Op::For { body, .. } => any_op(body, test),
+        other => test(other),
+    })
 }
 
 /// What a body does to the object it makes, in order.

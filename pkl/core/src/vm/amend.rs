@@ -48,6 +48,8 @@ pub(super) struct Building<'ir> {
     pub(super) order: Vec<Order>,
     /// Whether members were generated: then that order counts.
     pub(super) generated: bool,
+    /// Whether a list without elements was spread into it.
+    pub(super) spreads_empty_list: bool,
     pub(super) items: Items<'ir>,
     pub(super) inherited_elements: usize,
     pub(super) inherited_entries: usize,
@@ -347,6 +349,7 @@ impl<'ir> Vm<'ir> {
             property_keys: FxHashSet::default(),
             order: Vec::new(),
             generated: body.generates(),
+            spreads_empty_list: false,
             inherited_elements: items.elements.len(),
             inherited_entries: items.entries.len(),
             items,
@@ -354,8 +357,10 @@ impl<'ir> Vm<'ir> {
             touched_entries: FxHashSet::default(),
         };
         self.run_ops(&mut building, &body.ops, env)?;
+        // An empty list is recognised by its body, so its parent cannot stand for it.
+        let is_empty_list = self.note_empty_list(&building);
         if building.has_nothing() {
-            if self.stays_itself(parent)? {
+            if !is_empty_list && self.stays_itself(parent)? {
                 return Ok(parent);
             }
             self.heap.object_mut(object).role = Role::Same;

@@ -44,6 +44,15 @@ impl<'ir> Vm<'ir> {
             let kind = refused.into_iter().find_map(|(is_refused, kind)| is_refused.then_some(kind));
             return Err(self.cannot_spread(building.class, value, kind.unwrap_or("elements"))?);
         }
+        if members.is_empty() {
+            building.spreads_empty_list |= match value {
+                Value::Object(object) => {
+                    let class = self.heap.object(object).class;
+                    self.object_kind(class)? == ObjectKind::Listing
+                }
+                other => !matches!(other, Value::Map(_)),
+            };
+        }
         let mut members = members;
         if mutant!(SpreadReversed) {
             members.reverse();

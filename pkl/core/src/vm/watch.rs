@@ -3,10 +3,11 @@
 use pkl_parser::{Span, Symbol};
 use rustc_hash::FxHashSet;
 
+use super::amend::{Building, ObjectKind};
 use super::{Frame, Vm};
 use crate::heap::PropertyKey;
 use crate::ir::{Code, ExprIx, IrId};
-use crate::value::{ClassId, Value};
+use crate::value::{ClassId, ObjectId, Value};
 
 /// The names that a host watches, and the reads so far.
 #[derive(Default)]
@@ -14,6 +15,8 @@ pub(crate) struct Watch {
     /// Empty unless a host watches.
     pub(crate) names: Vec<Symbol>,
     pub(crate) reads: FxHashSet<Read>,
+    /// The bodies that can only add elements to a `Dynamic`, and have added none.
+    empty_lists: FxHashSet<(IrId, Span)>,
 }
 
 /// A place where a property of an object was read. It holds no value, so regions may free those.
@@ -27,6 +30,8 @@ pub(crate) struct Read {
     pub(crate) is_in_class: bool,
     pub(crate) is_whole_value: bool,
     pub(crate) is_null: bool,
+    /// The receiver's body, if the receiver is an empty list.
+    pub(crate) empty_list: Option<(IrId, Span)>,
 }
 
 impl<'ir> Vm<'ir> {
@@ -58,6 +63,7 @@ impl<'ir> Vm<'ir> {
         if self.watch.names.is_empty() || !value.is_null() && !self.watch.names.contains(&name) {
             return;
         }
+        let empty_list = self.empty_list(object);
         let span = code.spans[ix as usize];
         let member = frame.member.filter(|member| !matches!(member.key, Some(PropertyKey::Local(_))));
         let read = Read {
@@ -72,7 +78,31 @@ impl<'ir> Vm<'ir> {
             is_in_class: self.heap.object(frame.owner).is_prototype(),
             is_whole_value: member.is_some() && ix == code.root,
             is_null: value.is_null(),
+            empty_list,
         };
         self.watch.reads.insert(read);
+    }
+
+    /// Notes a `Dynamic` that is written as a list and has come out empty, and returns whether this is one.
+    pub(super) fn note_empty_list(&mut self, building: &Building<'ir>) -> bool {
+        let body = building.body;
+        let is_empty_list = !self.watch.names.is_empty()
+            && building.kind == ObjectKind::Dynamic
+            && building.items.elements.is_empty()
+            && building.items.entries.is_empty()
+            && (building.spreads_empty_list || body.has_element())
+            && !body.has_named_member()
+            && self.members_of(building.parent).is_empty();
+        if is_empty_list {
+            self.watch.empty_lists.insert((body.module, body.span));
+        }
+        is_empty_list
+    }
+
+    /// The body of an object, if the object is a `Dynamic` that is written as a list and is empty.
+    pub(crate) fn empty_list(&mut self, object: ObjectId) -> Option<(IrId, Span)> {
+        let body = self.heap.object(object).body?;
+        let place = (body.module, body.span);
+        (self.watch.empty_lists.contains(&place) && self.members_of(object).is_empty()).then_some(place)
     }
 }
