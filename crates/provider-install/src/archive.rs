@@ -6,8 +6,8 @@ use std::io::{self, Read, Seek};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Component, Path, PathBuf};
 
-/// The most entries of a package.
-const MOST_ENTRIES: usize = 10_000;
+/// The most files and directories of a package, in any form.
+pub(crate) const MOST_ENTRIES: usize = 20_000;
 /// The most bytes of an unpacked package. The largest known provider has 1.4 GB.
 const MOST_BYTES: u64 = 4 << 30;
 /// The most bytes that one byte of an archive unpacks to. Programs shrink to about a tenth.
@@ -39,12 +39,14 @@ pub(crate) fn unzip_with(
     let (mut files, mut left) = (Files::new(), most);
     for index in 0..archive.len() {
         let entry = archive.by_index(index).map_err(io::Error::other)?;
-        let name = checked(&String::from_utf8_lossy(entry.name_raw()))?;
+        // Some programs on Windows separate the parts of a path with backslashes.
+        let written = String::from_utf8_lossy(entry.name_raw()).replace('\\', "/");
+        let name = checked(&written)?;
         if entry.is_symlink() {
             links.as_deref_mut().ok_or_else(|| refused(&name, "is a link"))?.add(name, entry)?;
         } else if entry.size() > left {
             return Err(too_large());
-        } else if !entry.is_dir() {
+        } else if !written.ends_with('/') {
             let is_program = entry.unix_mode().is_some_and(|mode| mode & 0o100 != 0);
             let mut file = create(&destination.join(&name), is_program)?;
             // The size in the header may be a lie.
@@ -113,9 +115,12 @@ pub(crate) fn checked(name: &str) -> io::Result<String> {
     for component in Path::new(name).components() {
         match component {
             Component::CurDir => {}
-            Component::Normal(part) if !name.contains('\\') => parts.push(part.to_string_lossy()),
+            Component::Normal(part) => parts.push(part.to_string_lossy()),
             _ => return Err(refused(name, "leads out of the package")),
         }
+    }
+    if name.contains('\\') {
+        return Err(refused(name, "has a backslash in its name"));
     }
     // A line break would make the checksum of the files ambiguous.
     if name.contains(char::is_control) {
@@ -128,6 +133,6 @@ pub(crate) fn refused(name: &str, why: &str) -> io::Error {
     io::Error::other(format!("its entry `{}` {why}", name.escape_debug()))
 }
 
-fn too_many() -> io::Error {
-    io::Error::other(format!("it has more than {MOST_ENTRIES} files"))
+pub(crate) fn too_many() -> io::Error {
+    io::Error::other(format!("it has more than {MOST_ENTRIES} files and directories"))
 }

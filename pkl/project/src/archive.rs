@@ -68,7 +68,8 @@ impl Archive {
             let entry = zip.by_index_raw(position).map_err(damaged)?;
             let name = std::str::from_utf8(entry.name_raw())
                 .map_err(|error| ArchiveError::Damaged(error.to_string()))?
-                .to_owned();
+                // Some programs on Windows separate the parts of a path with backslashes.
+                .replace('\\', "/");
             if !is_inside(&name) {
                 return Err(ArchiveError::Outside(name));
             }
@@ -80,7 +81,7 @@ impl Archive {
                 let limit = if entry.size() > LARGEST_FILE { LARGEST_FILE } else { LARGEST_CONTENTS };
                 return Err(ArchiveError::TooLarge { limit });
             }
-            if !entry.is_dir() && files.insert(name.clone(), position).is_some() {
+            if !name.ends_with('/') && files.insert(name.clone(), position).is_some() {
                 return Err(ArchiveError::Twice(name));
             }
         }
@@ -113,7 +114,7 @@ impl Archive {
 /// Whether an entry's name is a path below the archive's root.
 fn is_inside(name: &str) -> bool {
     let name = name.strip_suffix('/').unwrap_or(name);
-    !name.contains(['\\', '\0'])
+    !name.contains('\0')
         && name.split('/').all(|part| !matches!(part, "" | "." | ".."))
         && !matches!(name.as_bytes(), [drive, b':', ..] if drive.is_ascii_alphabetic())
 }
@@ -178,10 +179,18 @@ mod tests {
 
     #[test]
     fn entries_that_lead_out_are_refused() {
-        for name in ["../a", "a/../../b", "/a", "a\\b", "C:a", "./a", "a//b", ".."] {
+        for name in ["../a", "a/../../b", "/a", "C:a", "./a", "a//b", ".."] {
             let error = open(packed(&[(name, b"x")])).err();
             assert_eq!(error, Some(ArchiveError::Outside(name.to_owned())), "{name}");
         }
+    }
+
+    #[test]
+    fn a_backslash_separates_the_parts_of_a_name() {
+        let archive = open(packed(&[("d\\a.pkl", b"x = 1")])).unwrap();
+        assert_eq!(archive.read("/d/a.pkl").unwrap(), b"x = 1");
+        let error = open(packed(&[("..\\a", b"x")])).err();
+        assert_eq!(error, Some(ArchiveError::Outside("../a".to_owned())));
     }
 
     #[test]

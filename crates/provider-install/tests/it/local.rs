@@ -109,11 +109,28 @@ async fn a_package_must_have_a_locked_checksum() {
 }
 
 #[tokio::test]
+async fn a_backslash_separates_the_parts_of_a_name_in_a_zip() {
+    let mut hashes = Vec::new();
+    for name in ["docs/a.txt", "docs\\a.txt"] {
+        let archive = zipped(|archive| {
+            for entry in [PROGRAM, name] {
+                archive.start_file(entry, SimpleFileOptions::default()).expect("started");
+                archive.write_all(b"x").expect("written");
+            }
+        });
+        let (_mirror, source) = packed(&archive);
+        let package = fetch(source, &Trust::default()).await.expect("fetched");
+        hashes.push(package.hashes.iter().find(|hash| hash.starts_with("h1:")).cloned().expect("a checksum"));
+    }
+    assert_eq!(hashes[0], hashes[1]);
+}
+
+#[tokio::test]
 async fn a_bad_archive_is_one_error_and_writes_nothing_outside() {
     let link =
         zipped(|it| it.add_symlink(PROGRAM, "../outside", SimpleFileOptions::default()).expect("added"));
     let many = zipped(|archive| {
-        (0..=10_000).for_each(|it| {
+        (0..=20_000).for_each(|it| {
             archive.add_directory(it.to_string(), SimpleFileOptions::default()).expect("added");
         });
     });
@@ -132,7 +149,7 @@ async fn a_bad_archive_is_one_error_and_writes_nothing_outside() {
         (with_file("a\nb", b"x"), "has a control character"),
         (with_file("terraform-provider-demos", b"x"), "it has no program `terraform-provider-demo`"),
         (link, "is a link"),
-        (many, "more than 10000 files"),
+        (many, "more than 20000 files"),
         (bomb, "unpack to more than the limit"),
         (liar, "cannot unpack"),
         (ARCHIVE[..100].to_vec(), "cannot unpack"),
