@@ -43,6 +43,9 @@ pub fn assigned_values(
             values.extend(serde_json::from_str::<BTreeMap<String, Json>>(text).map_err(|_| invalid())?);
             continue;
         }
+        if formwork_hcl::has_too_many_tokens(text) {
+            return Err(format!("Cannot read `{file}`: {}", formwork_hcl::TOO_MANY_TOKENS));
+        }
         let body = formwork_hcl::parse_file(text).map_err(|_| invalid())?;
         for attribute in body.attributes() {
             let name = attribute.key.as_str();

@@ -1,5 +1,6 @@
 //! The blocks of the configuration files in one directory.
 
+use crate::tokens::{self, MOST_TOKENS, TOO_MANY_TOKENS};
 use crate::{HclError, json, parse_file};
 use hcl::edit::expr::Expression;
 use hcl::edit::structure::{Block, BlockLabel, Body};
@@ -141,13 +142,21 @@ impl Configuration {
     /// Parses the texts of files, by their names.
     ///
     /// # Errors
-    /// A file is not well formed.
+    /// A file is not well formed, or the files are too large.
     pub fn parse(files: &BTreeMap<String, String>) -> Result<Self, HclError> {
         let (mut this, mut overrides) = (Self::default(), Vec::new());
+        let mut token_count = 0;
         for (name, text) in files {
             let Some((stem, preferred)) = split(name) else { continue };
             if preferred.is_some_and(|ending| files.contains_key(&format!("{stem}{ending}"))) {
                 continue;
+            }
+            token_count += tokens::count(text);
+            if token_count > MOST_TOKENS {
+                let reason = format!(
+                    "{TOO_MANY_TOKENS}, counting the files before it. Move large data to a file that `jsondecode(file(…))` reads"
+                );
+                return Err(HclError { file: name.clone(), line: None, reason });
             }
             let is_override = stem == "override" || stem.ends_with("_override");
             let list = if is_override { &mut overrides } else { &mut this.blocks };

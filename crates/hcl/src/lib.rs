@@ -23,6 +23,7 @@ pub use interface::{Call, Output, Requirement, Variable};
 pub use literal::{literal, to_json};
 pub use package::{File, Links, Package};
 pub use syntax::parse_file;
+pub use tokens::{TOO_MANY_TOKENS, has_too_many_tokens};
 pub use types::{Member, Type};
 
 /// Why a configuration cannot be read. Strings may come from its files, so a terminal must escape them.

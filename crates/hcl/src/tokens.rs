@@ -1,5 +1,29 @@
 //! Splits HCL just far enough to tell code from strings and comments, and to match brackets.
 
+/// The most values, names and signs that are parsed together. The parser's tree takes about 200 bytes for each value,
+/// however short that is written, so a limit on bytes alone does not bound its memory.
+pub(crate) const MOST_TOKENS: usize = 2_000_000;
+
+/// The reason for refusing more than the most tokens.
+pub const TOO_MANY_TOKENS: &str = "it has more than 2,000,000 values, names and signs";
+
+/// The number of values, names and signs in a text. The content of a string, spaces and comments do not count.
+pub(crate) fn count(text: &str) -> usize {
+    let counts = |token: &Token<'_>| match token.step {
+        Step::Open(_) | Step::Number => true,
+        Step::Close | Step::Gap => false,
+        Step::Other => {
+            matches!(token.within, Within::Lines | Within::Brackets) && !token.text.trim().is_empty()
+        }
+    };
+    tokens(text).filter(counts).count()
+}
+
+/// Whether a text has too many tokens to be parsed.
+pub fn has_too_many_tokens(text: &str) -> bool {
+    text.len() > MOST_TOKENS && count(text) > MOST_TOKENS
+}
+
 /// The kind of text that is open.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Within<'a> {

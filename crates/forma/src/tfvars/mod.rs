@@ -100,6 +100,9 @@ pub fn located(text: &str) -> Result<(Map<String, Value>, SourceMap), String> {
     let at_line = |at: usize, problem: String| {
         format!("line {}: {problem}", text.get(..at).unwrap_or(text).matches('\n').count() + 1)
     };
+    if formwork_hcl::has_too_many_tokens(text) {
+        return Err(formwork_hcl::TOO_MANY_TOKENS.to_owned());
+    }
     let not_literal = |name: &str, what: &str| format!("`{name}` has {what}, not a literal");
     screen::screen(text).map_err(|found| match found.what {
         Some(what) => at_line(found.at, not_literal(found.variable, what)),

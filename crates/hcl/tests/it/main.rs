@@ -227,3 +227,11 @@ fn a_literal_string_can_interpolate_a_calculation() {
     assert_eq!(default(r#""x${1024 * 16}""#), Some(json!("x16384")));
     assert_eq!(default(r#""x${1 / 3}""#), None);
 }
+
+#[test]
+fn the_values_of_a_directory_are_limited_and_the_text_of_strings_is_not() {
+    let list = format!("locals {{\n  a = [{}]\n}}\n", "1,".repeat(1_000_000));
+    let error = parse(&[("main.tf", &list)]).map(drop).expect_err("too many values");
+    assert!(error.to_string().starts_with("`main.tf`: it has more than 2,000,000 values"), "{error}");
+    assert!(!formwork_hcl::has_too_many_tokens(&format!("a = \"{}\"", "1,".repeat(1_000_001))));
+}
