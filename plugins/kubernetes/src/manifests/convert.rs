@@ -162,6 +162,17 @@ fn group_of(api_version: &str) -> &str {
     api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
+/// The mistake in an `apiVersion` or a `kind` with a character that no cluster accepts there. Such a name may look like
+/// a built-in one, and would otherwise pass for that of a custom resource.
+fn impossible_name(field: &str, name: &str) -> Option<String> {
+    let odd = name.chars().find(|letter| !letter.is_ascii_alphanumeric() && !matches!(letter, '-' | '.' | '/'))?;
+    Some(format!(
+        "`{field}` has the character U+{:04X}, which Kubernetes does not allow there: type it again in ASCII letters \
+         and digits",
+        u32::from(odd)
+    ))
+}
+
 /// The resource of one manifest. With `accepts_unknown`, fields that the minor version lacks are left to the cluster.
 pub(crate) fn resource(
     manifest: Manifest,
@@ -174,6 +185,9 @@ pub(crate) fn resource(
         return Err(vec![format!("its kind {}", lacking(&kind.minors, options.minor))]);
     }
     let Manifest { api_version, kind: kind_name, object, .. } = manifest;
+    if let Some(mistake) = impossible_name("apiVersion", &api_version).or_else(|| impossible_name("kind", &kind_name)) {
+        return Err(vec![mistake]);
+    }
     let mut members = if let Json::Object(members) = object { members } else { Map::new() };
     let mut checker = Checker::new(options.minor, accepts_unknown);
     if let Some(metadata) = members.get_mut("metadata").and_then(Json::as_object_mut) {

@@ -256,6 +256,17 @@ fn the_values_of_a_secret_are_secret_in_any_class_and_in_errors() {
 }
 
 #[test]
+fn a_kind_that_only_looks_built_in_is_no_custom_resource() {
+    for (from, to, expected) in [
+        ("Deployment", "\u{ff24}eployment", "`kind` has the character U+FF24"),
+        ("apps/v1", "\u{430}pps/v1", "`apiVersion` has the character U+0430"),
+    ] {
+        let errors = expanded(&[("a.yaml", &WEB.replace(from, to))], json!({})).expect_err("refused");
+        assert!(errors[0].contains(expected), "{errors:?}");
+    }
+}
+
+#[test]
 fn a_secret_in_a_patch_stays_one() {
     let mut settings =
         Expr::Plain(json!({ "path": "in", "rules": [{ "merge": { "spec": { "token": "t" } } }] }));
