@@ -165,7 +165,8 @@ fn group_of(api_version: &str) -> &str {
 /// The mistake in an `apiVersion` or a `kind` with a character that no cluster accepts there. Such a name may look like
 /// a built-in one, and would otherwise pass for that of a custom resource.
 fn impossible_name(field: &str, name: &str) -> Option<String> {
-    let odd = name.chars().find(|letter| !letter.is_ascii_alphanumeric() && !matches!(letter, '-' | '.' | '/'))?;
+    let odd =
+        name.chars().find(|letter| !letter.is_ascii_alphanumeric() && !matches!(letter, '-' | '.' | '/'))?;
     Some(format!(
         "`{field}` has the character U+{:04X}, which Kubernetes does not allow there: type it again in ASCII letters \
          and digits",
@@ -185,7 +186,9 @@ pub(crate) fn resource(
         return Err(vec![format!("its kind {}", lacking(&kind.minors, options.minor))]);
     }
     let Manifest { api_version, kind: kind_name, object, .. } = manifest;
-    if let Some(mistake) = impossible_name("apiVersion", &api_version).or_else(|| impossible_name("kind", &kind_name)) {
+    if let Some(mistake) =
+        impossible_name("apiVersion", &api_version).or_else(|| impossible_name("kind", &kind_name))
+    {
         return Err(vec![mistake]);
     }
     let mut members = if let Json::Object(members) = object { members } else { Map::new() };
