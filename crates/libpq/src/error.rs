@@ -1,6 +1,6 @@
 //! Why settings can't be used, or a server not reached.
 
-use crate::tls::{Rejection, TlsError, tls_error};
+use crate::tls::{Rejection, TlsError};
 use std::error::Error;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -107,10 +107,11 @@ fn in_words(error: &tokio_postgres::Error) -> String {
     if let Some(said) = error.as_db_error() {
         return said.message().to_owned();
     }
-    if let Some(rejection) = tls_error(error).and_then(Rejection::of) {
-        return advice(rejection).to_owned();
-    }
     let innermost = std::iter::successors(error.source(), |&cause| cause.source()).last();
+    if let Some(rejection) = Rejection::of(error) {
+        let cause = innermost.filter(|_| rejection.has_clear_cause()).map(|cause| format!("{cause}: "));
+        return cause.unwrap_or_default() + advice(rejection);
+    }
     match innermost.map(ToString::to_string) {
         None => error.to_string(),
         Some(cause) if cause == "password missing" => {
@@ -134,6 +135,13 @@ fn advice(rejection: Rejection) -> &'static str {
         Rejection::Version1 => {
             "the server's certificate is X.509 version 1, and no certificate in `sslrootcert` signed it directly: add \
              its issuer to that file, or reissue it with a subjectAltName"
+        }
+        Rejection::OtherName => "connect by a name in the certificate, or set `sslmode=verify-ca`",
+        Rejection::Expired => {
+            "renew the server's certificate, or set `sslmode=require`, which does not check it"
+        }
+        Rejection::NoTls => {
+            "turn on `ssl` in the server, or, on a network that you trust, set `sslmode=disable` in the connection string"
         }
     }
 }

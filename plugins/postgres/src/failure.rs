@@ -96,14 +96,30 @@ impl From<tokio_postgres::Error> for Failure {
                      the target's configuration (`PlaintextPasswords` in a template)",
                 );
             }
+            if is_refused_without_tls(said) {
+                let advice = "If the server requires TLS, remove `sslMode = \"disable\"` from the target's configuration";
+                return Self::new(AccessDenied, format!("{}. {advice}", in_words(said)));
+            }
             let cause = (*said.code() == SqlState::PROTOCOL_VIOLATION).then_some(Cause::Pooler);
             return Self::Refused { code: code_of(said), message: in_words(said), cause };
         }
-        let advice = tls_error(&error).and_then(Rejection::of).map(crate::tls::advice);
-        let cause = advice.map_or_else(|| innermost(&error), str::to_owned);
+        let cause = match Rejection::of(&error) {
+            Some(rejection) if rejection.has_clear_cause() => {
+                format!("{}. {}", innermost(&error), crate::tls::advice(rejection))
+            }
+            Some(rejection) => crate::tls::advice(rejection).to_owned(),
+            None => innermost(&error),
+        };
         let message = if cause.is_empty() { error.to_string() } else { format!("{error}: {cause}") };
         Self::new(code_of_client(&error), message)
     }
+}
+
+/// Whether `pg_hba.conf` has rejected a connection over TCP that has no TLS.
+fn is_refused_without_tls(said: &DbError) -> bool {
+    *said.code() == SqlState::INVALID_AUTHORIZATION_SPECIFICATION
+        && ["no encryption", "SSL off"].iter().any(|ending| said.message().ends_with(*ending))
+        && !said.message().contains("[local]")
 }
 
 /// Whether the error is a lock timeout, a deadlock, or two transactions changing one catalog row.

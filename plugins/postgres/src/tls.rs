@@ -25,12 +25,12 @@ pub(crate) fn of(target: &Target) -> Result<Tls, Failure> {
     })
 }
 
-/// Why a certificate was rejected and what to do.
+/// Why TLS failed, unless the library says so, and what to do.
 pub(crate) fn advice(rejection: Rejection) -> &'static str {
     match rejection {
         Rejection::UnknownIssuer => {
             "no trusted authority signed the server's certificate. Put its authority, or the certificate itself, \
-             in the target's `caCertificate`"
+             in the target's `caCertificate`, or set `sslMode = \"require\"`, which checks no certificate"
         }
         Rejection::NoAltName => {
             "the server's certificate has no subjectAltName, and its common name is not used. Reissue it with \
@@ -43,7 +43,18 @@ pub(crate) fn advice(rejection: Rejection) -> &'static str {
         }
         Rejection::SelfSigned => {
             "the server's certificate is a CA certificate, as self-signed ones usually are. To trust \
-                 it, put it in the target's `caCertificate`"
+                 it, put it in the target's `caCertificate`, or set `sslMode = \"require\"`, which checks no certificate"
+        }
+        Rejection::OtherName => {
+            "Set the target's `host` to a name in the certificate, or set `sslMode = \"verify-ca\"`, which checks only \
+             the issuer"
+        }
+        Rejection::Expired => {
+            "Renew the certificate, or set `sslMode = \"require\"`, which checks no certificate"
+        }
+        Rejection::NoTls => {
+            "For a server on this machine or on a network that you trust, set `sslMode = \"disable\"` in the target's \
+             configuration (`SslMode: disable` in a template)"
         }
     }
 }

@@ -108,7 +108,7 @@ impl Verifier {
         let has_no_alt_name = checked
             .as_ref()
             .err()
-            .and_then(Rejection::of)
+            .and_then(Rejection::of_certificate)
             .is_some_and(|rejection| matches!(rejection, Rejection::NoAltName | Rejection::Version1));
         if !(self.accepts_legacy && has_no_alt_name) {
             return checked;
@@ -141,7 +141,7 @@ impl ServerCertVerifier for Verifier {
         let is_trusted = match problem {
             Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. } | Revoked => false,
             NotValidForName | NotValidForNameContext { .. } => true,
-            _ if self.accepts_legacy && Rejection::of(error) == Some(Rejection::Version1) => {
+            _ if self.accepts_legacy && Rejection::of_certificate(error) == Some(Rejection::Version1) => {
                 self.trusts_version_1(end_entity, now)?
             }
             _ => self.pinned.iter().any(|pinned| pinned.as_ref() == end_entity.as_ref()),
@@ -195,7 +195,7 @@ fn public_key(certificate: &CertificateDer<'_>) -> Result<SubjectPublicKeyInfoDe
     Ok(webpki::spki_for_anchor(&parsed))
 }
 
-/// Why a certificate was rejected, where the library's own message does not say what to do.
+/// Why TLS to a server failed, where the library's own message does not say what to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rejection {
     /// No trusted authority signed it.
@@ -206,17 +206,41 @@ pub enum Rejection {
     Version1,
     /// It is an authority's, as self-signed certificates usually are.
     SelfSigned,
+    /// It is for other hosts.
+    OtherName,
+    /// It has expired.
+    Expired,
+    /// The server has no TLS at all.
+    NoTls,
 }
 
 impl Rejection {
-    /// The rejection that an error stands for.
-    pub fn of(error: &Error) -> Option<Self> {
+    /// The rejection that an error of a connection stands for.
+    pub fn of(error: &tokio_postgres::Error) -> Option<Self> {
+        // The library tells this case apart by nothing else; the tests of connections show that it still does.
+        let cause = std::error::Error::source(error).map(ToString::to_string);
+        if cause.as_deref() == Some("server does not support TLS") {
+            return Some(Self::NoTls);
+        }
+        super::tls_error(error).and_then(Self::of_certificate)
+    }
+
+    /// Whether the library's own message is worth showing before the advice.
+    pub fn has_clear_cause(self) -> bool {
+        matches!(self, Self::OtherName | Self::Expired | Self::NoTls)
+    }
+
+    fn of_certificate(error: &Error) -> Option<Self> {
         let Error::InvalidCertificate(problem) = error else { return None };
         match problem {
             CertificateError::UnknownIssuer => Some(Self::UnknownIssuer),
             CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty() => {
                 Some(Self::NoAltName)
             }
+            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
+                Some(Self::OtherName)
+            }
+            CertificateError::Expired | CertificateError::ExpiredContext { .. } => Some(Self::Expired),
             CertificateError::Other(other) => match other.0.downcast_ref::<webpki::Error>()? {
                 webpki::Error::UnsupportedCertVersion => Some(Self::Version1),
                 webpki::Error::CaUsedAsEndEntity => Some(Self::SelfSigned),

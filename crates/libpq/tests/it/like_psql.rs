@@ -127,7 +127,7 @@ fn each_mode_chooses_the_transport() {
     rig.check("user=either sslmode=verify-ca", &[], Ok("either tls"));
     rig.serve(None);
     rig.check("user=either", &[], Ok("either plain"));
-    rig.check("user=either", &[("PGSSLMODE", "require")], Err("does not support TLS"));
+    rig.check("user=either", &[("PGSSLMODE", "require")], Err("set `sslmode=disable`"));
 }
 
 #[test]

@@ -138,6 +138,17 @@ async fn a_server_that_speaks_otherwise_is_told_by_what_it_means() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_server_without_tls_is_refused_with_the_setting_that_accepts_it() {
+    let server = odd_server(b"N");
+    let target = json!({ "Host": "127.0.0.1", "Port": server.address().port() });
+    let Some(fixture) = over_tcp(target).await else { return };
+    let made = attempt(&fixture).await.unwrap();
+    let (code, message) = failure(&made);
+    assert_eq!(code, OperationErrorCode::AccessDenied, "{message}");
+    assert!(message.contains(r#"set `sslMode = "disable"`"#), "{message}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_call_that_can_not_end_does_nothing_in_time() {
     let Some(mut fixture) = Fixture::new().await else { return };
     fixture.target["LockTimeoutSeconds"] = json!(600);
