@@ -13,7 +13,7 @@ pub struct Settings {
     pub entries: Vec<PathBuf>,
     /// Files with values for their properties, relative to the project.
     pub var_files: Vec<PathBuf>,
-    /// The environment in `formwork.json`.
+    /// The environment in `formwork.json`; by default the first.
     pub environment: Option<String>,
     /// The environment variables that formae may read.
     pub allowed_variables: Vec<String>,

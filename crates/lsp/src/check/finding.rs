@@ -39,8 +39,8 @@ pub(super) struct Places<'a> {
     entry: &'a Path,
     buffers: &'a BTreeMap<PathBuf, Arc<str>>,
     texts: RefCell<HashMap<PathBuf, Rc<Text>>>,
-    /// Whether the project has environments, and none is selected.
-    lacks_environment: bool,
+    /// Whether the project's first environment is used, because the settings name none.
+    is_default_environment: bool,
 }
 
 /// The file that places call by a name; `None` for a module of a package.
@@ -54,9 +54,9 @@ impl<'a> Places<'a> {
     pub(super) fn new(
         entry: &'a Path,
         buffers: &'a BTreeMap<PathBuf, Arc<str>>,
-        lacks_environment: bool,
+        is_default_environment: bool,
     ) -> Self {
-        Self { entry, buffers, texts: RefCell::default(), lacks_environment }
+        Self { entry, buffers, texts: RefCell::default(), is_default_environment }
     }
 
     pub(super) fn text(&self, path: &Path) -> Rc<Text> {
@@ -128,7 +128,7 @@ impl<'a> Places<'a> {
     }
 
     pub(super) fn finding(&self, diagnostic: &Diagnostic) -> Finding {
-        let (severity, hint) = judged(diagnostic, self.lacks_environment);
+        let (severity, hint) = judged(diagnostic, self.is_default_environment);
         let related = diagnostic
             .related
             .iter()
@@ -191,7 +191,7 @@ pub(crate) fn text_of(diagnostic: &Diagnostic, hint: Option<&str>) -> String {
 }
 
 /// The severity and the hint of a diagnostic. What only the editor's confinement causes is not held against the forma.
-fn judged(diagnostic: &Diagnostic, lacks_environment: bool) -> (DiagnosticSeverity, Option<&str>) {
+fn judged(diagnostic: &Diagnostic, is_default_environment: bool) -> (DiagnosticSeverity, Option<&str>) {
     match &diagnostic.detail {
         Some(DiagnosticDetail::UnsetEnvironmentVariable | DiagnosticDetail::RefusedEnvironmentVariable) => {
             let hint = "the editor reads only the variables in its setting `allowedVariables`";
@@ -201,8 +201,8 @@ fn judged(diagnostic: &Diagnostic, lacks_environment: bool) -> (DiagnosticSeveri
             (DiagnosticSeverity::Hint, Some("the editor does not check this; `formwork validate` does"))
         }
         Some(DiagnosticDetail::Variable { is_given: false, .. }) => {
-            let hint = if lacks_environment {
-                "name an environment of `formwork.json` in the setting `environment`, or a file with the value in `varFiles`"
+            let hint = if is_default_environment {
+                "the first environment of `formwork.json` has no value for it; name another in the setting `environment`, or a file with the value in `varFiles`"
             } else {
                 "to check what depends on it, name a file with its value in the setting `varFiles`"
             };

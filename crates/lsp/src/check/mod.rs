@@ -11,7 +11,7 @@ use crate::Settings;
 use crate::workspace::root_of;
 use finding::Places;
 use formwork_client::context::{Context, Notice, Observer};
-use formwork_client::error::{EvalError, LoadError, Overrun};
+use formwork_client::error::{EvalError, LoadError, Overrun, ProjectError};
 use formwork_client::forma::{self, Checked, FormaInput};
 use formwork_client::pkl::Confinement;
 use formwork_client::project::{Project, definition, schemas};
@@ -86,7 +86,7 @@ impl Job {
             let root = root_of(entry);
             let var_files: Vec<PathBuf> = self.settings.var_files.iter().map(|it| root.join(it)).collect();
             let mut unconfined = self.context.clone().with_observer(Arc::new(Silent));
-            let project = Project::select(Some(entry), self.settings.environment.as_deref());
+            let project = project_of(entry, self.settings.environment.as_deref());
             unconfined.project = project.map(|found| found.map(Arc::new));
             unconfined.subject = Some(root.clone());
             let mut confinement = Confinement::new(self.settings.allowed_variables.clone(), TIME);
@@ -102,15 +102,25 @@ impl Job {
                 command: "apply",
                 mode: "reconcile",
             };
-            let lacks_environment =
-                matches!(unconfined.project(), Ok(Some(it)) if it.require_environment().is_err());
-            let places = Places::new(entry, &self.buffers, lacks_environment);
+            let is_default_environment =
+                self.settings.environment.is_none() && unconfined.environment().is_some();
+            let places = Places::new(entry, &self.buffers, is_default_environment);
             let check = Check { job: self, unconfined, confined, input, places };
             check.run(&root, &|mut findings, live_failure| {
                 findings.extend(check.places.errors_elsewhere(&findings));
                 report(Report { entry: entry.clone(), findings, live_failure });
             });
         }
+    }
+}
+
+/// The project of a forma, with the environment of the setting, or else with the first one of its file.
+fn project_of(entry: &Path, environment: Option<&str>) -> Result<Option<Project>, ProjectError> {
+    let project = Project::select(Some(entry), environment)?;
+    let first = project.as_ref().and_then(|project| project.environments().into_iter().next());
+    match first {
+        Some(first) if environment.is_none() => Project::select(Some(entry), Some(&first)),
+        _ => Ok(project),
     }
 }
 
@@ -135,9 +145,24 @@ impl Check<'_> {
             Ok(_) => send(findings, None),
             Err(error) => {
                 findings.extend(self.failure(&error));
+                findings.extend(self.stopped(&findings));
                 send(findings, None);
             }
         }
+    }
+
+    /// A note for an evaluation that has failed without an error in the forma, which would otherwise look valid.
+    fn stopped(&self, findings: &[Finding]) -> Option<Finding> {
+        if findings.iter().any(|finding| finding.severity == DiagnosticSeverity::Error) {
+            return None;
+        }
+        let reason = findings.last()?.message.lines().next()?;
+        let environment = self.confined.environment().map(|name| format!(" with the environment `{name}`"));
+        let message = format!(
+            "Checking{} has stopped, so errors may be missing: {reason}\nhint: `formwork validate` checks everything",
+            environment.unwrap_or_default()
+        );
+        Some(self.places.at_entry(DiagnosticSeverity::Information, &message))
     }
 
     /// The advice for a project whose copies of schemas are missing. A command would restore them, but an editor must not.

@@ -48,12 +48,28 @@ fn a_missing_entry_is_reported_once() {
 }
 
 #[test]
+fn without_the_setting_the_first_environment_of_the_file_is_used() {
+    if ran_in_empty_home() {
+        return;
+    }
+    let (_directory, main, mut editor) = project();
+    let file = r#"{"project": "garden", "environments": {"test": {"varFiles": ["test.env"]}, "live": {}}}"#;
+    fs::write(main.with_file_name("formwork.json"), file).expect("written");
+    fs::write(main.with_file_name("test.env"), "kind=oak\n").expect("written");
+    let text = forma("properties.kind.length") + "class Input { kind: String }\nproperties: Input\n";
+    fs::write(&main, &text).expect("written");
+    editor.edit(&main, &text);
+    let found = editor.checked(&main);
+    assert!(message(&found[0]).starts_with("Expected value of type `String`"), "{found:?}");
+}
+
+#[test]
 fn a_missing_value_names_the_environment_and_its_file_is_watched() {
     if ran_in_empty_home() {
         return;
     }
     let (_directory, main, mut editor) = project();
-    let file = r#"{"project": "garden", "environments": {"dev": {"varFiles": ["dev.env"]}}}"#;
+    let file = r#"{"project": "garden", "environments": {"empty": {}, "dev": {"varFiles": ["dev.env"]}}}"#;
     fs::write(main.with_file_name("formwork.json"), file).expect("written");
     let variables = main.with_file_name("dev.env");
     fs::write(&variables, "kind=weed\n").expect("written");
@@ -61,7 +77,9 @@ fn a_missing_value_names_the_environment_and_its_file_is_watched() {
     fs::write(&main, &text).expect("written");
     editor.edit(&main, &text);
     let found = editor.checked(&main);
-    assert!(message(&found[0]).contains("the setting `environment`"), "{found:?}");
+    let has = |text: &str| found.iter().any(|finding| message(finding).contains(text));
+    assert!(has("the setting `environment`"), "{found:?}");
+    assert!(has("Checking with the environment `empty` has stopped"), "{found:?}");
     configure(&mut editor, &json!({ "environment": "dev" }));
     assert_eq!(editor.checked(&variables).len(), 1);
     fs::write(&variables, "kind=oak\n").expect("written");

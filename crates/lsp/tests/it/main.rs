@@ -133,7 +133,9 @@ fn opening_a_file_is_harmless() {
     ] {
         editor.edit(&main, &forma(&format!("throw({value})")));
         let found = editor.checked(&main);
-        assert!(!found.is_empty() && found.iter().all(|it| it["severity"] == 4), "{value}: {found:?}");
+        let (notes, hints): (Vec<_>, Vec<_>) = found.iter().partition(|finding| finding["severity"] == 3);
+        assert!(!hints.is_empty() && hints.iter().all(|hint| hint["severity"] == 4), "{value}: {found:?}");
+        assert!(matches!(notes[..], [note] if message(note).contains("has stopped")), "{value}: {found:?}");
     }
     server.set_nonblocking(true).expect("set");
     assert!(server.accept().is_err() && !main.with_file_name("ran").exists());
