@@ -5,6 +5,7 @@ use super::subjects::visible;
 use clap::Command;
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue};
+use formwork_core_model::Suggest;
 use std::ffi::OsString;
 
 /// The words that other tools use, their purpose, and the command that serves it here.
@@ -64,6 +65,13 @@ fn tip(unknown: &str, tree: &Command, line: &[OsString]) -> Option<String> {
     if let Some((_, purpose, command)) = of_provider.filter(|_| program() != "soat") {
         return Some(format!("to {purpose}, run `{} {command}`", program()));
     }
+    if is_terraform_import(unknown, line) {
+        return Some(format!(
+            "to import one object, declare it with `formwork {{ importId = \"ID\" }}` and apply. To import a Terraform \
+             state, run `{} import terraform`",
+            program()
+        ));
+    }
     // Below a command, as in `plugin show`, the word means something else.
     let mut before = line.iter().skip(1).take_while(|word| *word != unknown);
     if before.any(|word| tree.find_subcommand(word).is_some()) {
@@ -77,6 +85,16 @@ fn tip(unknown: &str, tree: &Command, line: &[OsString]) -> Option<String> {
     visible(tree)
         .any(|it| it.get_name() == name)
         .then(|| format!("to {purpose}, run `{} {command}`", program()))
+}
+
+/// Whether the line is Terraform's `import ADDRESS ID`. A word that is close to a subcommand is taken for a misspelling.
+fn is_terraform_import(unknown: &str, line: &[OsString]) -> bool {
+    let mut after = line.iter().skip_while(|word| *word != "import").skip(1);
+    let is_id = |word: &OsString| !word.as_encoded_bytes().starts_with(b"-");
+    let is_misspelt = Suggest::default().nearest(unknown, ["terraform", "manifests"]).is_some();
+    after.next().is_some_and(|word| word == unknown)
+        && !is_misspelt
+        && (unknown.contains(['.', ':']) || after.next().is_some_and(is_id))
 }
 
 #[cfg(test)]
@@ -98,6 +116,9 @@ mod tests {
             ("formwork providers", "run `formwork provider list`"),
             ("formwork providers schema -json", "run `formwork plugin info PLUGIN`"),
             ("formwork provider lock", "run `formwork provider add NAMESPACE/NAME`"),
+            ("formwork import aws_s3_bucket.logs my-logs", "`formwork { importId = \"ID\" }`"),
+            ("formwork import logs my-logs", "`formwork { importId = \"ID\" }`"),
+            ("formwork import teraform a.tfstate", "'terraform'"),
             ("formwork aply", "'apply'"),
         ] {
             assert!(error(line).contains(expected), "{line}: {}", error(line));
