@@ -1,7 +1,7 @@
 //! Arguments of `drift`.
 
 use super::pkl::assignment;
-use super::{Assignment, FormaOutput, ParameterArgs, VarFiles};
+use super::{Assignment, FormaApply, FormaOutput, ParameterArgs, VarFiles};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -59,6 +59,28 @@ pub(crate) struct Drift {
 }
 
 impl Drift {
+    /// The arguments that would absorb the drift of an apply's source, without writing anything.
+    pub(crate) fn absorbing(apply: &FormaApply) -> Self {
+        Self {
+            name: None,
+            formation_id: None,
+            formation_name: apply.template.name.clone(),
+            stack: None,
+            project_id: apply.project_id.clone(),
+            diff: false,
+            file: apply.forma.file.clone(),
+            absorb: true,
+            simulate: true,
+            yes: false,
+            include_shared: false,
+            property: apply.forma.property.clone(),
+            var_files: VarFiles { paths: apply.forma.var_files.paths.clone() },
+            parameters: apply.template.parameters.clone(),
+            detailed_exitcode: false,
+            output: apply.output.clone(),
+        }
+    }
+
     /// Takes a name that is a Pkl file as `--file`.
     pub(crate) fn take_file(&mut self) {
         let is_forma = |path: &PathBuf| path.extension().is_some_and(|it| it == "pkl") && path.is_file();

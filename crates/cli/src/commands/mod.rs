@@ -271,7 +271,13 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
     stacks::resolve(session, &mut command).await?;
     match command {
         Static::Validate(arguments) => forma::validate(session, &arguments).await,
-        Static::Apply(arguments) => Box::pin(forma::apply(session, &arguments)).await,
+        Static::Apply(arguments) => {
+            let mut outcome = Box::pin(forma::apply(session, &arguments)).await;
+            if let Err(error) = &mut outcome {
+                Box::pin(drift::offer_to_absorb(session, &arguments, error)).await;
+            }
+            outcome
+        }
         Static::Destroy(arguments) => forma::destroy(session, &arguments).await,
         Static::Output(arguments) => forma::output(session, &arguments).await,
         Static::State(command) => forma::state(session, &command).await,

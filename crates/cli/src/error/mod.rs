@@ -277,6 +277,9 @@ fn is_about_closed_review(error: &ApiError) -> bool {
 
 const WAIT_FOR_LOCK: &str = "to wait for it, pass `--lock-timeout DURATION`";
 
+/// The member of a refusal's `meta` in which the CLI itself offers `drift --absorb`.
+pub(crate) const ABSORB_OFFER: &str = "absorb_offer";
+
 /// The hint for an error response to a command on a forma, where it differs from [`response_hint`].
 fn forma_hint(error: &ApiError) -> Option<String> {
     let program = crate::args::program();
@@ -285,6 +288,7 @@ fn forma_hint(error: &ApiError) -> Option<String> {
             Some(format!("{WAIT_FOR_LOCK}; to follow it, run `{program} command status {operation} --watch`"))
         }
         ("OPERATION_IN_PROGRESS", None) => Some(WAIT_FOR_LOCK.to_owned()),
+        ("DRIFTED", _) => error.body.meta.as_ref()?[ABSORB_OFFER].as_str().map(str::to_owned),
         ("PLAN_OUTDATED", _) => Some("to see the current plan, run `formwork plan`".to_owned()),
         _ => None,
     }

@@ -43,7 +43,7 @@ pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[Un
     let flags: Vec<&str> = unforced.iter().map(|it| it.flag.as_str()).collect();
     let flags = if flags.len() > MAX_FLAGS { "--force=LABEL for each".to_owned() } else { flags.join(" ") };
     let message = format!(
-        "{} resource(s) changed since they were last applied: {}. Absorb the changes into the forma, or \
+        "{} resource(s) changed since they were last applied: {}. Copy the changes into the forma, or \
          overwrite them with {flags}.",
         named.len(),
         named.join(", "),
@@ -56,15 +56,13 @@ pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[Un
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
             let error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
-            let variables = if forma.properties.is_empty() { "" } else { " with the same variables" };
+            // Only the client has the source, and can tell whether `drift --absorb` could make the edit.
             let keep = if prepared.plan.is_group(&drift.resource_type) {
-                "an edit of the module's inputs keeps the change".to_owned()
+                "an edit of the module's inputs keeps the change"
             } else if is_omitted {
-                format!(
-                    "`drift --absorb`{variables} writes the value into the forma, `ignoreChanges` leaves it to others"
-                )
+                "setting the value in the forma keeps it, `ignoreChanges` leaves it to others"
             } else {
-                format!("`drift --absorb`{variables} writes the change into the forma")
+                "an edit of the forma keeps the change"
             };
             found.push(error.hint(format!("{keep}, `{flag}` overwrites it")));
         }

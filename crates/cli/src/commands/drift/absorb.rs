@@ -108,7 +108,11 @@ pub(super) async fn proposed(
 }
 
 /// The drift that a plan would overwrite in the selected stacks.
-fn drifted(planned: &Value, arguments: &Drift, source: &Source) -> Result<Vec<Drifted>, CommandError> {
+pub(super) fn drifted(
+    planned: &Value,
+    arguments: &Drift,
+    source: &Source,
+) -> Result<Vec<Drifted>, CommandError> {
     let plan: PlanResult = decode(planned)?;
     let resource = |change: PlanChange| {
         Some(Drifted {

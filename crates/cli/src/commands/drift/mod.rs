@@ -2,8 +2,11 @@
 
 mod absorb;
 mod declared;
+mod offer;
 mod sharing;
 mod source;
+
+pub(super) use offer::offer_to_absorb;
 
 use crate::args::Drift;
 use crate::commands::answer::print_output;

@@ -12,6 +12,7 @@ use crate::ui::hint;
 use crate::ui::text::shell_word;
 use formwork_absorb::{Absorbed, Drifted, Guard};
 use formwork_api::{Client, HttpMethod};
+use formwork_client::context::Context;
 use formwork_client::forma::{Evaluated, FormaHost, FormaInput, Neighbours, evaluate, reevaluate};
 use formwork_core_model::Place;
 use formwork_forma::Forma;
@@ -32,6 +33,15 @@ enum Language {
 impl Source {
     /// Loads the source that the arguments name, if any.
     pub(super) fn of(session: &Session, arguments: &Drift) -> Result<Option<Self>, CommandError> {
+        Self::in_context(context(), session, arguments)
+    }
+
+    /// The same in a context, whose observer gets the warnings of the evaluation.
+    pub(super) fn in_context(
+        context: Context,
+        session: &Session,
+        arguments: &Drift,
+    ) -> Result<Option<Self>, CommandError> {
         let named = arguments.file.clone().or_else(|| arguments.absorb.then(|| args::DEFAULT_FORMA.into()));
         let Some(file) = named else { return Ok(None) };
         let is_forma = file.extension().is_some_and(|extension| extension == "pkl");
@@ -46,7 +56,7 @@ impl Source {
                 return wrong("cannot tell which formation the template belongs to: pass the formation's id");
             }
             _ if file.as_os_str() == "-" => return wrong("`--file` must name a file"),
-            (true, None) => Language::forma(session, &file, arguments)?,
+            (true, None) => Language::forma(context, session, &file, arguments)?,
             (false, Some(_)) => Language::template(&file)?,
         };
         Ok(Some(Self { file, language }))
@@ -189,10 +199,15 @@ fn input<'a>(file: &'a Path, arguments: &'a Drift) -> FormaInput<'a> {
 }
 
 impl Language {
-    fn forma(session: &Session, file: &Path, arguments: &Drift) -> Result<Self, CommandError> {
+    fn forma(
+        context: Context,
+        session: &Session,
+        file: &Path,
+        arguments: &Drift,
+    ) -> Result<Self, CommandError> {
         let lookups = forma::lookups::through(session, arguments.project_id.as_ref(), false);
         let _phase = activity::enter(Phase::Evaluating);
-        let (host, evaluated) = evaluate(&context().with_lookups(&lookups), &input(file, arguments))?;
+        let (host, evaluated) = evaluate(&context.with_lookups(&lookups), &input(file, arguments))?;
         if let Some(stack) = arguments.stack()
             && evaluated.forma.resources.iter().all(|it| *it.stack != *stack)
         {

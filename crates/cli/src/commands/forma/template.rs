@@ -410,17 +410,10 @@ impl FormationChange {
         if self.force || labels.is_empty() {
             return Ok(());
         }
-        let flags = match &self.action {
-            Action::Deploy(it) => it.variables.clone() + &in_project(it.project_id.as_ref()),
-            Action::ApplySaved(it) => it.variables.clone() + &in_project(it.project_id.as_ref()),
-            Action::Delete(..) => String::new(),
-        };
         let message = format!(
-            "Changed outside Formwork since the last apply: `{}`. Copy the changes into the template with `{} drift \
-             --stack {} --file FILE --absorb{flags}`, or overwrite them with {}.",
+            "Changed outside Formwork since the last apply: `{}`. Copy the changes into the template, or overwrite them \
+             with {}.",
             labels.join("`, `"),
-            hint::program(),
-            shell_word(&self.name),
             selection::force_flags(&labels)
         );
         let body = ErrorDetail { code: "DRIFTED".to_owned(), message, meta: None };

@@ -1,0 +1,100 @@
+//! Offers `drift --absorb` after an apply that drift has stopped, but only if it would work. It tries the edits in memory.
+
+use super::absorb::drifted;
+use super::source::Source;
+use crate::args::{self, Consumer, Drift, FormaApply};
+use crate::commands::{forma, formation_name};
+use crate::context::context;
+use crate::error::{ABSORB_OFFER, CommandError};
+use crate::session::Session;
+use crate::ui::hint;
+use crate::ui::text::shell_word;
+use formwork_absorb::Obstacle;
+use formwork_api::FormaMode;
+use formwork_client::context::{Notice, Observer};
+use formwork_core_model::{SourceFile, WireCode};
+use std::path::Path;
+use std::sync::Arc;
+
+/// Ignores the warnings of an evaluation, which the apply has shown.
+struct Silent;
+
+impl Observer for Silent {
+    fn notice(&self, _: Notice<'_>) {}
+}
+
+/// Adds the offer to an apply's error about drift. Any other error stays as it is.
+pub(in crate::commands) async fn offer_to_absorb(
+    session: &Session,
+    apply: &FormaApply,
+    failure: &mut CommandError,
+) {
+    let CommandError::Refused { error, .. } = failure else { return };
+    if error.body.code != WireCode::Drifted.as_str() || !may_try(session, apply) {
+        return;
+    }
+    let Some(offer) = offer(session, apply).await else { return };
+    if let Some(meta) = error.body.meta.get_or_insert_with(|| serde_json::json!({})).as_object_mut() {
+        meta.insert(ABSORB_OFFER.to_owned(), offer.into());
+    }
+}
+
+/// Whether a person reads the error, and the source can be planned a second time as a whole. A pipe can be read only once.
+fn may_try(session: &Session, apply: &FormaApply) -> bool {
+    let mut inputs = apply
+        .forma
+        .file
+        .iter()
+        .chain(&apply.forma.var_files.paths)
+        .chain(&apply.template.parameters.env_file);
+    apply.output.output_consumer == Consumer::Human
+        && session.supervision().is_none()
+        && apply.plan.is_none()
+        && apply.mode() == FormaMode::Reconcile
+        && inputs.all(|path| path.is_file())
+}
+
+/// The advice; `None` if no change can be absorbed, or if that cannot be found out.
+async fn offer(session: &Session, apply: &FormaApply) -> Option<String> {
+    let file = apply.forma.file.as_deref()?;
+    let mut arguments = Drift::absorbing(apply);
+    if let Some(name) = &apply.template.name {
+        let formation = formation_name::find(session, name, apply.project_id.as_deref()).await.ok()??;
+        arguments.set_formation(formation.id);
+    }
+    let source =
+        Source::in_context(context().with_observer(Arc::new(Silent)), session, &arguments).ok()??;
+    let planned = source.plan(session, &arguments, None).await.ok()?;
+    let found = drifted(&planned, &arguments, &source).ok()?;
+    let sharing = source.sharing(session, &arguments).await.ok()?;
+    let guard = |edited: &[SourceFile]| {
+        let changed = sharing.changed_by(edited);
+        if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
+    };
+    let absorbed = source.absorb(&found, &guard).ok()?;
+    let total = absorbed.outcomes.len();
+    let changes = match absorbed.outcomes.iter().filter(|outcome| outcome.refusal.is_none()).count() {
+        0 => return None,
+        written if written < total => format!("{written} of the {total} changes"),
+        1 => "the change".to_owned(),
+        _ => "the changes".to_owned(),
+    };
+    let noun = if source.template().is_some() { "template" } else { "forma" };
+    Some(format!("`{}` writes {changes} into the {noun}", command(apply, file)))
+}
+
+/// The command line that absorbs the drift of an apply's source.
+fn command(apply: &FormaApply, file: &Path) -> String {
+    let program = hint::program();
+    let stack =
+        apply.template.name.as_ref().map(|name| format!(" --stack {}", shell_word(name))).unwrap_or_default();
+    let file = if file == Path::new(args::DEFAULT_FORMA) {
+        String::new()
+    } else {
+        format!(" --file {}", shell_word(&file.display().to_string()))
+    };
+    let variables = hint::variables(&apply.forma.var_files, &apply.forma.property);
+    let parameters = hint::parameters(&apply.template.parameters);
+    let project = forma::in_project(apply.project_id.as_ref());
+    format!("{program} drift --absorb{stack}{file}{variables}{parameters}{project}")
+}
