@@ -353,8 +353,12 @@ impl Operations {
         }
         if running.is_empty() {
             let message = match asked.query {
-                Some(_) => "No command that matches the query is in progress.",
-                None => "No command of yours is in progress.",
+                Some(_) => "No command that matches the query is in progress",
+                None => "No command of yours is in progress",
+            };
+            let message = match &p.via.selection {
+                Some(selection) => format!("{message} in the environment `{}`.", selection.environment),
+                None => format!("{message}."),
             };
             return Err(ControlError::new(WireCode::ResourceNotFound, message));
         }

@@ -104,6 +104,80 @@ fn each_environment_has_its_own_variables_stack_and_plans() {
 }
 
 #[test]
+fn a_command_reads_and_edits_only_the_stacks_of_its_environment() {
+    let home = project(ENVIRONMENTS);
+    run(&home, "apply --environment prod --yes").ok();
+    run(&home, "create-formation --name notes-prod --template-file notes.yaml --environment prod").ok();
+    says(&home, "state show a --environment dev", 1, "There is no resource `a`");
+    run(&home, "apply --environment dev --yes").ok();
+    let history = run(&home, "history site-prod --json").ok().json();
+    let operation = crate::common::text(&history["Commands"][0], "CommandID");
+    home.write("site/out/prod.txt", "edited");
+    // The state says whose a stack is.
+    home.write("site/main.pkl", "not a forma");
+
+    for line in [
+        "state list",
+        "state show a",
+        "blame a",
+        "inventory resources",
+        "inventory stacks",
+        "history",
+        "command status",
+        "drift --detailed-exitcode",
+        "extract",
+    ] {
+        let shown = run(&home, &format!("FORMWORK_ENVIRONMENT=dev {line}")).ok().stdout;
+        assert!(shown.contains("dev") && !shown.contains("prod"), "`{line}`:\n{shown}");
+    }
+    for line in [
+        "state list --stack site-prod",
+        "state show site-prod/a",
+        "inventory resources --query stack:site-prod",
+        "history site-prod",
+        "drift site-prod",
+        "cancel --stack site-prod",
+        "get-formation notes-prod",
+        &format!("command status {operation}"),
+    ] {
+        says(
+            &home,
+            &format!("{line} --environment dev"),
+            1,
+            "belongs to the environment `prod`, not to `dev`",
+        );
+    }
+    says(&home, "output text --stack site-prod --environment dev", 0, "belongs to the environment `prod`");
+    run(&home, "drift --detailed-exitcode").exits(10);
+
+    run(&home, "state mv a b --environment dev --yes").ok();
+    run(&home, "destroy --query type:LOCAL::FS::File --environment dev --yes").ok();
+    assert!(!home.path().join("site/out/dev.txt").exists());
+    says(&home, "state show a --environment prod", 0, "site-prod");
+}
+
+#[test]
+fn absorbing_is_offered_only_where_it_works() {
+    let home = project(ENVIRONMENTS);
+    let refusal = || {
+        home.write("site/out/dev.txt", "edited");
+        run(&home, "apply --environment dev --yes").exits(3).stderr
+    };
+    run(&home, "apply --environment dev --yes").ok();
+    let computed = refusal();
+    assert!(!computed.contains("absorb"), "{computed}");
+
+    home.write("site/main.pkl", FORMA.replace("content = properties.text", r#"content = "small""#));
+    let literal = refusal();
+    assert!(literal.contains("`formwork --environment dev drift --absorb` writes the change"), "{literal}");
+
+    run(&home, "apply --environment prod --yes").ok();
+    let shared = refusal();
+    assert!(!shared.contains("absorb"), "{shared}");
+    says(&home, "drift --absorb --environment dev --yes", 3, "may also change `site-prod`");
+}
+
+#[test]
 fn a_target_at_which_another_environment_has_resources_is_changed_only_by_a_takeover() {
     let home = project(ENVIRONMENTS);
     run(&home, "apply --environment prod --yes").ok();

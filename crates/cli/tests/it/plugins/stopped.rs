@@ -147,7 +147,8 @@ fn the_rollback_of_a_killed_apply_is_shown_and_needs_its_own_confirmation() {
         kill_during(&world, never_arrives(Operation::Create), apply);
         let created = world.id("a", "one");
 
-        run(&world, "cancel --environment dev --yes").exits(4);
+        let elsewhere = run(&world, "cancel --environment dev --yes").exits(1).stderr;
+        assert!(elsewhere.contains("is in progress in the environment `dev`"), "{elsewhere}");
         let asked = run(&world, "cancel --environment prod").exits(2);
         let shown = format!("its rollback would delete:\n  - FAKE::Test::Resource net/one ({created})");
         assert!(asked.stderr.contains(&shown), "{}", asked.stderr);
