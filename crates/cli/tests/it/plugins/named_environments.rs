@@ -111,7 +111,7 @@ fn a_command_reads_and_edits_only_the_stacks_of_its_environment() {
     says(&home, "state show a --environment dev", 1, "There is no resource `a`");
     run(&home, "apply --environment dev --yes").ok();
     let history = run(&home, "history site-prod --json").ok().json();
-    let operation = crate::common::text(&history["Commands"][0], "CommandID");
+    let operation = crate::common::text(&history["Commands"][0], "CommandId");
     home.write("site/out/prod.txt", "edited");
     // The state says whose a stack is.
     home.write("site/main.pkl", "not a forma");
