@@ -5,6 +5,7 @@ mod cases;
 mod common;
 mod constraints;
 mod drawable;
+mod following_hints;
 mod lowering;
 mod parameters;
 mod parsing;
