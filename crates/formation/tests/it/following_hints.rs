@@ -62,7 +62,8 @@ fn the_edit_of_each_hint_restores_the_correct_template() {
         let (code, after) = rest.split_once('»').expect("a mark");
         (format!("{lead}{code}"), [before, code, after].concat(), [before, wrong, after].concat())
     });
-    let described = DESCRIBED.map(|(hint, correct, wrong)| (hint.to_owned(), correct.to_owned(), wrong.to_owned()));
+    let described =
+        DESCRIBED.map(|(hint, correct, wrong)| (hint.to_owned(), correct.to_owned(), wrong.to_owned()));
     let mut failures = Vec::new();
     for (expected, correct, wrong) in spelt.into_iter().chain(described) {
         assert_eq!(CORRECT.matches(&correct).count(), 1, "{correct}");
