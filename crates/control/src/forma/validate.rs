@@ -180,7 +180,7 @@ fn misplaced(
     };
     let hint = match namespaces.iter().find(|(_, has)| has.eq_ignore_ascii_case(needs)) {
         Some((fitting, _)) => {
-            format!("set its `target` to `{fitting}`: the default is the forma's first target")
+            format!("set its `target` to `{fitting}`")
         }
         None => format!("declare a target of `{needs}`"),
     };

@@ -26,8 +26,8 @@ impl Walk<'_, '_, '_> {
         let key = (Arc::clone(type_name), Arc::clone(label));
         let found = self.stacks.get(&key).map_or(&[][..], Vec::as_slice);
         let one = match found {
-            // The resource may be one of a source that was not expanded.
-            [] if self.has_unexpanded_source => return Ok(Arc::from("")),
+            // The resource may be one of a source that was not expanded, or the item that has an error.
+            [] if self.has_unexpanded_source || self.has_failed_item => return Ok(Arc::from("")),
             [] => None,
             [(one, _)] => one.clone(),
             several => {
@@ -50,6 +50,7 @@ impl Walk<'_, '_, '_> {
             None if !found.is_empty() && self.found.has_errors() => Ok(Arc::from("")),
             None if !found.is_empty() => Err(format!("The resource `{label}` has no stack")),
             None => {
+                self.hints.missing.insert(Arc::clone(label));
                 let candidates =
                     self.stacks.keys().filter(|(of, _)| of == type_name).map(|(_, label)| &**label);
                 let hint = Suggest::default().hint(label, sorted(candidates));
@@ -85,7 +86,9 @@ impl Walk<'_, '_, '_> {
     /// Runs the checks that need the whole forma.
     pub(super) fn check(&mut self, forma: &Forma) {
         let mut suggest = Suggest::default();
-        self.check_stacks_and_targets(forma, &mut suggest);
+        if !self.has_failed_item {
+            self.check_stacks_and_targets(forma, &mut suggest);
+        }
         for (diagnostic, first) in forma.repetitions() {
             let first = self.place_of_path(first);
             if first.is_some() && first == self.place_of_path(&diagnostic.path) {

@@ -1,7 +1,7 @@
 //! The order in which a forma is read, and the dispatch on each item that it lists.
 
 use super::classes::{Classes, Meaning, text};
-use super::hints::{Hints, WATCHED};
+use super::hints::{DOCUMENT_MARK, Hints, WATCHED};
 use super::sources::Sources;
 use super::values::At;
 use super::{CONTENTS, FormaError, FormaRequest, Nodes, Stop, Walk, node, properties_of};
@@ -22,7 +22,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let Some(contents) = session.find_property(root, CONTENTS)? else {
             return Err(Stop::Refused(FormaError::NotAForma));
         };
-        session.watch(&WATCHED);
+        session.watch(&[WATCHED.as_slice(), &[DOCUMENT_MARK]].concat());
         let classes = Classes::new(session, contents)?;
         let mut walk = Self {
             session,
@@ -43,6 +43,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             listed_sources: Vec::new(),
             source_resources: HashMap::new(),
             has_unexpanded_source: false,
+            has_failed_item: false,
             nodes: Nodes::default(),
             hints: Hints::default(),
         };
@@ -71,7 +72,8 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             self.hints.listed.push((value, span));
             self.item(value, span, &mut forma, &mut resources)?;
         }
-        if !self.found.has_errors() {
+        self.has_failed_item = self.found.has_errors();
+        if !self.has_failed_item {
             self.default_stack = self.default("defaultStack")?;
             self.default_target = self.default("defaultTarget")?;
         }
@@ -79,7 +81,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let mut seen = HashSet::new();
         classes.extend(resources.iter().map(|(_, class, _)| *class).filter(|class| seen.insert(*class)));
         self.classes.prepare(self.session, &classes)?;
-        let resources = self.resource_heads(resources)?;
+        let resources = self.resource_heads(resources, &forma)?;
         self.targets(&mut forma)?;
         let sources = self.expand_sources(&forma, &resources)?;
         for found in &resources {

@@ -218,7 +218,11 @@ impl Walk<'_, '_, '_> {
         let renderer = self.session.property(value, "renderer")?;
         let renderer = text(self.session, renderer)?;
         let stack = self.label_of(value, "stack")?.or_else(|| self.default_stack.clone());
-        let target = self.label_of(value, "target")?.or_else(|| self.default_target.clone());
+        let namespace = self.session.find_property(value, "targetNamespace")?;
+        let namespace = namespace.map(|namespace| text(self.session, namespace)).transpose()?;
+        let target = self.label_of(value, "target")?;
+        let target = target.or_else(|| self.only_target(namespace.as_deref()?, forma));
+        let target = target.or_else(|| self.default_target.clone());
         let settings = self.value(value, At::keeping_nulls(span))?;
         // A value that failed is missing from the settings, and no program should run without it.
         if self.found.has_errors() {

@@ -4,8 +4,9 @@ use super::classes::text;
 use super::options::{OPTIONS, ResourceOptions};
 use super::values::{self, At, Lowered};
 use super::{ResourceHead, Stop, Walk, children};
-use crate::Resource;
+use crate::{Forma, Resource};
 use formwork_core_model::generator::is_generator;
+use formwork_core_model::group::may_borrow_target;
 use formwork_core_model::{Path, ReplaceOrder, SourceNode, Span};
 use pkl_core::{ClassHandle, Handle, View};
 use std::sync::Arc;
@@ -15,10 +16,12 @@ impl Walk<'_, '_, '_> {
     pub(super) fn resource_heads(
         &mut self,
         resources: Vec<(Handle, ClassHandle, Span)>,
+        forma: &Forma,
     ) -> Result<Vec<ResourceHead>, Stop> {
         let mut headed = Vec::with_capacity(resources.len());
         for (value, class, span) in resources {
-            let found = self.head(value, class, span);
+            let found = self.head(value, class, span, forma);
+            self.has_failed_item |= found.is_err();
             headed.extend(self.recovered(found, span)?);
         }
         for found in &headed {
@@ -30,7 +33,13 @@ impl Walk<'_, '_, '_> {
         Ok(headed)
     }
 
-    fn head(&mut self, value: Handle, class: ClassHandle, span: Span) -> Result<ResourceHead, Stop> {
+    fn head(
+        &mut self,
+        value: Handle,
+        class: ClassHandle,
+        span: Span,
+        forma: &Forma,
+    ) -> Result<ResourceHead, Stop> {
         let schema = self.classes.schema(self.session, class)?;
         let label = self.session.property(value, "label")?;
         let label = text(self.session, label)?;
@@ -38,6 +47,11 @@ impl Walk<'_, '_, '_> {
         let target = self.label_of(value, "target")?;
         let needs_none = crate::platform::has(schema.type_name.as_str()) || is_generator(&schema.type_name);
         let target = target.or_else(|| needs_none.then(Arc::default));
+        let target = target.or_else(|| {
+            let (namespace, _) = schema.type_name.as_str().split_once("::")?;
+            // A module call uses a provider's target, so another namespace is no mistake.
+            self.only_target(namespace, forma).filter(|_| !may_borrow_target(&schema.type_name))
+        });
         let type_name = schema.type_name.as_str().into();
         Ok(ResourceHead { value, class, span, label, type_name, stack, target })
     }

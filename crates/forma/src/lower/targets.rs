@@ -7,6 +7,7 @@ use crate::extract::ConfigSchema;
 use crate::{Forma, Target};
 use formwork_core_model::{Json, Path, Span};
 use pkl_core::{Handle, View, from_tree};
+use std::sync::Arc;
 
 impl Walk<'_, '_, '_> {
     /// The first pass: reads a target without its configuration.
@@ -44,6 +45,20 @@ impl Walk<'_, '_, '_> {
         self.nodes.targets.push(node(span));
         self.pending.push((value, span));
         Ok(target)
+    }
+
+    /// The label of the forma's only target of a namespace, if its default target belongs to another. An existing target
+    /// that the forma only names has no known namespace, so nothing is chosen beside one.
+    pub(super) fn only_target(&self, namespace: &str, forma: &Forma) -> Option<Arc<str>> {
+        let default = self.default_target.as_deref()?;
+        let default = forma.targets.iter().find(|target| target.label.as_str() == default)?;
+        let fits = |target: &Target| target.namespace.eq_ignore_ascii_case(namespace);
+        if fits(default) || !forma.known_targets.is_empty() {
+            return None;
+        }
+        let mut fitting = forma.targets.iter().filter(|target| fits(target));
+        let only = fitting.next()?;
+        fitting.next().is_none().then(|| only.label.as_str().into())
     }
 
     /// The second pass: reads the configurations, now that the resources they may refer to are known.

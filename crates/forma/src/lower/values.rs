@@ -175,6 +175,9 @@ impl Walk<'_, '_, '_> {
                 Ok(Lowered::null(at.span))
             }
             Meaning::Stack | Meaning::Target | Meaning::Policy | Meaning::Source | Meaning::Data => {
+                if object.members.is_empty() {
+                    self.check_empty_list(value);
+                }
                 self.data(object, at)
             }
         }

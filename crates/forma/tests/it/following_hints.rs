@@ -19,7 +19,7 @@ fn package() -> &'static Path {
 }
 
 /// The diagnostics of a source, and its forma as JSON if it has no error.
-fn evaluated(evaluator: &Evaluator, text: &str) -> (Diagnostics, String) {
+pub(crate) fn evaluated(evaluator: &Evaluator, text: &str) -> (Diagnostics, String) {
     let uri = file_uri(&package().join("tests/mistakes/main.pkl")).unwrap();
     let module = ModuleSource::Text { uri, text: text.to_owned() };
     let project = ProjectId::from("p");
@@ -156,8 +156,12 @@ fn fixed_parts(literal: &str) -> Vec<String> {
 /// is no edit.
 fn unfollowed(followed: &[String]) -> Vec<String> {
     let mut missing = Vec::new();
-    for entry in fs::read_dir(package().join("src/lower/hints")).unwrap() {
-        let path = entry.unwrap().path();
+    let mut paths = vec![package().join("src/lower/hints")];
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+            continue;
+        }
         let source = fs::read_to_string(&path).unwrap();
         for literal in literals(source.split("\n#[cfg(test)]").next().unwrap()) {
             let is_command = literal.contains("`formwork ") && !literal.contains("`formwork {");

@@ -1,5 +1,6 @@
 //! The integration tests of this crate, linked as one program.
 
+mod correct_formae;
 mod documents;
 mod engine;
 mod extract;

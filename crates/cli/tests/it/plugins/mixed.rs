@@ -107,7 +107,7 @@ fn what_breaks_the_rules_of_its_type_or_is_at_a_target_of_another_is_refused_at_
         "  new formae.Target { label = \"other\"; namespace = \"OTHER\"; config = new Dynamic {} }\n",
         &world.target("a", "token-1"),
         "\n",
-        &resource("one", ""),
+        &resource("one", "target { label = \"other\" }"),
         "  new platform.Memory { label = \"m\"; name = \"m\"; target { label = \"here\" } }\n",
         "  new platform.Agent { label = \"a\"; aiProviderId = \"x\"; modelRouteId = \"y\" }\n",
     ];

@@ -1,11 +1,12 @@
 //! Warns of code that is valid Pkl but does not do what it does in HCL: `"${name}"`, and comparing a reference.
 
+use super::conditions::{Conditions, is_suspect};
 use super::is_path;
 use super::scopes::{Holder, Kind, Module, Reach};
 use crate::lower::Walk;
 use crate::lower::sources::is_foreign;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
-use pkl_parser::ast::{BinaryOp, Expr, ExprId, ExprKind, StringPartKind};
+use pkl_parser::ast::{Expr, ExprKind, StringPartKind};
 use std::sync::Arc;
 
 /// The most names of one file that are looked up, each in a pass over its syntax.
@@ -21,15 +22,14 @@ impl Walk<'_, '_, '_> {
             let whole = Span { file, start: 0, end: 0 };
             let Some(source) = self.sources.file(whole) else { return };
             let (name, text) = (Arc::clone(&source.name), Arc::clone(&source.text));
-            let compares =
-                |line: &str| (line.contains("==") || line.contains("!=")) && line.contains(".res.");
-            if is_foreign(&name) || placeholders(&text).next().is_none() && !text.lines().any(compares) {
+            if is_foreign(&name) || placeholders(&text).next().is_none() && !is_suspect(&text) {
                 continue;
             }
             let module = self.parsed(&name, &text);
             let mut lookups = MAX_LOOKUPS;
+            let mut conditions = Conditions::new(&module);
             for expr in module.ast.exprs() {
-                let found = interpolation(&module, expr, &mut lookups).or_else(|| comparison(&module, expr));
+                let found = interpolation(&module, expr, &mut lookups).or_else(|| conditions.check(expr));
                 if let Some((span, warning)) = found {
                     self.push(warning.at(self.place(Span { file, start: span.start, end: span.end })));
                 }
@@ -98,34 +98,4 @@ fn interpolation(
         }
     }
     None
-}
-
-/// Finds `NAME.res.PROPERTY == literal`, which compares the reference and not its value.
-fn comparison(module: &Module, expr: &Expr) -> Option<(pkl_parser::Span, Diagnostic)> {
-    let ExprKind::Binary { op: op @ (BinaryOp::Equal | BinaryOp::NotEqual), left, right, .. } = expr.kind
-    else {
-        return None;
-    };
-    let is_literal = |id: ExprId| {
-        matches!(
-            module.ast[id].kind,
-            ExprKind::String(_) | ExprKind::Int(_) | ExprKind::Float(_) | ExprKind::Bool(_)
-        )
-    };
-    let is_reference = |id: ExprId| {
-        let code = module.ast[id].span.text(&module.text);
-        let parts = code.rsplit_once('.').filter(|_| is_path(code));
-        parts.is_some_and(|(before, last)| {
-            before.rsplit_once('.').is_some_and(|(_, it)| it == "res") && !super::WATCHED.contains(&last)
-        })
-    };
-    if !(is_reference(left) && is_literal(right) || is_literal(left) && is_reference(right)) {
-        return None;
-    }
-    let message = format!(
-        "This is always {}: a reference has its value only during the apply",
-        op == BinaryOp::NotEqual
-    );
-    let warning = Diagnostic::warning(DiagnosticCode::InvalidExpression, Path::root(), message);
-    Some((expr.span, warning.hint("compare the value that the forma declares, without `.res`")))
 }

@@ -6,9 +6,11 @@
 mod blocks;
 mod calls;
 mod class_names;
+mod conditions;
 mod conversions;
 mod cycles;
 mod details;
+mod empty_lists;
 mod inputs;
 mod literals;
 mod members;
@@ -22,6 +24,7 @@ mod values;
 
 pub(super) use calls::masked;
 pub(super) use details::by_detail;
+pub(super) use empty_lists::DOCUMENT_MARK;
 pub(super) use reads::WATCHED;
 pub(super) use top_level::{unread_detail, unread_hint};
 
@@ -46,6 +49,8 @@ pub(super) struct Hints {
     pub(super) listed: Vec<(Handle, Span)>,
     /// The top-level members that were reported as unlisted.
     pub(super) unlisted: HashSet<Arc<str>>,
+    /// The labels of the resources that are referred to, but are not listed.
+    pub(super) missing: HashSet<Arc<str>>,
     /// The names of the sensitive inputs of modules.
     secret_inputs: HashSet<Arc<str>>,
     modules: HashMap<Arc<str>, Rc<Module>>,

@@ -17,6 +17,7 @@ impl Walk<'_, '_, '_> {
     /// Checks the reads that the evaluation has made in the author's files.
     pub(super) fn check_reads(&mut self) {
         for read in self.session.watched_reads() {
+            self.check_document_read(&read);
             let (uri, text) = self.session.source(read.code.source);
             if is_foreign(&uri) || self.is_of_schema(&read) {
                 continue;

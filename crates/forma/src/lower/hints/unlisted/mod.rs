@@ -4,16 +4,17 @@
 //! template, be listed under a condition, or stand for a resource of another stack. A reference to an unlisted resource
 //! is reported where it is resolved.
 
-use super::members::contains;
-use super::scopes::Module;
+mod mentions;
+mod nested;
+
 use super::top_level::DECLARING;
 use crate::Forma;
 use crate::lower::classes::Meaning;
 use crate::lower::sources::is_foreign;
 use crate::lower::{Stop, Walk};
-use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, Suggest};
-use pkl_core::{Definition, Handle, Identity, Key, Members, SourceId, View};
-use pkl_parser::ast::ExprKind;
+use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, Span, Suggest};
+use mentions::{Mention, Mentions, Receiver, mentions_in};
+use pkl_core::{CodeSpan, Definition, Handle, Identity, Key, Members, SourceId, View};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -24,12 +25,30 @@ const MAX_EXHAUSTED: usize = 16;
 const MAX_MEMBERS: usize = 256;
 const MAX_DEPTH: usize = 3;
 
-/// A place where a name is used.
-struct Mention {
-    source: SourceId,
-    offset: u32,
-    /// The property that is read from it there, if that is all.
-    reads: Option<Arc<str>>,
+/// The place to list the forma's own declarations in.
+const FORMA: &str = "`forma { }`";
+
+/// A name whose value is an unlisted declaration, or holds one.
+struct Declared {
+    code: CodeSpan,
+    value: Handle,
+    /// The role of the declaration.
+    role: Meaning,
+    held: Option<Held>,
+}
+
+/// How a value holds declarations.
+#[derive(Clone, Copy)]
+enum Held {
+    /// As the values that a spread gives, with this code after the name.
+    Spread(&'static str),
+    Otherwise,
+}
+
+impl Declared {
+    fn is_collection(&self) -> bool {
+        self.held.is_some()
+    }
 }
 
 /// The state of one search for unlisted declarations.
@@ -37,8 +56,8 @@ struct Search {
     listed: HashSet<Identity>,
     /// The author's modules that define the forma's members.
     sources: HashSet<SourceId>,
-    /// The uses of each name in those modules, once they are needed.
-    mentions: Option<HashMap<Arc<str>, Vec<Mention>>>,
+    /// The uses of names in each module, once they are needed.
+    mentions: HashMap<SourceId, Mentions>,
     exhausted: usize,
     /// How many more members of the current declaration may be searched.
     members: usize,
@@ -60,7 +79,7 @@ impl Search {
 }
 
 impl Walk<'_, '_, '_> {
-    /// Checks the members of the module, and the locals of `forma { }`.
+    /// Checks the members of the module and the locals of `forma { }`, and then those of other objects.
     pub(super) fn check_unlisted(&mut self) -> Result<(), Stop> {
         let module = self.filled_module()?;
         let listing = self.session.property(self.contents, "listing")?;
@@ -70,8 +89,16 @@ impl Walk<'_, '_, '_> {
         sources.retain(|source| !is_foreign(&self.session.source(*source).0));
         let listed =
             self.hints.listed.iter().filter_map(|(value, _)| self.session.identity(*value)).collect();
-        let mut search =
-            Search { listed, sources, mentions: None, exhausted: 0, members: 0, holds_listed: false };
+        let mut search = Search {
+            listed,
+            sources,
+            mentions: HashMap::new(),
+            exhausted: 0,
+            members: 0,
+            holds_listed: false,
+        };
+        let nested = self.nested(&search);
+        let checked = definitions.iter().map(|definition| definition.code).collect();
         definitions.retain(|it| {
             let identity = it.value.and_then(|value| self.session.identity(value));
             search.sources.contains(&it.code.source)
@@ -82,22 +109,47 @@ impl Walk<'_, '_, '_> {
             if self.found.warnings().count() >= formwork_core_model::Diagnostics::MOST {
                 break;
             }
-            if let Some(warning) = self.unlisted(definition, &mut search) {
-                let warning = self.located(warning, definition);
-                self.push(warning);
+            if let Some(declared) = self.unlisted(definition, &mut search) {
+                self.report_unlisted(&declared, FORMA);
                 self.hints.unlisted.insert(Arc::clone(&definition.name));
             }
         }
+        self.check_nested(&nested, checked, &mut search);
         Ok(())
+    }
+
+    /// Warns of a declaration. `list` names the place to list it in.
+    fn report_unlisted(&mut self, declared: &Declared, list: &str) {
+        let Some(span) = self.sources.own_name(self.session, declared.code) else { return };
+        let (_, text) = self.session.source(declared.code.source);
+        let name = text.get(span.start as usize..span.end as usize).unwrap_or_default();
+        let Some(kind) = kind_of(&declared.role) else { return };
+        let hint = match declared.held {
+            None if self.has_label(declared.value) => format!("add `{name}` to {list}"),
+            None => format!("add `{name}` to the `policies {{ }}` of a stack"),
+            Some(Held::Spread(suffix)) => format!("add `...{name}{suffix}` to {list}"),
+            Some(Held::Otherwise) => format!("add each {kind} in it to {list}"),
+        };
+        let subject = if declared.is_collection() {
+            format!("A {kind} in `{name}`")
+        } else {
+            format!("The {kind} `{name}`")
+        };
+        let message = format!("{subject} is ignored, because it is not listed");
+        let mut warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message).hint(hint);
+        if matches!(declared.role, Meaning::Resource) {
+            warning = warning.note("if it was applied before, a reconcile of its stack deletes it");
+        }
+        let warning = self.located(warning.refined(ErrorCode::UnlistedDeclaration), span, declared.value);
+        self.push(warning);
     }
 
     /// Adds the place of a declaration. Its secrets were never read, so nothing masks them: a line that may have one is
     /// named, but not shown.
-    fn located(&mut self, warning: Diagnostic, definition: &Definition) -> Diagnostic {
-        let Some(span) = self.sources.own_name(self.session, definition.code) else { return warning };
+    fn located(&mut self, warning: Diagnostic, span: Span, value: Handle) -> Diagnostic {
         let (Some(place), Some(file)) = (self.place(span), self.sources.file(span)) else { return warning };
         let line = file.line(place.line).to_owned();
-        if !line.contains('"') || self.sets_no_secret(definition, &line).unwrap_or(false) {
+        if !line.contains('"') || self.sets_no_secret(value, &line).unwrap_or(false) {
             warning.at(Some(place))
         } else {
             warning.note(format!("at: {place}"))
@@ -105,8 +157,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Whether a line only sets properties of a declaration that are not secret.
-    fn sets_no_secret(&mut self, definition: &Definition, line: &str) -> Option<bool> {
-        let value = self.session.probe(definition).ok()?;
+    fn sets_no_secret(&mut self, value: Handle, line: &str) -> Option<bool> {
         let is_flat = line.matches('{').count() == 1 && !line.contains('(');
         if !matches!(self.role_of(value)?, Meaning::Resource) {
             return Some(is_flat);
@@ -116,74 +167,75 @@ impl Walk<'_, '_, '_> {
         Some(is_flat && !plan.fields.iter().any(|field| field.opaque && line.contains(&*field.name)))
     }
 
-    fn unlisted(&mut self, definition: &Definition, search: &mut Search) -> Option<Diagnostic> {
-        let (uri, text) = self.session.source(definition.code.source);
-        let (start, end) = definition.code.name?;
-        let name = text.get(start as usize..end as usize)?;
-        let modifiers =
-            text.get(definition.code.start as usize..start as usize)?.lines().last().unwrap_or_default();
+    /// A member of the forma itself, if it is unlisted and has no use. Scopes are ignored, so a namesake can only
+    /// suppress a warning.
+    fn unlisted(&mut self, definition: &Definition, search: &mut Search) -> Option<Declared> {
+        let code = definition.code;
+        let (uri, _) = self.session.source(code.source);
         // Other formae may list the members of a shared module, and a misspelt `forma` has its own warning.
-        if !modifiers.contains("local")
-            && (*uri != *self.session.uri() || Suggest::default().nearest(name, DECLARING).is_some())
+        if !self.is_local(definition)
+            && (*uri != *self.session.uri()
+                || Suggest::default().nearest(&definition.name, DECLARING).is_some())
         {
             return None;
         }
+        let declared = self.declared(definition, search)?;
+        let passive = self.passive_reads(declared.value);
+        let sources: Vec<SourceId> = search.sources.iter().copied().collect();
+        let is_used = sources.into_iter().any(|source| {
+            self.mentions(source, &definition.name, search).iter().any(|mention| {
+                let is_inside = source == code.source && (code.start..code.end).contains(&mention.offset);
+                mention.receiver != Receiver::Other && !is_inside && !mention.reads_one_of(&passive)
+            })
+        });
+        (!is_used).then_some(declared)
+    }
+
+    fn is_local(&mut self, definition: &Definition) -> bool {
+        let code = definition.code;
+        let (_, text) = self.session.source(code.source);
+        let before = code.name.and_then(|(start, _)| text.get(code.start as usize..start as usize));
+        before.and_then(|before| before.lines().last()).is_some_and(|modifiers| modifiers.contains("local"))
+    }
+
+    fn is_listed(&self, value: Handle, search: &Search) -> bool {
+        self.session.identity(value).is_some_and(|identity| search.listed.contains(&identity))
+    }
+
+    /// The unlisted declaration that a member is or holds.
+    fn declared(&mut self, definition: &Definition, search: &mut Search) -> Option<Declared> {
+        let code = definition.code;
         let value = definition.value.or_else(|| search.probe(|| self.session.probe(definition)))?;
-        let (message, hint, role) = match self.role_of(value) {
+        match self.role_of(value) {
+            Some(_) if self.is_listed(value, search) => None,
             Some(role) => {
-                let (kind, hint) = match (kind_of(&role)?, self.has_label(value)) {
-                    (kind, true) => (kind, format!("add `{name}` to `forma {{ }}`")),
-                    ("policy", false) => {
-                        ("policy", format!("add `{name}` to the `policies {{ }}` of a stack"))
-                    }
-                    _ => return None,
-                };
-                (format!("The {kind} `{name}` is ignored, because it is not listed"), hint, role)
+                let is_whole =
+                    kind_of(&role).is_some() && (matches!(role, Meaning::Policy) || self.has_label(value));
+                is_whole.then_some(Declared { code, value, role, held: None })
             }
             // A collection that the forma has read is in use.
-            None if definition.value.is_some() => return None,
+            None if definition.value.is_some() => None,
             None => {
                 (search.members, search.holds_listed) = (MAX_MEMBERS, false);
                 let (role, depth) = self.held_declaration(value, 1, search)?;
-                let hint = match self.spread(value).filter(|_| depth == 1 && !search.holds_listed) {
-                    Some(suffix) => format!("add `...{name}{suffix}` to `forma {{ }}`"),
-                    None => format!("add each {} in it to `forma {{ }}`", kind_of(&role)?),
-                };
-                (
-                    format!("A {} in `{name}` is ignored, because it is not listed", kind_of(&role)?),
-                    hint,
-                    role,
-                )
+                let spread = self.spread(value).filter(|_| depth == 1 && !search.holds_listed);
+                Some(Declared { code, value, role, held: Some(spread.map_or(Held::Otherwise, Held::Spread)) })
             }
-        };
-        // These reads do not make use of the declaration as a whole.
-        let passive = match self.role_of(value) {
+        }
+    }
+
+    /// The properties whose reads do not make use of a declaration as a whole.
+    fn passive_reads(&mut self, value: Handle) -> Vec<Arc<str>> {
+        match self.role_of(value) {
             Some(Meaning::Resource) => {
                 let mut names = self.settable(value);
                 // These two build a reference by hand.
-                names.retain(|it| !matches!(&**it, "label" | "stack"));
+                names.retain(|name| !matches!(&**name, "label" | "stack"));
                 names
             }
             Some(Meaning::Policy) => vec![Arc::from("res")],
             _ => Vec::new(),
-        };
-        let is_inside = |it: &Mention| {
-            it.source == definition.code.source
-                && (definition.code.start..definition.code.end).contains(&it.offset)
-        };
-        let is_use =
-            |it: &Mention| !is_inside(it) && !it.reads.as_ref().is_some_and(|it| contains(&passive, it));
-        if self.mentions(search).get(&definition.name).is_some_and(|all| all.iter().any(is_use)) {
-            return None;
         }
-        let warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message).hint(hint);
-        let warning = match role {
-            Meaning::Resource => {
-                warning.note("if it was applied before, a reconcile of its stack deletes it")
-            }
-            _ => warning,
-        };
-        Some(warning.refined(ErrorCode::UnlistedDeclaration))
     }
 
     /// Whether a declaration has a label. One without can only be a template, or an inline policy.
@@ -249,15 +301,13 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    fn mentions<'s>(&mut self, search: &'s mut Search) -> &'s HashMap<Arc<str>, Vec<Mention>> {
-        search.mentions.get_or_insert_with(|| {
-            let mut mentions = HashMap::new();
-            for source in &search.sources {
-                let (uri, text) = self.session.source(*source);
-                add_mentions(&self.parsed(&uri, &text), *source, &mut mentions);
-            }
-            mentions
-        })
+    /// The uses of a name in a module.
+    fn mentions(&mut self, source: SourceId, name: &str, search: &mut Search) -> Vec<Mention> {
+        let mentions = search.mentions.entry(source).or_insert_with(|| {
+            let (uri, text) = self.session.source(source);
+            mentions_in(&self.parsed(&uri, &text))
+        });
+        mentions.get(name).cloned().unwrap_or_default()
     }
 
     /// Warns of a reference that is listed in place of its resource.
@@ -294,32 +344,5 @@ fn kind_of(role: &Meaning) -> Option<&'static str> {
         Meaning::Target => Some("target"),
         Meaning::Policy => Some("policy"),
         _ => None,
-    }
-}
-
-/// Adds the uses of names in a module. Scopes are ignored, so a namesake can only suppress a warning.
-fn add_mentions(module: &Module, source: SourceId, mentions: &mut HashMap<Arc<str>, Vec<Mention>>) {
-    let mut reads = HashMap::new();
-    for expr in module.ast.exprs() {
-        if let ExprKind::Member { receiver, name, args: None, .. } = expr.kind {
-            reads.insert(module.ast[receiver].span, module.name(name));
-        }
-    }
-    for expr in module.ast.exprs() {
-        let name = match expr.kind {
-            ExprKind::Name(name) => name,
-            ExprKind::Member { receiver, name, .. }
-                if matches!(
-                    module.ast[receiver].kind,
-                    ExprKind::Module | ExprKind::This | ExprKind::Outer
-                ) =>
-            {
-                name
-            }
-            _ => continue,
-        };
-        let reads = reads.get(&expr.span).map(|name| Arc::from(*name));
-        let mention = Mention { source, offset: expr.span.start, reads };
-        mentions.entry(module.name(name).into()).or_default().push(mention);
     }
 }
