@@ -1,15 +1,18 @@
 //! Checks a forma without performing its lookups.
 //!
 //! Lists and maps are then empty, and other values are instances of a class that fails wherever it is used. An error
-//! that these stand-ins may have caused is not held against the forma.
+//! that these stand-ins may have caused is not held against the forma. Any other is: one that no value can cause or
+//! cure, and one that also occurs when every value that needs a lookup fails.
 
 use super::{Evaluated, FormaInput, load};
-use crate::context::{Context, Notice};
-use crate::error::LoadError;
+use crate::context::{Context, Notice, Observer};
+use crate::error::{LoadError, Overrun};
 use crate::lookups::Lookups;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode, Path, Severity, SourceMap,
 };
+use std::cell::LazyCell;
+use std::sync::Arc;
 
 /// The name of the stand-ins' class in `@formae`. A stand-in may be nested in any value that an error prints, so the
 /// name is searched for in all of its text.
@@ -39,7 +42,14 @@ pub fn check(context: &Context, input: &FormaInput<'_>) -> Result<Checked, LoadE
     let (evaluated, map) = match loaded {
         Ok(evaluated) => (Some(evaluated), Box::<SourceMap>::default()),
         Err(LoadError::Invalid { diagnostics, map }) => {
-            found.extend(diagnostics.iter().filter_map(judged));
+            let independent = LazyCell::new(|| errors_without_lookups(context, input));
+            for diagnostic in diagnostics.iter().filter(|diagnostic| !names_stand_in(diagnostic)) {
+                let is_same = |other: &Diagnostic| {
+                    other.message == diagnostic.message && other.place == diagnostic.place
+                };
+                let counts = is_certain(diagnostic, &map) || independent.iter().any(is_same);
+                found.push(if counts { diagnostic.clone() } else { doubted(diagnostic) });
+            }
             (None, map)
         }
         Err(LoadError::Eval(error)) if format!("{error:?}").contains(STAND_IN) => (None, Box::default()),
@@ -60,27 +70,74 @@ pub fn check(context: &Context, input: &FormaInput<'_>) -> Result<Checked, LoadE
     Ok(Checked { evaluated, unchecked })
 }
 
-/// A diagnostic as it counts: not at all if a stand-in caused it, and as a warning if one may have.
-fn judged(diagnostic: &Diagnostic) -> Option<Diagnostic> {
+/// Drops the notices of a repeated evaluation, which the first one has sent.
+struct WithoutNotices(Arc<dyn Observer>);
+
+impl Observer for WithoutNotices {
+    fn notice(&self, _notice: Notice<'_>) {}
+
+    fn overrun(&self, overrun: Overrun) {
+        self.0.overrun(overrun);
+    }
+}
+
+/// The errors that an evaluation reaches without the result of any lookup.
+fn errors_without_lookups(context: &Context, input: &FormaInput<'_>) -> Vec<Diagnostic> {
+    let observer = Arc::new(WithoutNotices(Arc::clone(&context.observer)));
+    let context = context.clone().with_lookups(&Lookups::failing()).with_observer(observer);
+    match load(&context, input) {
+        // A confinement's refusal is no error of the forma.
+        Err(LoadError::Invalid { diagnostics, .. }) => {
+            diagnostics.errors().filter(|error| !error.is_refusal()).cloned().collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Whether a stand-in has caused a diagnostic.
+fn names_stand_in(diagnostic: &Diagnostic) -> bool {
     let mut texts = std::iter::once(&diagnostic.message).chain(&diagnostic.notes).chain(&diagnostic.hint);
-    if texts.any(|text| text.contains(STAND_IN)) {
-        return None;
+    texts.any(|text| text.contains(STAND_IN))
+}
+
+/// Whether a diagnostic counts by its kind alone.
+fn is_certain(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
+    if diagnostic.severity != Severity::Error {
+        return true;
     }
-    let is_certain = match diagnostic.code {
-        DiagnosticCode::EvaluationFailed => diagnostic.detail.as_ref().is_some_and(is_independent_of_lookups),
-        // The resource, stack or target may be declared in a loop that stayed empty.
-        DiagnosticCode::UnknownReference | DiagnosticCode::MissingProperty => false,
+    match (diagnostic.code, &diagnostic.detail) {
+        // A constraint in the author's own files, which is then a related place, may use a lookup.
+        (_, Some(DiagnosticDetail::ViolatedConstraint | DiagnosticDetail::UnexpectedNull)) => {
+            diagnostic.related.is_empty() && is_at_literal(diagnostic, map)
+        }
+        (DiagnosticCode::EvaluationFailed, detail) => detail.as_ref().is_some_and(is_independent_of_lookups),
+        // The resource, stack, target or element may be declared in a loop that stayed empty.
+        (DiagnosticCode::UnknownReference | DiagnosticCode::MissingProperty, _)
+        | (_, Some(DiagnosticDetail::UntypedEmptyList)) => false,
         _ => true,
-    };
-    if is_certain || diagnostic.severity != Severity::Error {
-        return Some(diagnostic.clone());
     }
+}
+
+/// Whether a diagnostic points at a number, at `null`, or at a string without interpolation.
+fn is_at_literal(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
+    let Some(place) = diagnostic.place.as_ref().filter(|place| place.line == place.end_line) else {
+        return false;
+    };
+    let Some(file) = map.file(place) else { return false };
+    let before_end = file.line(place.line).chars().take(place.end_column.saturating_sub(1) as usize);
+    let code: String = before_end.skip(place.column.saturating_sub(1) as usize).collect();
+    let content = code.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    code == "null" || code.parse::<i64>().is_ok() || content.is_some_and(|text| !text.contains(['"', '\\']))
+}
+
+/// The warning in place of an error that a stand-in may have caused.
+fn doubted(diagnostic: &Diagnostic) -> Diagnostic {
     let message = format!("Not checked, because a lookup may change it: {}", diagnostic.message);
     let mut warning = Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message);
     if diagnostic.is_refusal() {
         warning.detail.clone_from(&diagnostic.detail);
     }
-    Some(not_checked(warning).at(diagnostic.place.clone()))
+    not_checked(warning).at(diagnostic.place.clone())
 }
 
 /// Whether no value of a lookup can cause or cure an error of the evaluator. An empty list can cause a null.
@@ -91,6 +148,7 @@ fn is_independent_of_lookups(detail: &DiagnosticDetail) -> bool {
             | DiagnosticDetail::UnknownModule { .. }
             | DiagnosticDetail::MisspeltName { .. }
             | DiagnosticDetail::WrongType
+            | DiagnosticDetail::InvalidCode
             | DiagnosticDetail::DuplicateMember
             | DiagnosticDetail::WithheldSecret
             | DiagnosticDetail::UndefinedProperty { .. }

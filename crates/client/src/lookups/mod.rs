@@ -36,6 +36,8 @@ enum Source {
     None,
     /// Stand-ins are used, to check the rest of the forma.
     StandIns,
+    /// Every value that needs a lookup fails, so that the other errors are known not to depend on one.
+    Failing,
     Server(Arc<Server>),
 }
 
@@ -83,6 +85,11 @@ impl Lookups {
     /// Gives stand-ins for all values, so that the rest of a forma can be checked.
     pub(crate) fn standing_in() -> Self {
         Self { source: Source::StandIns, ..Self::default() }
+    }
+
+    /// Lets every value that needs a lookup fail, without ending the evaluation.
+    pub(crate) fn failing() -> Self {
+        Self { source: Source::Failing, ..Self::default() }
     }
 
     /// The lookups that were met and not performed, as messages name them.

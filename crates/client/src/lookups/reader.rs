@@ -167,7 +167,7 @@ impl LookupReader {
         LoadError::Invalid { diagnostics, map }
     }
 
-    /// The values of a lookup; null if stand-ins are to be used.
+    /// The values of a lookup; null if stand-ins are to be used, and `false` if its uses are to fail.
     fn values(&self, encoded: &str) -> Result<Json, Failure> {
         let question = percent_decode_strict(encoded).and_then(|text| serde_json::from_str(&text).ok());
         let question = question.and_then(|it: LookupRequest| Some((LookupKind::parse(&it.kind)?, it)));
@@ -180,6 +180,7 @@ impl LookupReader {
             unanswered.extend((unanswered.len() < Lookup::MAX_COUNT).then(|| subject.clone()));
             return match self.lookups.source {
                 Source::StandIns => Ok(Json::Null),
+                Source::Failing => Ok(Json::Bool(false)),
                 _ => Err(Failure::new(
                     &subject,
                     "this command performs no lookups",

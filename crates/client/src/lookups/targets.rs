@@ -74,7 +74,7 @@ impl InformedSources {
     fn server(&self) -> Option<&Server> {
         match &self.lookups.source {
             Source::Server(server) => Some(server),
-            Source::None | Source::StandIns => None,
+            Source::None | Source::StandIns | Source::Failing => None,
         }
     }
 

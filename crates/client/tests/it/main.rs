@@ -108,6 +108,34 @@ fn errors_come_back_as_data() {
 }
 
 #[test]
+fn a_check_excuses_only_the_errors_that_a_lookup_may_cause() {
+    in_empty_home("a_check_excuses_only_the_errors_that_a_lookup_may_cause", || {
+        let context = Context::new(Arc::new(Recorder::default()));
+        let file = Path::new("main.pkl");
+        let input = FormaInput { file, var_files: &[], properties: &[], command: "apply", mode: "reconcile" };
+        let head = r#"extends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@formae/lookup.pkl"
+class Outputs { zones: List<String> }
+local zones = lookup.stack("net").outputsAs(Outputs).zones
+local each = new Listing { for (zone in zones) { new formae.Stack { label = zone } } }
+"#;
+        for (items, is_valid) in [
+            ("new formae.Stack { label = zones.first }", true),
+            ("new formae.Stack { label = zones.join(\"-\") }", true),
+            ("...each; ...Map(1, 2)", false),
+            ("...each; new formae.Stack { label = \"a\" + 1 }", false),
+            ("...each; new formae.PasswordGenerator { label = \"p\"; length = 1 }", false),
+            ("new formae.Stack { label = zones.first }; new formae.Stack { label = List().first }", false),
+        ] {
+            fs::write(file, format!("{head}forma {{ {items} }}\n")).unwrap();
+            let checked = forma::check(&context, &input);
+            assert_eq!(checked.is_ok(), is_valid, "{items}: {checked:?}");
+        }
+    });
+}
+
+#[test]
 fn a_session_plans_a_forma_without_an_agent() {
     in_empty_home("a_session_plans_a_forma_without_an_agent", || {
         let context = Context::new(Arc::new(Recorder::default()));

@@ -148,6 +148,9 @@ fn is_unknown_in_formae(error: &DetailedError) -> bool {
 /// The facts that an evaluation error keeps when it becomes a diagnostic.
 pub fn detail_of(error: &DetailedError) -> Option<DiagnosticDetail> {
     let Some(detail) = error.detail() else {
+        if is_invalid_code(error) {
+            return Some(DiagnosticDetail::InvalidCode);
+        }
         return Some(match Thrown::of(error)? {
             Thrown::InvalidVariable(name) | Thrown::UnprotectableVariable(name) => {
                 DiagnosticDetail::Variable { name: name.into(), is_given: true, is_missing: false }
@@ -186,8 +189,33 @@ pub fn detail_of(error: &DetailedError) -> Option<DiagnosticDetail> {
         },
         Detail::Refused { uri } if uri.starts_with("env:") => DiagnosticDetail::RefusedEnvironmentVariable,
         Detail::Refused { .. } => DiagnosticDetail::Refused,
+        Detail::NotIterable { actual } if &**actual == NULL => DiagnosticDetail::UnexpectedNull,
+        Detail::WrongOperands { operands, .. } if operands.iter().any(|class| &**class == NULL) => {
+            DiagnosticDetail::UnexpectedNull
+        }
+        Detail::NotIterable { .. }
+        | Detail::WrongOperands { .. }
+        | Detail::WrongKeyType { .. }
+        | Detail::MisplacedMember { .. }
+        | Detail::MisplacedSpread { .. } => DiagnosticDetail::InvalidCode,
         _ => return None,
     })
+}
+
+/// Whether an error is about the code itself, whichever values it runs with. A recursion may end for other values, so
+/// it counts only if a hint has found a property that refers to itself.
+fn is_invalid_code(error: &DetailedError) -> bool {
+    match error.code {
+        ErrorCode::WrongArgumentCount
+        | ErrorCode::InvalidMember
+        | ErrorCode::FixedProperty
+        | ErrorCode::NotConst
+        | ErrorCode::InvalidClass
+        | ErrorCode::UnknownParent
+        | ErrorCode::InvalidDeclaration => true,
+        ErrorCode::StackOverflow => error.advice.is_some(),
+        _ => false,
+    }
 }
 
 /// The detail of an address in the author's files that leads to no module. The error itself has only the resolved URI.
