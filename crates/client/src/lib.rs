@@ -28,3 +28,4 @@ mod project_file;
 pub mod session;
 pub mod settings;
 pub mod source_report;
+pub mod types;

@@ -263,6 +263,10 @@ impl Sources for View<'_> {
         }
     }
 
+    fn search<'m>(&self, word: &str, addresses: &[&'m str]) -> Vec<&'m str> {
+        formwork_type_catalog::search_modules(addresses, word)
+    }
+
     fn packages(&self, base: &str) -> Packages {
         let mut kept = self.project.packages.borrow_mut();
         kept.take_if(|(listed, _)| listed.elapsed() > LISTING_AGE);

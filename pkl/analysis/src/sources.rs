@@ -14,6 +14,11 @@ pub trait Sources {
 
     /// For each package that the module at `base` depends on, the addresses of its modules. None of them is read.
     fn packages(&self, base: &str) -> Rc<Vec<Vec<String>>>;
+
+    /// Those of the addresses that the host knows by a word, the likeliest first. It may know other names than theirs.
+    fn search<'a>(&self, _word: &str, _addresses: &[&'a str]) -> Vec<&'a str> {
+        Vec::new()
+    }
 }
 
 /// The most source text whose trees are kept.

@@ -7,14 +7,15 @@ use std::collections::BTreeSet;
 /// crates further down. Every crate outside `pkl/` may also use those in [`VOCABULARY`].
 #[rustfmt::skip]
 const ALLOWED: &[(&str, &str)] = &[
-    ("cli", "lsp mcp client console agent-runtime server api config plugin-test plugin-scaffold plugin-host forma formation absorb \
+    ("cli", "lsp mcp client type-catalog console agent-runtime server api config plugin-test plugin-scaffold plugin-host forma formation absorb \
         platform engine store hcl-import module-install provider-install hcl diagnostics files http plugin-kubernetes \
         plugin-local plugin-postgres plugin-terraform plugin-conformance pkl-test pkl-external \
         pkl-project pkl-format pkl-core pkl-data pkl-parser"),
-    ("lsp", "client api forma absorb files pkl-analysis pkl-format pkl-core"),
-    ("mcp", "api pkl-parser"),
-    ("client", "agent-runtime telemetry server api config control plugin-host forma formation absorb \
+    ("lsp", "client type-catalog api forma absorb files pkl-analysis pkl-format pkl-core"),
+    ("mcp", "api type-catalog"),
+    ("client", "type-catalog agent-runtime telemetry server api config control plugin-host forma formation absorb \
         platform engine store diagnostics hcl files pkl-http http pkl-external pkl-project pkl-core pkl-parser"),
+    ("type-catalog", "pkl-parser"),
     ("telemetry", "server config control engine http plugin"),
     ("agent-runtime", "server control identity platform store-core iam json-schema http"),
     ("server", "api control forma-model platform engine-core"),

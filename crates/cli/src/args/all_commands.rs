@@ -14,8 +14,8 @@ use super::{
     FormationRevision, Graph, History, Import, Init, Inventory, ListAuditEntries, ListFormations, Login,
     Module, OperationId, Page, Pkl, PlanFormation, PlanHash, Plugin, Project, ProjectId, ProjectPrices,
     Provider, ResourceCall, Review, Rollback, Rotate, RoutedCall, Rules, Schema, ShowOutput, State, Status,
-    TokenId, UpdateFormation, UpdateProject, UpdateProjectPrices, UploadFile, UploadFileBase64, UserId,
-    Validate, ValidateFormation, ValidateOrchestration, verbs,
+    TokenId, Types, UpdateFormation, UpdateProject, UpdateProjectPrices, UploadFile, UploadFileBase64,
+    UserId, Validate, ValidateFormation, ValidateOrchestration, verbs,
 };
 use clap::{Args, Subcommand};
 
@@ -35,6 +35,8 @@ pub(crate) enum Static {
     Init(Init),
     /// Check a forma or template without contacting any provider
     Validate(Validate),
+    /// Find a resource type, and show its import, its properties and an example
+    Types(Types),
     /// Format Pkl files and templates
     Fmt(Fmt),
     /// Run the language server for an editor

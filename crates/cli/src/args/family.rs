@@ -71,6 +71,7 @@ pub(super) const NOT_SOAT: &[&str] = &[
     "server",
     "state",
     "sync",
+    "types",
     "validate",
     "version",
 ];

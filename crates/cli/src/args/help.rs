@@ -12,7 +12,7 @@ const WIDTH: usize = 100;
 
 /// The pages that `help TOPIC` shows, each with its topic and its title.
 pub(super) const TOPICS: [(&str, Page, &str); 3] = [
-    ("teams", Page::Teams, "Commands for signing in, the web console, reviews and rules"),
+    ("teams", Page::Teams, "Commands for servers, backups, signing in, the console, reviews and rules"),
     ("formations", Page::Formations, "Commands for formations, saved plans and operations; they print JSON"),
     ("platform", Page::Platform, "Commands for tenants, users and the AI agent platform; they print JSON"),
 ];
@@ -41,10 +41,11 @@ pub(super) fn with_page(tree: Command, family: Family, page: Page) -> Command {
     let mut sections: Vec<Section> =
         subjects.map(|it| (it.heading, it.commands(&tree).into_iter().map(command_row).collect())).collect();
     sections.retain(|(_, rows)| !rows.is_empty());
-    let mut more = vec![("help COMMAND".to_owned(), "Show a command's arguments and options".to_owned())];
-    if is_main && !lists_all {
-        more.extend(TOPICS.map(|(topic, _, title)| (format!("help {topic}"), title.to_owned())));
-    }
+    let more = if is_main && !lists_all {
+        Vec::from(TOPICS.map(|(topic, _, title)| (format!("help {topic}"), title.to_owned())))
+    } else {
+        vec![("help COMMAND".to_owned(), "Show a command's arguments and options".to_owned())]
+    };
     let mut text = format!("{title}\n\n{{usage-heading}} {{usage}}\n");
     text.push_str(&listed(&tree, &sections));
     text.push_str(&listed(&tree, &[("More help", more), ("Options", option_rows(&tree))]));
@@ -73,7 +74,7 @@ fn option_rows(tree: &Command) -> Vec<(String, String)> {
         }
         Some((format!("--{}{value}", option.get_long()?), help))
     };
-    let own = [("-h, --help", "Print help; -V or --version prints the version")];
+    let own = [("-h, --help", "Print help, also after a command; -V or --version prints the version")];
     let global = tree.get_arguments().filter(|option| !option.is_hide_set()).filter_map(row);
     global.chain(own.map(|(name, help)| (name.to_owned(), help.to_owned()))).collect()
 }
@@ -129,9 +130,9 @@ mod tests {
     }
 
     #[test]
-    fn the_main_page_fits_in_63_lines_and_names_the_other_pages() {
+    fn the_main_page_fits_in_60_lines_and_names_the_other_pages() {
         let page = help("formwork --help");
-        assert!(page.lines().count() <= 63, "{page}");
+        assert!(page.lines().count() <= 60, "{page}");
         assert!(page.lines().all(|line| line.chars().count() <= WIDTH), "{page}");
         assert!(page.contains("help formations") && page.contains("help platform"), "{page}");
         for line in ["formwork -h", "formwork help", "formwork help help"] {

@@ -56,6 +56,7 @@ mod subjects;
 mod suggestions;
 mod terraform_flags;
 mod timings;
+mod types;
 mod user;
 mod verbs;
 
@@ -131,5 +132,6 @@ pub(crate) use scan::scan_flag;
 pub(crate) use soat_names::{asks_for_whole_history, list_of};
 pub(crate) use spelling::kebab;
 pub(crate) use state::{ShowOutput, State, StateApproval, StateScope};
+pub(crate) use types::Types;
 pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role, UserId};
 pub(crate) use verbs::{DEFAULT_FORMA, Fmt, PlanFormat, TemplateFlags, Validate, VarFiles};

@@ -41,7 +41,7 @@ const EQUIVALENTS: &[(&[&str], &str, &str)] = &[
 const PROVIDER_EQUIVALENTS: &[(&[&str], &str, &str)] = &[
     (&["lock"], "pin a provider in `formwork.lock`", "provider add NAMESPACE/NAME"),
     (&["mirror"], "install from a mirror", "provider add NAMESPACE/NAME --mirror DIR"),
-    (&["schema", "show", "info"], "see a provider's types", "plugin info PLUGIN"),
+    (&["schema", "show", "info"], "see a provider's types", "types PLUGIN"),
     (&["init", "get", "restore"], "install the locked providers", "provider install"),
     (&["update"], "change to a newer version", "provider upgrade"),
     (&["rm", "uninstall", "delete"], "uninstall a provider", "provider remove PROVIDER"),
@@ -114,7 +114,7 @@ mod tests {
             ("formwork help show", "run `formwork state show LABEL`"),
             ("formwork platform", "run `formwork help platform`"),
             ("formwork providers", "run `formwork provider list`"),
-            ("formwork providers schema -json", "run `formwork plugin info PLUGIN`"),
+            ("formwork providers schema -json", "run `formwork types PLUGIN`"),
             ("formwork provider lock", "run `formwork provider add NAMESPACE/NAME`"),
             ("formwork import aws_s3_bucket.logs my-logs", "`formwork { importId = \"ID\" }`"),
             ("formwork import logs my-logs", "`formwork { importId = \"ID\" }`"),

@@ -78,7 +78,7 @@ const SUBJECTS: &[Subject] = &[
     Subject {
         page: Page::Main,
         heading: "Source files",
-        commands: &["fmt", "eval", "graph", "schema", "project", "pkl", "lsp", "mcp"],
+        commands: &["types", "fmt", "eval", "graph", "schema", "project", "pkl", "lsp", "mcp"],
         types: &[],
     },
     Subject {
@@ -89,9 +89,6 @@ const SUBJECTS: &[Subject] = &[
             "module",
             "chart",
             "plugin",
-            "server",
-            "configure",
-            "admin",
             "completions",
             "explain",
             "list-commands",
@@ -103,6 +100,12 @@ const SUBJECTS: &[Subject] = &[
         page: Page::Teams,
         heading: "Teams",
         commands: &["login", "logout", "console", "review", "rules"],
+        types: &[],
+    },
+    Subject {
+        page: Page::Teams,
+        heading: "Servers and stores",
+        commands: &["server", "configure", "admin"],
         types: &[],
     },
     Subject {

@@ -53,6 +53,7 @@ mod rules;
 mod sign_in;
 mod stacks;
 mod template_values;
+mod types;
 mod unread;
 mod users;
 
@@ -103,6 +104,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
         Command::Static(Static::Pkl(command)) => return pkl::run(&command),
         Command::Static(Static::Eval(arguments)) => return forma::eval(&global, &arguments),
         Command::Static(Static::Fmt(arguments)) => return fmt::run(&arguments),
+        Command::Static(Static::Types(arguments)) => return types::run(&arguments),
         #[cfg(feature = "mcp")]
         Command::Static(Static::Mcp(arguments)) => return mcp::run(&global, &arguments),
         #[cfg(feature = "lsp")]
@@ -360,6 +362,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         | Static::ListCommands
         | Static::Eval(_)
         | Static::Fmt(_)
+        | Static::Types(_)
         | Static::Version
         | Static::Pkl(_) => unreachable!("`run` answers these before it connects"),
         #[cfg(feature = "agents")]

@@ -58,6 +58,7 @@ fn output(command: &Command) -> Option<&FormaOutput> {
         Static::Destroy(arguments) => Some(&arguments.output),
         Static::Validate(arguments) => Some(&arguments.output),
         Static::Eval(arguments) => Some(&arguments.output),
+        Static::Types(arguments) => Some(&arguments.output),
         Static::Command(Commands::Status(arguments)) => Some(&arguments.output),
         Static::Command(Commands::List(arguments)) => Some(&arguments.list.output),
         Static::Status(Status::Command(arguments)) => Some(&arguments.list.output),

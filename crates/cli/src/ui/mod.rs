@@ -37,6 +37,7 @@ pub(crate) mod style;
 pub(crate) mod sync;
 pub(crate) mod table;
 pub(crate) mod text;
+pub(crate) mod types;
 mod unread;
 pub(crate) mod value_diff;
 pub(crate) mod yaml;

@@ -85,7 +85,7 @@ fn narrow(widths: &mut [usize], room: usize) {
 }
 
 /// Wraps text to a width, at spaces where possible.
-fn wrapped(mut rest: &str, width: usize) -> Vec<&str> {
+pub(super) fn wrapped(mut rest: &str, width: usize) -> Vec<&str> {
     let mut lines = Vec::new();
     loop {
         let mut used = 0;

@@ -246,6 +246,13 @@ impl FormaHost {
             FormaError::Invalid(invalid) => (*invalid).into(),
             error => UsageError::Module(Box::new(error)).into(),
         };
+        let error = match error {
+            LoadError::Invalid { diagnostics, map } => LoadError::Invalid {
+                diagnostics: super::imports::with_suggestions(&self.host, diagnostics),
+                map,
+            },
+            error => error,
+        };
         let Host { evaluator, secrecy, lookups, .. } = &self.host;
         lookups.explain(error, |text| secrecy.masked(evaluator, &self.module, text))
     }

@@ -1,6 +1,7 @@
 //! Formae: their properties and variable files, their evaluation, and their plans.
 
 mod host;
+mod imports;
 mod json_file;
 mod load;
 mod neighbours;

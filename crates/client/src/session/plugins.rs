@@ -265,6 +265,23 @@ pub(crate) fn installed_schemas(
     ))
 }
 
+/// Like [`installed_schemas`], for every plugin whose name is wanted, with the providers in the versions of the context's project.
+///
+/// # Errors
+/// The data directory cannot be located, or its `plugins.json` cannot be used.
+pub(crate) fn schemas_where(
+    context: &Context,
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> Result<Vec<InstalledSchema>, SessionError> {
+    let data_dir = DataDir::locate(&Environment::from_process()).map_err(SessionError::Config)?;
+    let built_in = (context.built_in)(&data_dir);
+    let versions = fixed(context.provider_versions());
+    let options = HostOptions { built_in, versions, ..host_options(settings(&data_dir)?, None) };
+    let names = InstalledSchema::plugin_names(&options);
+    let names: Vec<&str> = names.iter().map(String::as_str).filter(|name| is_wanted(name)).collect();
+    Ok(InstalledSchema::named(&options, &names))
+}
+
 /// The installed and built-in schema packages that have versions, without starting a plugin.
 ///
 /// # Errors

@@ -26,12 +26,16 @@ impl Requests<'_> {
         let completion = pkl_analysis::complete(&view, &document.module, offset);
         let text = document.module.text();
         let (replaced, line_end) = (range(text, completion.replaced), text.line_end());
+        let typed =
+            text.as_str().get(completion.replaced.start as usize..offset as usize).unwrap_or_default();
         let item = |(rank, mut item): (usize, Item)| {
             let unread =
                 |address| json!(Unread { position: position.clone(), address, revision: document.revision });
+            let filter_text = filter_text(&item, typed);
             let data = item.unread.take().map(unread);
             CompletionItem {
                 sort_text: Some(format!("{rank:05}")),
+                filter_text,
                 data,
                 ..self.item(text, line_end, replaced, item)
             }
@@ -94,14 +98,29 @@ impl Requests<'_> {
                 }
             }),
             detail: Some(item.description.signature).filter(|it| !it.is_empty()),
-            // Editors match what was typed against this.
-            filter_text: item.text.starts_with("new ").then(|| format!("{} new", item.label)),
             insert_text_format: is_snippet.then_some(InsertTextFormat::Snippet),
             text_edit: Some(CompletionItemTextEdit::TextEdit(TextEdit { range: replaced, new_text })),
             additional_text_edits: item.import.map(import),
             label: item.label,
             ..CompletionItem::default()
         }
+    }
+}
+
+/// The text that editors match the typed word against, if that is not the label. Some keep an item only if this text
+/// begins with the word, so `Bucket` and `aws_s3_bucket` must stand before `bucket.Bucket`.
+fn filter_text(item: &Item, typed: &str) -> Option<String> {
+    let label = &item.label;
+    let keyword = if item.text.starts_with("new ") { " new" } else { "" };
+    let name = label.rsplit(['.', '/']).next().unwrap_or_default();
+    let is_type = item.kind == ItemKind::Class || item.unread.is_some();
+    let rest = match name.split_at_checked(typed.len()) {
+        Some((start, rest)) if is_type && start.eq_ignore_ascii_case(typed) => Some(rest),
+        _ => item.is_found.then_some(""),
+    };
+    match rest {
+        Some(rest) if !label.starts_with(typed) => Some(format!("{typed}{rest} {label}{keyword}")),
+        _ => (!keyword.is_empty()).then(|| format!("{label}{keyword}")),
     }
 }
 

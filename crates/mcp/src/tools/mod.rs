@@ -14,6 +14,7 @@ use crate::plans::Plans;
 use crate::types::{self, Catalogs};
 use crate::{Backend, Failure, Get, Job, Options, Reply, limit};
 use formwork_model::WireCode;
+use formwork_type_catalog::Catalog;
 use rmcp::RoleServer;
 use rmcp::model::{CallToolRequestParams, InputRequiredResult};
 use rmcp::service::RequestContext;
@@ -112,10 +113,10 @@ impl Call<'_> {
         Ok(response)
     }
 
-    async fn catalog(&self) -> Result<Arc<types::Catalog>, Failure> {
+    async fn catalog(&self) -> Result<Arc<Catalog>, Failure> {
         let scan = async {
             let schemas = self.job(Job::Schemas).await?.decode()?;
-            blocking(move || types::Catalog::scan(schemas)).await
+            blocking(move || types::scan(schemas)).await
         };
         self.state.catalogs.current(&self.state.options.root, scan).await
     }

@@ -52,6 +52,8 @@ pub struct Item {
     pub import: Option<(u32, String)>,
     /// The address of its module, if that has not been read. [`finish`] then makes a better item.
     pub unread: Option<String>,
+    /// Whether [`Sources::search`] has found its module for the word, which its label then need not resemble.
+    pub is_found: bool,
 }
 
 /// The kinds of items.
@@ -79,6 +81,7 @@ impl Item {
             description: Description::default(),
             import: None,
             unread: None,
+            is_found: false,
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::tree::Node;
 use crate::{Description, Module, Sources};
 use pkl_parser::ast::{ModifierKind, Name};
 use pkl_parser::{TokenKind, import_name, tokenize};
+use std::collections::HashMap;
 use std::rc::Rc;
 
 /// A package with at most this many modules is always read.
@@ -17,6 +18,9 @@ const SMALL_PACKAGE: usize = 12;
 const FEW_MATCHES: usize = 6;
 /// The most modules that are offered unread.
 const MAX_UNREAD: usize = 150;
+
+/// The addresses that the host has found for the word, each with its position among them.
+type Positions<'a> = HashMap<&'a str, usize>;
 
 /// The letters and digits of a name, in lower case.
 fn folded(name: &str) -> String {
@@ -57,15 +61,22 @@ impl Site<'_> {
         if !before.is_empty() {
             return (items.into_iter().chain(built_in).collect(), false);
         }
+        let packages = resolver.sources.packages(module.uri());
+        let addresses: Vec<&str> = packages.iter().flatten().map(String::as_str).collect();
+        let found: Positions<'_> =
+            resolver.sources.search(self.typed, &addresses).into_iter().zip(0..).collect();
         for import in &imports {
             let Declared::Import(at) = import.what else { continue };
             let classes =
                 resolver.imported(module, at).map(|it| resolver.types_of(&it, None)).unwrap_or_default();
             let qualifier = format!("{}.", module.source(import.span()));
-            items.extend(classes.iter().filter_map(|it| self.class(it, &qualifier, expected)));
+            let address = module.ast().constant(module.ast()[module.root().imports][at].uri);
+            let is_found = address.is_some_and(|address| found.contains_key(address));
+            let classes = classes.iter().filter_map(|class| self.class(class, &qualifier, expected));
+            items.extend(classes.map(|item| Item { is_found, ..item }));
         }
         items.extend(imports.into_iter().map(|it| self.reference(&[it])).chain(built_in));
-        let is_partial = self.add_unimported(expected, &mut items);
+        let is_partial = self.add_unimported(&packages, &found, expected, &mut items);
         (items, is_partial)
     }
 
@@ -108,28 +119,38 @@ impl Site<'_> {
     }
 
     /// Adds the types of the modules that are not imported yet, and returns whether that depends on the word.
-    fn add_unimported(&self, expected: Option<&Type>, items: &mut Vec<Item>) -> bool {
-        let packages = self.resolver.sources.packages(self.module.uri());
+    fn add_unimported(
+        &self,
+        packages: &[Vec<String>],
+        found: &Positions<'_>,
+        expected: Option<&Type>,
+        items: &mut Vec<Item>,
+    ) -> bool {
         let imported: Vec<&str> = self.module.addresses().map(|(address, _)| address).collect();
-        let (typed, mut matches) = (folded(self.typed), Vec::new());
-        for package in packages.iter() {
+        let read = |address: &str| -> Vec<Item> {
+            let is_found = found.contains_key(address);
+            self.unimported(address, expected).into_iter().map(|item| Item { is_found, ..item }).collect()
+        };
+        let typed = folded(self.typed);
+        let mut matches = Vec::new();
+        for package in packages {
             for address in package.iter().filter(|it| !imported.contains(&it.as_str())) {
+                let position = found.get(address.as_str()).copied();
                 if package.len() <= SMALL_PACKAGE {
-                    items.extend(self.unimported(address, expected));
-                } else if folded(address.trim_end_matches(".pkl")).contains(&typed) {
+                    items.extend(read(address));
+                } else if position.is_some() || folded(address.trim_end_matches(".pkl")).contains(&typed) {
                     let name = folded(import_name(address));
-                    matches.push((
-                        (name != typed, !name.starts_with(&typed), package.len(), address.len()),
-                        address,
-                    ));
+                    let by_spelling =
+                        (name != typed, !name.starts_with(&typed), package.len(), address.len());
+                    matches.push((position.unwrap_or(usize::MAX), by_spelling, address));
                 }
             }
         }
         matches.sort_unstable();
         let is_few = matches.len() <= FEW_MATCHES;
-        for (at, ((is_other, ..), address)) in matches.into_iter().take(MAX_UNREAD).enumerate() {
-            if is_few || !is_other && at < FEW_MATCHES {
-                items.extend(self.unimported(address, expected));
+        for (at, (position, (is_other, ..), address)) in matches.into_iter().take(MAX_UNREAD).enumerate() {
+            if is_few || position == 0 || !is_other && at < FEW_MATCHES {
+                items.extend(read(address));
                 continue;
             }
             let (name, import) = self.import(address);
@@ -141,10 +162,11 @@ impl Site<'_> {
                 },
                 import: Some(import),
                 unread: Some(address.clone()),
+                is_found: position != usize::MAX,
                 ..Item::plain(address.trim_start_matches('@').trim_end_matches(".pkl"), ItemKind::Module)
             });
         }
-        packages.iter().any(|it| it.len() > SMALL_PACKAGE)
+        !found.is_empty() || packages.iter().any(|it| it.len() > SMALL_PACKAGE)
     }
 
     /// The types of a module, each with the clause that imports it.

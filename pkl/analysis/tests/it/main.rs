@@ -63,6 +63,14 @@ impl Sources for Memory {
         let farm = (0..50).map(|at| format!("@farm/coop/hen{at}.pkl")).collect();
         Rc::new(vec![vec!["@zoo/birds.pkl".to_owned()], farm])
     }
+
+    fn search<'a>(&self, word: &str, addresses: &[&'a str]) -> Vec<&'a str> {
+        addresses
+            .iter()
+            .copied()
+            .filter(|address| word == "chicken" && address.ends_with("/hen7.pkl"))
+            .collect()
+    }
 }
 
 fn marked(source: &str) -> (Rc<Module>, u32) {
@@ -167,6 +175,16 @@ fn a_module_of_a_large_package_is_read_only_when_it_is_chosen() {
     let item = finish(&sources, &module, offset, "@farm/coop/hen7.pkl").expect("a class");
     assert_eq!(item.text.replace(TAB_STOP, "‸"), "coop_hen7.Hen7 {\n  age = ‸\n}");
     assert_eq!(item.import, Some((0, "import \"@farm/coop/hen7.pkl\" as coop_hen7\n\n".to_owned())));
+}
+
+#[test]
+fn the_host_may_know_a_module_by_another_word() {
+    for source in ["a = new chicken‸", "import \"@farm/coop/hen7.pkl\"\na = new chicken‸"] {
+        let items = completed(marked(source)).items;
+        let found: Vec<&str> =
+            items.iter().filter(|item| item.is_found).map(|item| item.label.as_str()).collect();
+        assert_eq!(found, ["hen7.Other", "hen7.Hen7"], "{source}");
+    }
 }
 
 #[test]

@@ -15,10 +15,8 @@ use crate::ui::hint;
 use crate::ui::text::shell_word;
 use formwork_api::view::decode;
 use formwork_api::{FormaTarget, HttpMethod, StateEntry};
-use formwork_client::pkl::Host;
-use formwork_client::settings::{EvalOptions, ProjectOptions, cache_directory};
+use formwork_client::settings::cache_directory;
 use formwork_mcp::{Get, INTERRUPTED, Job, PlanJob, Reach, SavedPlan, Schemas, Source};
-use pkl_project::Declared;
 use serde_json::{Value, json};
 use std::ffi::OsString;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -40,16 +38,8 @@ pub(super) struct Scope<'a> {
 
 /// The project's packages, after its copies of schemas are restored.
 pub(super) fn schemas(root: &Path) -> Result<Value, CommandError> {
-    let options = ProjectOptions { project_dir: Some(root.to_owned()), ..ProjectOptions::default() };
-    let host = Host::resolving(&context(), &EvalOptions::default(), &options)
-        .map_err(|it| CommandError::Pkl(it.into()))?;
-    let directory = |declared: &Declared| match declared {
-        // A project can claim any directory as its own.
-        Declared::Local(local) => local.directory().filter(|it| it.join(pkl_project::PROJECT_FILE).is_file()),
-        Declared::Remote(_) => None,
-    };
-    let dependencies = host.project.iter().flat_map(|project| &project.dependencies);
-    Ok(json!(Schemas { packages: dependencies.map(|(name, it)| (name.clone(), directory(it))).collect() }))
+    let packages = formwork_client::types::project_packages(&context(), root);
+    Ok(json!(Schemas { packages: packages.map_err(|error| CommandError::Pkl(error.into()))? }))
 }
 
 impl Scope<'_> {

@@ -10,12 +10,17 @@ use formwork_config::{DataDir, Environment};
 use formwork_core_model::{Json, Suggest, TypeName, TypeRules as _};
 use formwork_diagnostics::clean;
 use formwork_plugin_host::{Plugin, PluginTypeRules, Plugins};
+pub(super) use formwork_type_catalog::key as search_key;
+use formwork_type_catalog::{Catalog, Description, Nesting, PackageFiles};
 use serde_json::json;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
 /// The maximum number of a provider's types that are shown with their properties.
 const MAX_DESCRIBED_TYPES: usize = 50;
+
+/// The last line of a page that lists types.
+const TYPES_HINT: &str = "For a type's blocks and an example, run `formwork types NAME`.";
 
 /// Loads this machine's plugins. The caller must stop them.
 pub(super) async fn installed() -> Result<Arc<Plugins>, CommandError> {
@@ -86,11 +91,7 @@ fn print_info(plugins: &Plugins, arguments: &PluginInfo) -> Result<Exit, Command
     }
     let page = if !arguments.json && names.len() > MAX_DESCRIBED_TYPES {
         let lines: Vec<String> = names.iter().map(|name| format!("  {name}\n")).collect();
-        let hint = format!(
-            "To see a type's module and properties, run `formwork plugin info {} --type TEXT`.",
-            plugin.name
-        );
-        format!("{}\n{}\n{hint}\n", page(plugin, &[]), lines.concat())
+        format!("{}\n{}\n{TYPES_HINT}\n", page(plugin, &[], &Catalog::default()), lines.concat())
     } else {
         let mut types = plugin.described_types();
         types.retain(|rules| is_wanted(&rules.schema().type_name));
@@ -105,16 +106,23 @@ fn print_info(plugins: &Plugins, arguments: &PluginInfo) -> Result<Exit, Command
             json::print(&detail(plugin, &types))?;
             String::new()
         } else {
-            page(plugin, &types)
+            let hint = if types.is_empty() { String::new() } else { format!("\n{TYPES_HINT}\n") };
+            page(plugin, &types, &catalog_of(plugin, arguments)) + &hint
         }
     };
     json::print_text(&text::lines(&page))?;
     Ok(if plugin.all_faults().is_empty() { Exit::Done } else { Exit::Failed })
 }
 
-/// A name's letters and digits in lower case, so that `aws_s3_bucket` is found in `TFAWS::S3::Bucket`.
-pub(super) fn search_key(name: &str) -> String {
-    name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
+/// The Pkl source of a plugin's types. A generated schema is large, and is written out only to show some of its types.
+fn catalog_of(plugin: &Plugin, arguments: &PluginInfo) -> Catalog {
+    let mut catalog = formwork_client::types::with_formae();
+    if (!plugin.is_generated() || arguments.type_pattern.is_some())
+        && let Some(directory) = plugin.files()
+    {
+        catalog.add_package(&plugin.name, PackageFiles::Directory(directory.join("schema/pkl")), true);
+    }
+    catalog
 }
 
 /// Finds a plugin by name. The error suggests a similar name.
@@ -179,7 +187,7 @@ fn type_json(rules: &PluginTypeRules) -> Json {
     })
 }
 
-fn page(plugin: &Plugin, types: &[Arc<PluginTypeRules>]) -> String {
+fn page(plugin: &Plugin, types: &[Arc<PluginTypeRules>], catalog: &Catalog) -> String {
     let mut page = format!("{} {}   {}\n", plugin.name, plugin.version, state(plugin));
     let mut line = |what: &str, value: &str| {
         if !value.is_empty() {
@@ -203,25 +211,37 @@ fn page(plugin: &Plugin, types: &[Arc<PluginTypeRules>]) -> String {
         line("fault", &fault.to_string());
     }
     for rules in types {
-        let schema = rules.schema();
-        let _ = writeln!(
-            page,
-            "\n{}",
-            format!("  {}   {}", schema.type_name, summary_of(&schema.doc)).trim_end()
-        );
-        if let Some(descriptor) = rules.descriptor().filter(|_| plugin.types.is_empty()) {
-            let _ = writeln!(page, "    import \"@{}/{}\"", plugin.name, descriptor.module);
-        }
-        for (name, property) in &schema.properties {
-            let notes = notes(&property.hint);
-            let doc = summary_of(&property.doc);
-            let _ = writeln!(page, "{}", format!("    {name:<24} {notes:<24} {doc}").trim_end());
-        }
-        for name in outputs(rules) {
-            let _ = writeln!(page, "    {name:<24} read-only");
-        }
+        let source = catalog.describe(rules.schema().type_name.as_str(), "", Nesting::Closed).ok();
+        page.push_str(&type_section(rules, source.as_ref()));
     }
     page
+}
+
+/// A type with the names that a forma writes. `source` is its description from its Pkl module, which has the types too.
+fn type_section(rules: &PluginTypeRules, source: Option<&Description<'_>>) -> String {
+    let schema = rules.schema();
+    let heading = format!("  {}   {}", schema.type_name, summary_of(&schema.doc));
+    let mut section = format!("\n{}\n", heading.trim_end());
+    if let Some(source) = source {
+        let _ = writeln!(section, "    {}\n    new {} {{ … }}", source.import, source.class);
+    }
+    let declared = source.map(|source| source.properties.as_slice()).unwrap_or_default();
+    for (key, property) in &schema.properties {
+        let key = key.to_string();
+        let name = rules.descriptor().and_then(|descriptor| descriptor.names.get(&key)).unwrap_or(&key);
+        let declaration = declared.iter().find(|declared| declared.name.trim_matches('`') == name.as_str());
+        let declaration =
+            declaration.map_or_else(|| name.clone(), |found| format!("{}: {}", found.name, found.type_text));
+        let notes = notes(&property.hint);
+        let doc = summary_of(&property.doc);
+        let _ = writeln!(section, "{}", format!("    {declaration:<32} {notes:<24} {doc}").trim_end());
+    }
+    let attributes = source.map(|source| source.attributes.as_slice()).unwrap_or_default();
+    for key in outputs(rules) {
+        let name = attributes.iter().map(String::as_str).find(|name| search_key(name) == search_key(key));
+        let _ = writeln!(section, "    {:<32} read-only", name.unwrap_or(key));
+    }
+    section
 }
 
 /// The names of a type's read-only outputs: those that are not also properties.

@@ -79,11 +79,8 @@ pub(super) fn imports(plugin: &IncludedPlugin) -> String {
         let _ = writeln!(text, "import \"@{}/{module}.pkl\"{alias}", plugin.name);
     }
     if plugin.is_provider {
-        let _ = writeln!(
-            text,
-            "// Each type has its own module, which `formwork plugin info {}` names.",
-            plugin.name
-        );
+        let _ =
+            writeln!(text, "// Each type has its own module, which `formwork types {}` lists.", plugin.name);
     }
     text
 }

@@ -54,7 +54,7 @@ fn page(Outcome { provider, place, replaced, .. }: &Outcome) -> String {
     };
     let _ = writeln!(
         page,
-        "  types        {} in `{namespace}`; `formwork plugin info {plugin}` lists them",
+        "  types        {} in `{namespace}`; `formwork types {plugin}` lists them",
         index.types
     );
     let _ = writeln!(page, "  checksum     {}", provenance.package.first().map_or("", String::as_str));

@@ -80,6 +80,7 @@ mod talkative;
 #[cfg(feature = "terraform")]
 mod terraform_import;
 mod tried;
+mod types;
 mod unattended;
 mod unread;
 mod unruly;

@@ -1,6 +1,5 @@
 //! The declarations of one Pkl module, as far as they describe types.
 
-use crate::limit::cut;
 use pkl_parser::ast::{
     self, Annotation, Ast, ClassMember, DocComment, ExprId, ExprKind, List, ModifierKind, ModuleMember,
     ObjectMemberKind, PropertyValue, TypeId, TypeKind,
@@ -12,44 +11,44 @@ use std::collections::BTreeMap;
 const MAX_DEPTH: usize = 32;
 
 #[derive(Default)]
-pub(super) struct Module {
-    pub(super) doc: String,
+pub(crate) struct Module {
+    pub(crate) doc: String,
     /// The URI of the module that it extends or amends.
-    pub(super) base: Option<String>,
+    pub(crate) base: Option<String>,
     /// The URIs, by the names that they are imported as.
-    pub(super) imports: BTreeMap<String, String>,
-    pub(super) classes: Vec<Class>,
+    pub(crate) imports: BTreeMap<String, String>,
+    pub(crate) classes: Vec<Class>,
     /// The type and the doc comment of each type alias.
-    pub(super) aliases: BTreeMap<String, (Type, String)>,
+    pub(crate) aliases: BTreeMap<String, (Type, String)>,
 }
 
-pub(super) struct Class {
-    pub(super) name: String,
-    pub(super) doc: String,
+pub(crate) struct Class {
+    pub(crate) name: String,
+    pub(crate) doc: String,
     /// The name of its superclass, as it is written.
-    pub(super) parent: Option<String>,
+    pub(crate) parent: Option<String>,
     /// The type in its `ResourceHint`.
-    pub(super) resource_type: Option<String>,
-    pub(super) properties: Vec<Property>,
+    pub(crate) resource_type: Option<String>,
+    pub(crate) properties: Vec<Property>,
 }
 
 #[derive(Clone)]
-pub(super) struct Property {
-    pub(super) name: String,
-    pub(super) doc: String,
-    pub(super) declared: Option<Type>,
+pub(crate) struct Property {
+    pub(crate) name: String,
+    pub(crate) doc: String,
+    pub(crate) declared: Option<Type>,
     /// The source of its default.
-    pub(super) default: Option<String>,
-    pub(super) is_fixed: bool,
+    pub(crate) default: Option<String>,
+    pub(crate) is_fixed: bool,
     /// The members of its hint that are true, such as `createOnly`.
-    pub(super) hints: Vec<String>,
+    pub(crate) hints: Vec<String>,
     /// The message of its `Deprecated`, which may be empty.
-    pub(super) deprecated: Option<String>,
+    pub(crate) deprecated: Option<String>,
 }
 
 /// A type as it is written.
 #[derive(Clone)]
-pub(super) enum Type {
+pub(crate) enum Type {
     /// A dotted name, with its type arguments.
     Named(String, Vec<Type>),
     Nullable(Box<Type>),
@@ -62,7 +61,7 @@ pub(super) enum Type {
 
 impl Module {
     /// Reads whatever declarations a text has, even if it has errors.
-    pub(super) fn parse(source: &str) -> Self {
+    pub(crate) fn parse(source: &str) -> Self {
         let interner = Interner::new();
         let parsed = parse_module(source, &interner);
         let (ast, root) = (&parsed.ast, &parsed.root);
@@ -91,6 +90,11 @@ impl Module {
         }
         module
     }
+}
+
+/// The first characters of a text, with `…` in place of the rest.
+fn cut(text: &str, most: usize) -> String {
+    text.char_indices().nth(most).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }
 
 struct Reader<'a> {

@@ -1,7 +1,6 @@
 //! Writes the import of a module, and a minimal forma for a type.
 
-use super::catalog::Entry;
-use super::resolve::{Field, Kind, Located, Resolver, Shape};
+use crate::resolve::{Field, Kind, Located, Resolver, Shape};
 use std::fmt::Write as _;
 
 /// The most levels of nested blocks.
@@ -10,13 +9,13 @@ const MAX_DEPTH: usize = 3;
 const MAX_PROPERTIES: usize = 20;
 
 /// The import of a module. A module's own name, such as `bucket`, would collide with a variable or a property.
-pub(super) struct Import<'a> {
+pub(crate) struct Import<'a> {
     uri: &'a str,
     alias: Option<String>,
 }
 
 impl<'a> Import<'a> {
-    pub(super) fn of(uri: &'a str) -> Self {
+    pub(crate) fn of(uri: &'a str) -> Self {
         let mut parts = uri.trim_start_matches('@').rsplit('/');
         let (name, directory) = (pkl_parser::import_name(uri), parts.nth(1).unwrap_or_default());
         let alias = format!("{directory}_{name}").replace(|it: char| !it.is_ascii_alphanumeric(), "_");
@@ -25,51 +24,67 @@ impl<'a> Import<'a> {
         Self { uri, alias: (uri != format!("@{name}/{name}.pkl")).then_some(alias) }
     }
 
-    pub(super) fn line(&self) -> String {
+    pub(crate) fn line(&self) -> String {
         let alias = self.alias.as_ref().map(|it| format!(" as {it}")).unwrap_or_default();
         format!("import \"{}\"{alias}", self.uri)
     }
 
     /// A class of the module, as a forma names it.
-    pub(super) fn class(&self, name: &str) -> String {
+    pub(crate) fn class(&self, name: &str) -> String {
         format!("{}.{name}", self.alias.as_deref().unwrap_or_else(|| pkl_parser::import_name(self.uri)))
     }
 }
 
-/// A whole forma with one resource of a type. `config` is the class of its target's configuration, if it has a target.
-pub(super) fn forma(
-    resolver: &Resolver<'_>,
-    entry: &Entry,
-    class: &Located,
-    config: Option<&Located>,
-) -> String {
-    let import = Import::of(&class.uri);
+/// A whole forma with one resource, with a target, or with both. `config` is the class of the target's configuration.
+pub(crate) fn forma(resolver: &Resolver<'_>, resource: Option<&Located>, config: Option<&Located>) -> String {
     let mut text = "extends \"@formae/forma.pkl\"\n\nimport \"@formae/formae.pkl\"\n".to_owned();
-    if let Some(config) = config.filter(|it| it.uri != class.uri) {
-        let _ = writeln!(text, "{}", Import::of(&config.uri).line());
+    let mut modules: Vec<&str> = config.into_iter().chain(resource).map(|class| class.uri.as_str()).collect();
+    modules.dedup();
+    for uri in modules {
+        let _ = writeln!(text, "{}", Import::of(uri).line());
     }
-    let _ = writeln!(text, "{}\n", import.line());
+    text.push('\n');
     let mut listed = String::new();
-    let mut target = String::new();
+    let mut target = "";
     if let Some(config) = config {
-        let name = Import::of(&config.uri).class("Config");
         // Such a setting, like a region, says where the target is.
-        let body = body(resolver, config, 2, |it| {
-            it.is_required() || it.has_hint("createOnly") && it.property.default.is_none()
+        let body = body(resolver, config, 2, |field| {
+            field.is_required() || field.has_hint("createOnly") && field.property.default.is_none()
         });
         let body = if body.is_empty() { body } else { format!("\n{body}  ") };
+        let name = Import::of(&config.uri).class(&config.class().name);
         let _ = writeln!(
             text,
             "local myTarget = new formae.Target {{\n  label = \"my-target\"\n  config = new {name} {{{body}}}\n}}\n"
         );
         listed.push_str("  myTarget\n");
-        target.push_str("  target = myTarget.res\n");
+        target = "  target = myTarget.res\n";
     }
-    let (name, body) = (import.class(&entry.class), body(resolver, class, 1, Field::is_required));
-    let _ = writeln!(text, "local myResource = new {name} {{\n  label = \"my-resource\"\n{target}{body}}}\n");
-    let _ =
-        writeln!(text, "forma {{\n  new formae.Stack {{ label = \"my-stack\" }}\n{listed}  myResource\n}}");
+    if let Some(class) = resource {
+        let name = Import::of(&class.uri).class(&class.class().name);
+        let body = body(resolver, class, 1, Field::is_required);
+        let _ =
+            writeln!(text, "local myResource = new {name} {{\n  label = \"my-resource\"\n{target}{body}}}\n");
+        listed.push_str("  myResource\n");
+    }
+    let _ = writeln!(text, "forma {{\n  new formae.Stack {{ label = \"my-stack\" }}\n{listed}}}");
     text
+}
+
+/// How a block or a collection is written, as in `rule { new { … } }`. `None` for a property that is set with `=`.
+pub(crate) fn usage(field: &Field) -> Option<String> {
+    let body = match field.shape.alternatives.first()? {
+        Kind::Plain(_) => return None,
+        Kind::Block(_) => "…",
+        Kind::Collection(name, _) => match (name.as_str(), field.shape.block().is_some()) {
+            ("Listing", true) => "new { … }",
+            ("Listing", false) => "…; …",
+            ("Mapping", true) => "[\"key\"] { … }",
+            ("Mapping", false) => "[\"key\"] = …",
+            _ => return None,
+        },
+    };
+    Some(format!("{} {{ {body} }}", field.property.name))
 }
 
 /// The lines that set some properties of a class.
@@ -104,13 +119,27 @@ fn value(resolver: &Resolver<'_>, shape: &Shape, depth: usize) -> String {
             name => format!("{name}({})", element(arguments)),
         },
         Some(Kind::Plain(text)) if text.starts_with('"') => text.clone(),
-        Some(Kind::Plain(text)) => match text.split('(').next().unwrap_or_default() {
-            "Boolean" => "false".to_owned(),
-            "Dynamic" => "new Dynamic {}".to_owned(),
-            "Duration" => "1.min".to_owned(),
-            name if name.contains("Int") || name == "Number" || name == "Float" => "1".to_owned(),
-            _ => "\"…\"".to_owned(),
-        },
-        None => "formae.value(\"…\")".to_owned(),
+        Some(Kind::Plain(text)) => plain_value(text),
+        None => "formae.value(\"example\")".to_owned(),
+    }
+}
+
+/// A value of a type such as `Int(isBetween(1, 9))`, which meets the common constraints.
+fn plain_value(written: &str) -> String {
+    let after = |start: &str| written.split_once(start).map(|(_, rest)| rest);
+    match written.split('(').next().unwrap_or_default() {
+        "Boolean" => "false".to_owned(),
+        "Dynamic" => "new Dynamic {}".to_owned(),
+        "Duration" => "1.min".to_owned(),
+        name if name.contains("Int") || name == "Number" || name == "Float" => {
+            let least = after("isBetween(")
+                .or_else(|| after(">= "))
+                .and_then(|rest| rest.split([',', ')', ' ']).next());
+            least.and_then(|least| least.parse::<i64>().ok()).unwrap_or(1).max(1).to_string()
+        }
+        _ => {
+            let start = after("(startsWith(\"").and_then(|rest| rest.split('"').next());
+            format!("\"{}example\"", start.unwrap_or_default())
+        }
     }
 }

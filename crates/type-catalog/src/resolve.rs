@@ -1,7 +1,7 @@
 //! Follows the names in a module's types to their classes and aliases, across imports.
 
-use super::catalog::Catalog;
-use super::module::{Class, Module, Property, Type};
+use crate::catalog::Catalog;
+use crate::module::{Class, Module, Property, Type};
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -16,7 +16,7 @@ const FORMAE: &str = "@formae/formae.pkl";
 const DEFERRED: [&str; 4] = ["Resolvable", "Embedded", "Value", "SecretValue"];
 
 /// Loads each module once.
-pub(super) struct Resolver<'c> {
+pub(crate) struct Resolver<'c> {
     catalog: &'c Catalog,
     modules: RefCell<HashMap<String, Option<Rc<Module>>>>,
     expansions: Cell<usize>,
@@ -24,36 +24,36 @@ pub(super) struct Resolver<'c> {
 
 /// A class with its module.
 #[derive(Clone)]
-pub(super) struct Located {
-    pub(super) uri: String,
+pub(crate) struct Located {
+    pub(crate) uri: String,
     module: Rc<Module>,
     index: usize,
 }
 
 impl Located {
-    pub(super) fn class(&self) -> &Class {
+    pub(crate) fn class(&self) -> &Class {
         &self.module.classes[self.index]
     }
 
     /// The classes of its module that extend it.
-    pub(super) fn subclasses(&self) -> Vec<&str> {
+    pub(crate) fn subclasses(&self) -> Vec<&str> {
         let extends = |it: &&Class| it.parent.as_ref() == Some(&self.class().name);
         self.module.classes.iter().filter(extends).map(|it| it.name.as_str()).collect()
     }
 }
 
 /// A property that can be set, with its type resolved.
-pub(super) struct Field {
-    pub(super) property: Property,
-    pub(super) shape: Shape,
+pub(crate) struct Field {
+    pub(crate) property: Property,
+    pub(crate) shape: Shape,
 }
 
 impl Field {
-    pub(super) fn has_hint(&self, name: &str) -> bool {
+    pub(crate) fn has_hint(&self, name: &str) -> bool {
         self.property.hints.iter().any(|it| it == name)
     }
 
-    pub(super) fn is_required(&self) -> bool {
+    pub(crate) fn is_required(&self) -> bool {
         let is_collection = matches!(self.shape.alternatives.first(), Some(Kind::Collection(..)));
         let needs_value = !self.shape.is_nullable && !is_collection;
         self.property.default.is_none()
@@ -63,16 +63,16 @@ impl Field {
 
 /// A type without aliases, and without the classes of references and secrets.
 #[derive(Default)]
-pub(super) struct Shape {
-    pub(super) alternatives: Vec<Kind>,
-    pub(super) is_nullable: bool,
-    pub(super) takes_references: bool,
-    pub(super) is_secret: bool,
+pub(crate) struct Shape {
+    pub(crate) alternatives: Vec<Kind>,
+    pub(crate) is_nullable: bool,
+    pub(crate) takes_references: bool,
+    pub(crate) is_secret: bool,
     /// The doc comment of the alias that constrains it.
-    pub(super) doc: String,
+    pub(crate) doc: String,
 }
 
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// A type such as `String`, as it is shown.
     Plain(String),
     /// `Listing`, `Mapping` or the like, with its type arguments.
@@ -82,7 +82,7 @@ pub(super) enum Kind {
 
 impl Shape {
     /// The class of the value or of its elements.
-    pub(super) fn block(&self) -> Option<&Located> {
+    pub(crate) fn block(&self) -> Option<&Located> {
         self.alternatives.iter().find_map(|kind| match kind {
             Kind::Plain(_) => None,
             Kind::Collection(_, arguments) => arguments.last()?.block(),
@@ -90,7 +90,7 @@ impl Shape {
         })
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let mut texts: Vec<String> = (self.alternatives.iter())
             .map(|kind| match kind {
                 Kind::Plain(text) => text.clone(),
@@ -112,7 +112,7 @@ enum Found {
 }
 
 impl<'c> Resolver<'c> {
-    pub(super) fn new(catalog: &'c Catalog) -> Self {
+    pub(crate) fn new(catalog: &'c Catalog) -> Self {
         Self { catalog, modules: RefCell::default(), expansions: Cell::new(0) }
     }
 
@@ -122,7 +122,7 @@ impl<'c> Resolver<'c> {
     }
 
     /// The class that a name stands for in a module.
-    pub(super) fn class(&self, uri: &str, name: &str) -> Option<Located> {
+    pub(crate) fn class(&self, uri: &str, name: &str) -> Option<Located> {
         match self.find(uri, name)? {
             Found::Class(located) => Some(located),
             Found::Alias(uri, aliased, _) => self.shape(&uri, &aliased, 0).block().cloned(),
@@ -155,7 +155,7 @@ impl<'c> Resolver<'c> {
     }
 
     /// The properties of a class that are not fixed, with the inherited ones.
-    pub(super) fn fields(&self, class: &Located) -> Vec<Field> {
+    pub(crate) fn fields(&self, class: &Located) -> Vec<Field> {
         let mut fields: Vec<Field> = Vec::new();
         for located in self.chain(class).iter().rev() {
             for property in &located.class().properties {
@@ -200,7 +200,7 @@ impl<'c> Resolver<'c> {
             }
             Type::Named(name, arguments) if !arguments.is_empty() => {
                 let arguments = arguments.iter().map(|it| self.shape(uri, it, depth)).collect();
-                shape.alternatives.push(Kind::Collection(name.clone(), arguments));
+                shape.alternatives.push(Kind::Collection(unqualified(name), arguments));
             }
             Type::Named(name, _) => self.add_named(shape, (uri, name), depth),
         }
@@ -222,9 +222,14 @@ impl<'c> Resolver<'c> {
                 }
                 self.add(shape, &uri, &aliased, depth + 1);
             }
-            _ => shape.alternatives.push(Kind::Plain(name.to_owned())),
+            _ => shape.alternatives.push(Kind::Plain(unqualified(name))),
         }
     }
+}
+
+/// A name without `base.`, which a module writes where a class of its own hides one of Pkl's.
+fn unqualified(name: &str) -> String {
+    name.strip_prefix("base.").unwrap_or(name).to_owned()
 }
 
 /// The URI of an import of the module `base`.
