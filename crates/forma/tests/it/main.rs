@@ -6,6 +6,7 @@ mod engine;
 mod extract;
 mod following_hints;
 mod formae;
+mod functions;
 mod hint_cases;
 mod hints;
 mod library;
