@@ -66,13 +66,26 @@ pub struct Get {
     pub is_in_project: bool,
     /// Whether the response is null if the caller may not read it.
     pub is_optional: bool,
+    /// The stack that the assistant has named, if the query does not have it.
+    pub stack: Option<String>,
 }
 
 impl Get {
     /// A request in the project. Parameters without a value are left out.
     pub(crate) fn new(path: impl Into<String>, query: &[(&str, Option<&str>)]) -> Self {
         let query = query.iter().filter_map(|(name, value)| Some(((*name).to_owned(), (*value)?.to_owned())));
-        Self { path: path.into(), query: query.collect(), is_in_project: true, is_optional: false }
+        Self {
+            path: path.into(),
+            query: query.collect(),
+            is_in_project: true,
+            is_optional: false,
+            stack: None,
+        }
+    }
+
+    /// The same request, for a list in which this stack is looked for.
+    pub(crate) fn for_stack(self, stack: &str) -> Self {
+        Self { stack: Some(stack.to_owned()), ..self }
     }
 
     pub(crate) fn optional(self) -> Self {

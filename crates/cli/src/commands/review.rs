@@ -31,6 +31,10 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
             query.extend(source.as_deref().map(|source| (SOURCE, source)));
             let found = get(session, "/reviews", &query).await.map_err(explain_old_server)?;
             if let Some(stack) = stack.as_ref().filter(|_| found["total"] == 0) {
+                if context().environment().is_some() {
+                    // This fails for another environment's stack, whose reviews were left out.
+                    super::stacks::exists(session, stack, scope.project_id.as_deref()).await?;
+                }
                 super::stacks::note_unknown(session, stack, scope.project_id.as_deref()).await;
             }
             print_decoded(&scope.output, &found, |page| json::print_text(&shown::list(page)))?;

@@ -145,15 +145,16 @@ impl Check<'_> {
             Ok(_) => send(findings, None),
             Err(error) => {
                 findings.extend(self.failure(&error));
-                findings.extend(self.stopped(&findings));
+                findings.extend(self.stopped(&error, &findings));
                 send(findings, None);
             }
         }
     }
 
-    /// A note for an evaluation that has failed without an error in the forma, which would otherwise look valid.
-    fn stopped(&self, findings: &[Finding]) -> Option<Finding> {
-        if findings.iter().any(|finding| finding.severity == DiagnosticSeverity::Error) {
+    /// A note for a check that has ended without an error in the forma's code, which would otherwise look valid.
+    fn stopped(&self, error: &LoadError, findings: &[Finding]) -> Option<Finding> {
+        let has_error = findings.iter().any(|finding| finding.severity == DiagnosticSeverity::Error);
+        if has_error && !matches!(error, LoadError::File(_)) {
             return None;
         }
         let reason = findings.last()?.message.lines().next()?;

@@ -69,7 +69,8 @@ fn no_such_stack() -> Failure {
 
 /// Fails if the caller may list stacks, and no stack or formation has this name.
 pub(super) async fn demand_stack(call: &Call<'_>, name: &str) -> Result<(), Failure> {
-    let stacks: Option<Vec<FormaStack>> = call.get(Get::new("/stacks", &[]).optional()).await?;
+    let stacks: Option<Vec<FormaStack>> =
+        call.get(Get::new("/stacks", &[]).for_stack(name).optional()).await?;
     if stacks.is_none_or(|all| all.iter().any(|it| it.label == name)) {
         return Ok(());
     }
@@ -182,7 +183,7 @@ async fn entry(call: &Call<'_>, address: &str) -> Result<Value, Failure> {
 
 /// The outputs of a stack, or the outputs and the resources of a formation.
 async fn outputs(call: &Call<'_>, stack: &str) -> Result<Value, Failure> {
-    let all: Vec<StackOutputs> = call.get(Get::new("/outputs", &[])).await?;
+    let all: Vec<StackOutputs> = call.get(Get::new("/outputs", &[]).for_stack(stack)).await?;
     if let Some(it) = all.into_iter().find(|it| it.stack == stack) {
         return Ok(json!({ "outputs": it.outputs, "secret": it.secret, "unavailable": it.unavailable }));
     }

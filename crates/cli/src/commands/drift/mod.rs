@@ -14,7 +14,7 @@ use crate::commands::unread::Gaps;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::{drift, json};
+use crate::ui::{drift, json, notice};
 use formwork_api::view::{DriftReport, decode};
 use formwork_api::{Client, ClientError, HttpMethod, SourcePlace};
 use serde_json::Value;
@@ -67,12 +67,24 @@ async fn report(
             fetch(session, arguments, &format!("/formations/{}/drift", Client::segment(formation))).await?
         }
         (None, None, Some(forma)) => declared::report(session, arguments, forma).await?,
-        (None, None, None) => fetch(session, arguments, "/drift").await?,
+        (None, None, None) => {
+            let found = fetch(session, arguments, "/drift").await?;
+            warn_of_empty_environment(&found);
+            found
+        }
     };
     if let Some(source) = source {
         locate(&decode(&found)?, &mut found, source);
     }
     Ok(found)
+}
+
+/// An environment that was never applied must not look as if it had been checked.
+fn warn_of_empty_environment(report: &Value) {
+    let is_empty = ["stacks", "busy"].iter().all(|list| report[*list].as_array().is_none_or(Vec::is_empty));
+    if let Some(name) = crate::context::context().environment().filter(|_| is_empty) {
+        notice::warn(&format!("nothing was checked: no stack of the environment `{name}` was found"));
+    }
 }
 
 fn stack_path(stack: &str) -> String {

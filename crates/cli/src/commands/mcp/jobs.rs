@@ -136,8 +136,13 @@ impl Scope<'_> {
     ) -> Result<PathBuf, CommandError> {
         let file = project::source(self.root, &source.file)?;
         demand_types_fit(&file, source)?;
-        let targets =
-            Get { path: "/targets".to_owned(), query: Vec::new(), is_in_project: true, is_optional: true };
+        let targets = Get {
+            path: "/targets".to_owned(),
+            query: Vec::new(),
+            is_in_project: true,
+            is_optional: true,
+            stack: None,
+        };
         let stored: Option<_> = decode(&self.get(session, &targets).await?)?;
         let (root, trusted) = (self.root.to_owned(), self.arguments.trusted.clone());
         let reach = Reach { root, trusted, stored: stored.unwrap_or_default() };
@@ -179,7 +184,7 @@ impl Scope<'_> {
                 let query =
                     [("formation_id", &*formation.id)].into_iter().chain(address.map(|it| ("address", it)));
                 let query = query.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-                Get { path: "/state".to_owned(), query, is_in_project: true, is_optional: true }
+                Get { path: "/state".to_owned(), query, is_in_project: true, is_optional: true, stack: None }
             };
             let entries: Option<Vec<StateEntry>> = decode(&self.get(session, &state(None)).await?)?;
             for entry in
@@ -289,11 +294,12 @@ impl Scope<'_> {
 
 /// The stack that a request names, or its address.
 fn named_in(request: &Get) -> Option<&str> {
-    request.query.iter().find_map(|(name, value)| match name.as_str() {
+    let in_query = request.query.iter().find_map(|(name, value)| match name.as_str() {
         "stack" => Some(value.as_str()),
         "address" | "resource" => environment_stacks::address(value),
         _ => None,
-    })
+    });
+    request.stack.as_deref().or(in_query)
 }
 
 /// Marks the commands of a response that no process runs. Returns whether it has marked any.

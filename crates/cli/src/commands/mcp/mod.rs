@@ -59,8 +59,13 @@ fn demand_namespace(workers: &Workers, name: &str) -> Result<(), CommandError> {
     if Reach::limits(name) || crate::built_in::has_name_or_namespace(name) {
         return Ok(());
     }
-    let request =
-        Get { path: "/plugins".to_owned(), query: Vec::new(), is_in_project: false, is_optional: false };
+    let request = Get {
+        path: "/plugins".to_owned(),
+        query: Vec::new(),
+        is_in_project: false,
+        is_optional: false,
+        stack: None,
+    };
     let reply = |job| workers.run("", job).ok().map(|it| it.body);
     let is_named = |it: &str| it.eq_ignore_ascii_case(name);
     let is_installed = reply(Job::Read(vec![request])).is_none_or(|body| {

@@ -109,6 +109,7 @@ fn a_command_reads_and_edits_only_the_stacks_of_its_environment() {
     run(&home, "apply --environment prod --yes").ok();
     run(&home, "create-formation --name notes-prod --template-file notes.yaml --environment prod").ok();
     says(&home, "state show a --environment dev", 1, "There is no resource `a`");
+    says(&home, "drift --environment dev", 0, "no stack of the environment `dev` was found");
     run(&home, "apply --environment dev --yes").ok();
     let history = run(&home, "history site-prod --json").ok().json();
     let operation = crate::common::text(&history["Commands"][0], "CommandId");
@@ -137,6 +138,7 @@ fn a_command_reads_and_edits_only_the_stacks_of_its_environment() {
         "history site-prod",
         "drift site-prod",
         "cancel --stack site-prod",
+        "review list --stack site-prod",
         "get-formation notes-prod",
         &format!("command status {operation}"),
     ] {
