@@ -108,9 +108,12 @@ fn is_certain(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
     match (diagnostic.code, &diagnostic.detail) {
         // A constraint in the author's own files, which is then a related place, may use a lookup.
         (_, Some(DiagnosticDetail::ViolatedConstraint | DiagnosticDetail::UnexpectedNull)) => {
-            diagnostic.related.is_empty() && is_at_literal(diagnostic, map)
+            diagnostic.related.is_empty() && code_at(diagnostic, map).is_some_and(|code| is_literal(&code))
         }
-        (DiagnosticCode::EvaluationFailed, detail) => detail.as_ref().is_some_and(is_independent_of_lookups),
+        (DiagnosticCode::EvaluationFailed, None) => {
+            code_at(diagnostic, map).is_some_and(|code| is_literal_read(&code))
+        }
+        (DiagnosticCode::EvaluationFailed, Some(detail)) => is_independent_of_lookups(detail),
         // The resource, stack, target or element may be declared in a loop that stayed empty.
         (DiagnosticCode::UnknownReference | DiagnosticCode::MissingProperty, _)
         | (_, Some(DiagnosticDetail::UntypedEmptyList)) => false,
@@ -118,16 +121,23 @@ fn is_certain(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
     }
 }
 
-/// Whether a diagnostic points at a number, at `null`, or at a string without interpolation.
-fn is_at_literal(diagnostic: &Diagnostic, map: &SourceMap) -> bool {
-    let Some(place) = diagnostic.place.as_ref().filter(|place| place.line == place.end_line) else {
-        return false;
-    };
-    let Some(file) = map.file(place) else { return false };
-    let before_end = file.line(place.line).chars().take(place.end_column.saturating_sub(1) as usize);
-    let code: String = before_end.skip(place.column.saturating_sub(1) as usize).collect();
+/// The code that a diagnostic points at, if it is on one line.
+fn code_at(diagnostic: &Diagnostic, map: &SourceMap) -> Option<String> {
+    let place = diagnostic.place.as_ref().filter(|place| place.line == place.end_line)?;
+    let line = map.file(place)?.line(place.line);
+    let before_end = line.chars().take(place.end_column.saturating_sub(1) as usize);
+    Some(before_end.skip(place.column.saturating_sub(1) as usize).collect())
+}
+
+/// Whether code is a number, `null`, or a string without interpolation.
+fn is_literal(code: &str) -> bool {
     let content = code.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
     code == "null" || code.parse::<i64>().is_ok() || content.is_some_and(|text| !text.contains(['"', '\\']))
+}
+
+/// Whether code reads a resource whose address is spelt out.
+fn is_literal_read(code: &str) -> bool {
+    code.strip_prefix("read(").and_then(|rest| rest.strip_suffix(')')).is_some_and(is_literal)
 }
 
 /// The warning in place of an error that a stand-in may have caused.
@@ -149,6 +159,7 @@ fn is_independent_of_lookups(detail: &DiagnosticDetail) -> bool {
             | DiagnosticDetail::MisspeltName { .. }
             | DiagnosticDetail::WrongType
             | DiagnosticDetail::InvalidCode
+            | DiagnosticDetail::UnsetEnvironmentVariable
             | DiagnosticDetail::DuplicateMember
             | DiagnosticDetail::WithheldSecret
             | DiagnosticDetail::UndefinedProperty { .. }

@@ -124,6 +124,7 @@ local each = new Listing { for (zone in zones) { new formae.Stack { label = zone
             ("new formae.Stack { label = zones.first }", true),
             ("new formae.Stack { label = zones.join(\"-\") }", true),
             ("...each; ...Map(1, 2)", false),
+            ("...each; new formae.Stack { label = read(\"missing.txt\").text }", false),
             ("...each; new formae.Stack { label = \"a\" + 1 }", false),
             ("...each; new formae.PasswordGenerator { label = \"p\"; length = 1 }", false),
             ("new formae.Stack { label = zones.first }; new formae.Stack { label = List().first }", false),

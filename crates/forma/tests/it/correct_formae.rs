@@ -23,7 +23,7 @@ fn a_nested_declaration_that_is_used_gets_no_warning() {
         "local some = List(NOTE{}) NL all = new Listing { ...some }",
         r#"local template = new vault.Note { path = "p" } NL all = List(NOTE{})"#,
         "NOTE_B NL hidden main = b NL all = List(b)",
-        "NOTE_B NL all = List(b) NL hidden optional = List(NOTE{})",
+        "NOTE_B NL all = List(b) NL optional = List(NOTE{})",
         "hidden b = NOTE{} NL all = new Listing { when (false) { outer.b } }",
         r#"all = let (b = NOTE{}) List((b) { label = "c" })"#,
     ] {

@@ -80,6 +80,10 @@ impl Walk<'_, '_, '_> {
             Meaning::Reference if ["Boolean", "String", "Int", "Number"].contains(&wanted) => {
                 Some(self.not_yet(error, given))
             }
+            Meaning::Embedded if wanted == "String" => Some(format!(
+                "this must be known before the apply: build it from values that the forma declares, without `.res` \
+                 and `formae.embed`\n{LOOKUP}"
+            )),
             _ => None,
         }
     }

@@ -192,10 +192,14 @@ impl Walk<'_, '_, '_> {
     }
 
     fn is_local(&mut self, definition: &Definition) -> bool {
+        self.has_modifier(definition, "local")
+    }
+
+    fn has_modifier(&mut self, definition: &Definition, modifier: &str) -> bool {
         let code = definition.code;
         let (_, text) = self.session.source(code.source);
         let before = code.name.and_then(|(start, _)| text.get(code.start as usize..start as usize));
-        before.and_then(|before| before.lines().last()).is_some_and(|modifiers| modifiers.contains("local"))
+        before.and_then(|before| before.lines().last()).is_some_and(|modifiers| modifiers.contains(modifier))
     }
 
     fn is_listed(&self, value: Handle, search: &Search) -> bool {

@@ -202,8 +202,10 @@ impl Walk<'_, '_, '_> {
         let kind = bindings.into_iter().find(|binding| binding.at == start).map(|binding| binding.kind);
         let Some(Kind::Property { holder, .. }) = kind else { return false };
         let is_expected = match holder {
-            // A further list beside a listed one is an option for other formae.
-            Holder::Class if declared.is_collection() => matches!(part, Part::None),
+            // A further visible list beside a listed one is an option for other formae.
+            Holder::Class if declared.is_collection() => {
+                matches!(part, Part::None) || self.has_modifier(definition, "hidden")
+            }
             Holder::Class => !matches!(part, Part::None),
             Holder::Module => !declared.is_collection() && matches!(part, Part::List(_)),
             Holder::Body | Holder::Amendment => false,
