@@ -54,7 +54,7 @@ pub(crate) fn choose(global: &Global) {
     let is_plain = global.progress == Progress::Plain || !terminal::is_capable();
     let mut state = state::lock();
     state.has_line = has_line;
-    state.next_plain_line = is_plain.then(terminal::first_plain_line);
+    state.next_plain_line = is_plain.then(terminal::next_plain_line);
     state.timings = global.timings.then(timings::ServerTimes::default);
     drop(state);
     if has_line || global.timings {

@@ -18,8 +18,10 @@ const DELAY: Duration = Duration::from_millis(500);
 /// How long a request runs before the server is asked for its progress.
 const POLL_DELAY: Duration = Duration::from_millis(200);
 const REDRAW: Duration = Duration::from_millis(100);
-/// The time between two lines that are printed, and in a log before the first.
-const PLAIN_INTERVAL: Duration = Duration::from_secs(15);
+/// The time between two lines that are printed on a terminal, where a person is waiting.
+const TERMINAL_INTERVAL: Duration = Duration::from_secs(2);
+/// The same for a log, which only needs a sign of life.
+const LOG_INTERVAL: Duration = Duration::from_secs(15);
 /// The width to assume if the terminal does not report one.
 const WIDTH: usize = 80;
 /// Erases from the cursor's row down, which includes the rows that a narrower terminal has wrapped the line into.
@@ -31,9 +33,9 @@ pub(super) fn is_capable() -> bool {
         && Environment::from_process().path(name::TERM).is_some_and(|kind| kind.as_os_str() != "dumb")
 }
 
-/// The earliest time of the first line that is printed. A person is waiting for it, but a log only needs a sign of life.
-pub(super) fn first_plain_line() -> Instant {
-    Instant::now() + if io::stderr().is_terminal() { DELAY } else { PLAIN_INTERVAL }
+/// The earliest time of the next line that is printed instead of drawn.
+pub(super) fn next_plain_line() -> Instant {
+    Instant::now() + if io::stderr().is_terminal() { TERMINAL_INTERVAL } else { LOG_INTERVAL }
 }
 
 /// Erases the line, and locks stderr so that it is not drawn again during a write.
@@ -94,7 +96,7 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
             && let Some(text) = current_line(&state)
         {
             let _ = stderr.write_all(format!("{text}\n").as_bytes());
-            state.next_plain_line = Some(Instant::now() + PLAIN_INTERVAL);
+            state.next_plain_line = Some(next_plain_line());
         }
         return;
     }
