@@ -223,12 +223,11 @@ impl Operations {
             let project = access::project_of(p, asked.project_id.as_ref())?;
             let query = Self::command_query(p, asked)?;
             let selected = SelectedOperations::load(&*self.reader, p, &project, &query).await?;
-            let mut found = match query.only("id") {
-                Some(ids) => selected.among(self.operations_named(ids).await?).await?,
-                None => {
-                    let most = limit.saturating_add(1);
-                    self.latest(&project, &selected, most, |record| passes(p, &query, record)).await?
-                }
+            let mut found = if let Some(ids) = query.only("id") {
+                selected.among(self.operations_named(ids).await?).await?
+            } else {
+                let most = limit.saturating_add(1);
+                self.latest(&project, &selected, most, |record| passes(p, &query, record)).await?
             };
             found.retain(|record| record.project == project && passes(p, &query, record));
             self.listed(found, limit).await
