@@ -139,7 +139,7 @@ fn fixed_parts(literal: &str) -> Vec<String> {
     let mut rest = literal;
     while let Some(first) = rest.chars().next() {
         let argument = rest.strip_prefix('{').and_then(|inner| inner.split_once('}'));
-        let is_name = |name: &str| name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_');
+        let is_name = |name: &str| name.chars().all(|letter| letter.is_ascii_alphabetic() || letter == '_');
         if let Some((_, after)) = argument.filter(|(name, _)| is_name(name)) {
             parts.push(String::new());
             rest = after;

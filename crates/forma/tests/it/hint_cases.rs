@@ -57,7 +57,7 @@ pub(crate) fn cases(tests: &std::path::Path) -> Vec<Case> {
                 ("forma", case) => cases.push(Case { source: source("extends", case), steps: Vec::new() }),
                 ("amends", case) => cases.push(Case { source: source("amends", case), steps: Vec::new() }),
                 (key, value) => {
-                    cases.last_mut().expect("a case").steps.push((key.to_owned(), value.to_owned()))
+                    cases.last_mut().expect("a case").steps.push((key.to_owned(), value.to_owned()));
                 }
             }
         }

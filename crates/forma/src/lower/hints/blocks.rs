@@ -4,7 +4,7 @@ use super::conversions::{SCALARS, alternatives, simple_name};
 use super::{code_at, hinted, value_place};
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
-use pkl_core::{Detail, DetailedError, MemberKind, SourcePlace};
+use pkl_core::{Detail, DetailedError, ErrorCode, MemberKind, SourcePlace};
 
 /// The properties of every resource that a provider's type may have too, with an underscore at the end.
 const RESERVED: [&str; 5] = ["alias", "group", "label", "stack", "target"];
@@ -76,6 +76,22 @@ impl Walk<'_, '_, '_> {
             Elements::Values | Elements::Resources => return None,
         };
         Some(hinted(error, &hint))
+    }
+
+    /// Explains a block for a property whose type is one of the collections that only a function makes.
+    pub(super) fn amended_collection(
+        &mut self,
+        error: &DetailedError,
+        place: &SourcePlace,
+    ) -> Option<DetailedError> {
+        if error.code != ErrorCode::InvalidClass {
+            return None;
+        }
+        let name = code_at(place);
+        let types = self.session.declared_types(&name);
+        let mut classes = types.iter().flat_map(|written| alternatives(written)).map(simple_name);
+        let class = classes.find(|class| matches!(*class, "List" | "Set" | "Map"))?;
+        Some(hinted(error, &format!("a `{class}` is not written as a block: write `{name} = {class}(…)`")))
     }
 
     /// Explains a value that is meant for a provider's property, but is given to Formwork's own of that name.

@@ -1,7 +1,8 @@
 //! Says how a value is converted to the type that its place needs.
 
-use super::{code_at, is_path, value_place};
-use pkl_core::DetailedError;
+use super::{code_at, is_path, split_line, value_place};
+use pkl_core::{DetailedError, ErrorCode};
+use std::sync::Arc;
 
 /// The classes whose values are written as literals.
 pub(super) const SCALARS: [&str; 5] = ["String", "Int", "Float", "Number", "Boolean"];
@@ -55,6 +56,11 @@ pub(super) fn mismatch(error: &DetailedError, wanted: &str, given: &str) -> Opti
     let classes: Vec<&str> = alternatives(wanted).into_iter().map(simple_name).collect();
     let code = value_place(error).map(code_at).unwrap_or_default();
     let takes = |class: &str| classes.contains(&class);
+    let is_element = value_place(error).is_some_and(|place| {
+        let before = split_line(place).0.trim_end();
+        before.is_empty() || before.ends_with(['{', ';'])
+    });
+    let is_single = SCALARS.contains(&given) || given.contains('#') && !given.ends_with("Resolvable");
     let hint = match given {
         _ if simple_name(wanted).strip_suffix("Resolvable") == Some(simple_name(given)) => {
             "to refer to it, add `.res` after its name"
@@ -69,12 +75,15 @@ pub(super) fn mismatch(error: &DetailedError, wanted: &str, given: &str) -> Opti
         "String" if wanted == "formae#StackResolvable" => {
             "write `NAME.res` for a `local` stack, or `new formae.StackResolvable { label = \"…\" }`"
         }
-        "List" | "Set" if takes("Listing") => "add `.toListing()`",
-        "Map" if takes("Mapping") => "add `.toMapping()`",
-        "Listing" | "Set" if takes("List") => "add `.toList()`",
-        "Mapping" if takes("Map") => "add `.toMap()`",
-        "Dynamic" if takes("Mapping") => "add `.toMap().toMapping()`",
-        "String" | "Int" if takes("Listing") => {
+        "List" | "Set" if takes("Listing") => return Some(converted(&code, ".toListing()")),
+        "Map" if takes("Mapping") => return Some(converted(&code, ".toMapping()")),
+        "Listing" | "Set" if takes("List") => return Some(converted(&code, ".toList()")),
+        "Mapping" if takes("Map") => return Some(converted(&code, ".toMap()")),
+        "Dynamic" if takes("Mapping") => return Some(converted(&code, ".toMap().toMapping()")),
+        // A conversion would silently drop the properties of one that is no list.
+        "Dynamic" if takes("Listing") => "this is a list: declare the value as `new Listing { … }`",
+        "List" | "Listing" | "Set" if is_element => "to add each of its items, write `...` before it",
+        _ if is_single && takes("Listing") => {
             "this is a list: write `name { value }` in place of `name = value`"
         }
         "Resource" if takes("String") => "for the file's text, add `.text`",
@@ -88,10 +97,16 @@ pub(super) fn mismatch(error: &DetailedError, wanted: &str, given: &str) -> Opti
     Some(hint.to_owned())
 }
 
+/// The hint to call a conversion on some code. After an operator, it would convert only the last operand.
+fn converted(code: &str, call: &str) -> String {
+    let has_operator = [" + ", " ?? ", " else "].iter().any(|operator| code.contains(operator));
+    if has_operator { format!("write `(…){call}` around the value") } else { format!("add `{call}`") }
+}
+
 fn listed(given: &str) -> Option<&'static str> {
     Some(match given {
         "Listing" | "List" | "Set" => "to list each of its items, write `...` before it",
-        "Mapping" => "to list each of its values, write `...NAME.toMap().values`",
+        "Mapping" | "Dynamic" => "to list each of its values, write `...NAME.toMap().values`",
         "Map" => "to list each of its values, write `...NAME.values`",
         "Null" => "to list something only sometimes, write `when (condition) { … }`",
         _ => return None,
@@ -133,11 +148,28 @@ pub(super) fn spread(from: &str, into: &str) -> Option<&'static str> {
     })
 }
 
-/// The hint for a member that one of Pkl's classes has only after a conversion.
-pub(super) fn missing_member(class: &str, name: &str) -> Option<String> {
+/// The hint for a `+` between values of these classes.
+pub(super) fn sum(operands: &[Arc<str>]) -> Option<&'static str> {
+    let [left, right] = operands else { return None };
+    Some(match (&**left, &**right) {
+        ("Listing", "Listing" | "List") | ("Mapping", "Mapping" | "Map") | ("Dynamic", "Dynamic") => {
+            "to join them, write `(first) { ...second }`"
+        }
+        ("String", "Int" | "Float" | "Boolean") => {
+            r#"to put a value into a string, write `\(…)` inside the quotes"#
+        }
+        _ => return None,
+    })
+}
+
+/// The hint for a member that one of Pkl's classes has only after a conversion, or under another name.
+pub(super) fn missing_member(code: ErrorCode, class: &str, name: &str) -> Option<String> {
     match class {
         "Listing" if OF_LIST.contains(&name) => Some(format!("write `.toList().{name}`")),
         "Mapping" if OF_MAP.contains(&name) => Some(format!("write `.toMap().{name}`")),
+        "Mapping" | "Map" if code == ErrorCode::UnknownProperty => {
+            Some(format!("for the entry with this key, write `[\"{name}\"]` in place of `.{name}`"))
+        }
         "String" if matches!(name, "opaque" | "setOnce") => {
             Some(format!("wrap the string first: `formae.value(…).{name}`"))
         }

@@ -32,7 +32,7 @@ const FUNCTIONS: [(&str, &str); 24] = [
 ];
 
 /// The types of HCL and TypeScript, and Pkl's for them.
-const TYPES: [(&str, &str); 11] = [
+const TYPES: [(&str, &str); 10] = [
     ("any", "Any"),
     ("Array", "Listing"),
     ("bool", "Boolean"),
@@ -40,7 +40,6 @@ const TYPES: [(&str, &str); 11] = [
     ("boolean", "Boolean"),
     ("int", "Int"),
     ("Integer", "Int"),
-    ("list", "Listing"),
     ("number", "Number"),
     ("Record", "Mapping"),
     ("string", "String"),
@@ -53,6 +52,11 @@ pub(in crate::lower) fn by_detail(error: &DetailedError) -> Option<DetailedError
     }
     let place = own_place(error)?;
     if let Some(Detail::UnknownType { name }) = error.detail() {
+        match &**name {
+            "list" | "set" => return Some(hinted(error, "write the type as `Listing<String>`")),
+            "map" => return Some(hinted(error, "write the type as `Mapping<String, String>`")),
+            _ => {}
+        }
         let (_, meant) = TYPES.iter().find(|(known, _)| *known == &**name)?;
         return Some(misspelt(error, meant));
     }
@@ -87,9 +91,12 @@ fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
             top_level::unknown_when_amending(name, &owner.name, similar, place)?
         }
         Detail::UnknownMember { name, owner: Some(owner), .. } => {
-            conversions::missing_member(&owner.name, name)?
+            conversions::missing_member(kind, &owner.name, name)?
         }
         Detail::WrongType { expected, actual } => conversions::mismatch(error, expected, actual)?,
+        Detail::WrongOperands { operator, operands } if &**operator == "+" => {
+            conversions::sum(operands)?.to_owned()
+        }
         Detail::MisplacedSpread { from, into } => conversions::spread(from, into)?.to_owned(),
         Detail::MisplacedMember { class, kind: MemberKind::Entry } if &**class != "Listing" => {
             "a block has no keys: write `name = …` in place of `[\"name\"] = …`".to_owned()
@@ -109,6 +116,10 @@ fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
         Detail::UndefinedProperty { name } if &**name == "default" && code == "new" => {
             "name its class, as in `new formae.Stack { … }`".to_owned()
         }
+        Detail::UndefinedProperty { name } if &**name == "default" && code.starts_with('"') => {
+            "its type has no default to amend: write `= new Dynamic` or `= new Listing` before the `{`"
+                .to_owned()
+        }
         Detail::UnknownImport { name } => import(name).unwrap_or_else(|| {
             format!("import it at the top of the file, as in `import \"@PLUGIN/{name}.pkl\"`")
         }),
@@ -125,6 +136,8 @@ fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
 fn unknown_name(name: &str) -> Option<String> {
     match name {
         "var" => Some("an input variable is read as `properties.NAME`".to_owned()),
+        "process" => Some("an environment variable is read as `read(\"env:NAME\")`".to_owned()),
+        "undefined" => Some("for no value, write `null`".to_owned()),
         "each" => Some("use the variables of a loop: `for (key, value in items) { … }`".to_owned()),
         _ => import(name),
     }

@@ -2,15 +2,20 @@
 
 use super::conversions::{SCALARS, alternatives, simple_name};
 use super::members::contains;
-use super::{code_at, is_path, span_of, value_place};
+use super::scopes::Module;
+use super::{code_at, is_path, own_place, span_of, value_place};
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
 use crate::lower::sources::is_foreign;
-use pkl_core::{DetailedError, Handle, View};
+use pkl_core::{Detail, DetailedError, Handle, View};
 use pkl_parser::ast::{Type, TypeKind};
+use std::rc::Rc;
 
 /// The collections. One that a block amends must be marked as the default of its union.
 const COLLECTIONS: [&str; 5] = ["Listing", "Mapping", "List", "Set", "Map"];
+
+/// Pkl's own aliases of plain types.
+const ALIASES: [&str; 9] = ["Int8", "Int16", "Int32", "UInt", "UInt8", "UInt16", "UInt32", "Uri", "Char"];
 
 /// The property in which a module lists its resources, by convention.
 const RESOURCES: &str = "resources";
@@ -23,12 +28,11 @@ impl Walk<'_, '_, '_> {
             let class = simple_name(member);
             member.starts_with('"') || SCALARS.contains(&class) || COLLECTIONS.contains(&class)
         };
-        let place = error.place().filter(|place| !is_foreign(&place.uri))?;
-        let module = self.module_at(place).filter(|module| !module.text.contains("FieldHint"))?;
         if !alternatives(wanted).iter().any(is_plain) {
             return None;
         }
-        let span = span_of(&module, place);
+        let (module, span) =
+            self.failed_type(error).filter(|(module, _)| !module.text.contains("FieldHint"))?;
         let holds_place = |written: &&Type| written.span.start <= span.start && span.end <= written.span.end;
         let mut around: Vec<&Type> = module.ast.types().iter().filter(holds_place).collect();
         around.sort_by_key(|written| written.span.len());
@@ -59,6 +63,29 @@ impl Walk<'_, '_, '_> {
         Some(format!("{edit}\nits file also needs `import \"@formae/formae.pkl\"`"))
     }
 
+    /// The code of the type that a value lacks, if it is the author's.
+    fn failed_type(&mut self, error: &DetailedError) -> Option<(Rc<Module>, pkl_parser::Span)> {
+        let first = error.place()?;
+        if !is_foreign(&first.uri) {
+            let module = self.module_at(first)?;
+            let span = span_of(&module, first);
+            return Some((module, span));
+        }
+        // One of Pkl's aliases fails in its own definition. The trace then has only a read of the property.
+        let own = error.trace.iter().map(|frame| &frame.place).filter(|place| !is_foreign(&place.uri));
+        own.take(2).find_map(|place| {
+            let module = self.module_at(place).filter(|_| &*first.uri == "pkl:base")?;
+            let code = code_at(place);
+            let named = module.ast.properties().iter().filter(|property| module.name(property.name) == code);
+            let declared: Vec<_> = named.filter_map(|property| Some(module.ast[property.ty?].span)).collect();
+            let alias = module.ast.types().iter().find(|written| {
+                ALIASES.contains(&written.span.text(&module.text))
+                    && declared.iter().any(|whole| whole.contains(written.span.start))
+            })?;
+            Some((Rc::clone(&module), alias.span))
+        })
+    }
+
     /// The hint for an object that is listed in place of the resources which it holds.
     pub(super) fn listed_object(&mut self, error: &DetailedError, class: &str) -> Option<String> {
         let (class, typed) = (self.session.class_named(class)?, self.session.class_named("Typed")?);
@@ -66,7 +93,11 @@ impl Walk<'_, '_, '_> {
             return None;
         }
         let (names, object) = (self.session.property_names(class), self.session.blank(class));
-        let code = code_at(value_place(error)?);
+        let is_spread = matches!(error.detail(), Some(Detail::NotIterable { .. }));
+        let code = code_at(if is_spread { own_place(error)? } else { value_place(error)? });
+        if is_spread && !code.starts_with("...") {
+            return None;
+        }
         let code = code.trim_start_matches('.');
         let holder = if is_path(code) { code } else { "NAME" };
         let mut items = Vec::new();
@@ -79,7 +110,13 @@ impl Walk<'_, '_, '_> {
             let mut singles = Vec::new();
             let mut spread = Vec::new();
             for name in &names {
-                let Ok(value) = self.session.probe_property(object, name) else { continue };
+                let Ok(value) = self.session.probe_property(object, name) else {
+                    // Without the inputs, a list with a `for` or a `when` fails. Only its code tells what it is.
+                    if self.is_generated_list(object, name) {
+                        items.push(format!("...{holder}.{name}"));
+                    }
+                    continue;
+                };
                 if self.is_resource(value) {
                     // An input of a resource's type has a blank one as its default.
                     let is_own = self.session.code_of_property(value, "label").is_some();
@@ -96,8 +133,20 @@ impl Walk<'_, '_, '_> {
             }
             items.extend(singles.into_iter().filter(|(id, _)| !spread.contains(id)).map(|(_, item)| item));
         }
-        let naming = if is_path(code) { "" } else { "declare it as `local NAME = …`, and " };
+        let naming = if is_path(code) { "" } else { "declare `local NAME = …` at the top level, and " };
         (!items.is_empty()).then(|| format!("{naming}list its resources: `{}`", items.join("; ")))
+    }
+
+    /// Whether a property's code is a `Listing` of objects with labels.
+    fn is_generated_list(&mut self, object: Handle, name: &str) -> bool {
+        let definitions = self.session.definitions(object);
+        let Some(found) = definitions.iter().find(|definition| &*definition.name == name) else {
+            return false;
+        };
+        let (_, text) = self.session.source(found.code.source);
+        let code = text.get(found.code.start as usize..found.code.end as usize).unwrap_or_default();
+        let head = code.split('{').next().unwrap_or_default();
+        head.contains("Listing") && (head.contains("formae.Resource") || code.contains("label ="))
     }
 
     fn is_resource(&mut self, value: Handle) -> bool {

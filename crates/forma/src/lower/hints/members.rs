@@ -9,6 +9,7 @@ use crate::lower::Walk;
 use crate::lower::classes::Meaning;
 use formwork_core_model::Suggest;
 use pkl_core::{ClassHandle, Detail, DetailedError, ErrorCode, Handle, Key, SourcePlace, View};
+use pkl_parser::ast::ObjectMemberKind;
 use std::sync::Arc;
 
 /// The members of a reference that are not properties of its resource.
@@ -91,12 +92,11 @@ impl Walk<'_, '_, '_> {
     /// The properties of a class that an author sets. A hidden one often has a fixed twin with a capital, for the output.
     fn assignable(&mut self, class: ClassHandle) -> Vec<Arc<str>> {
         let all = self.session.property_names(class);
-        let is_twin = |name: &str| {
-            name.starts_with(char::is_uppercase)
-                && all.iter().any(|other| &**other != name && other.eq_ignore_ascii_case(name))
-        };
+        let has_twins =
+            all.iter().any(|name| all.iter().any(|other| other != name && other.eq_ignore_ascii_case(name)));
+        let is_output = |name: &str| has_twins && name.starts_with(char::is_uppercase);
         let is_offered =
-            |name: &str| !name.starts_with(['$', '_']) && !INTERNAL.contains(&name) && !is_twin(name);
+            |name: &str| !name.starts_with(['$', '_']) && !INTERNAL.contains(&name) && !is_output(name);
         all.iter().filter(|name| is_offered(name)).cloned().collect()
     }
 
@@ -104,6 +104,18 @@ impl Walk<'_, '_, '_> {
         let Some(module) = self.module_at(place) else { return false };
         let bindings = module.bindings(name, module.offset(place.line, place.column));
         bindings.iter().any(|it| it.kind == Kind::Property { holder: Holder::Module, reach: Reach::Local })
+    }
+
+    /// Whether the innermost block around a place declares a name. Only a generator's header fails to see such a name.
+    fn is_of_own_block(&mut self, name: &str, place: &SourcePlace) -> bool {
+        let Some(module) = self.module_at(place) else { return false };
+        let offset = module.offset(place.line, place.column);
+        let around = module.ast.bodies().iter().filter(|body| body.span.contains(offset));
+        around.min_by_key(|body| body.span.len()).is_some_and(|body| {
+            module.ast[body.members].iter().any(|member| {
+                matches!(member.kind, ObjectMemberKind::Property(id) if module.name(module.ast[id].name) == name)
+            })
+        })
     }
 
     /// Explains a name without a receiver.
@@ -114,6 +126,12 @@ impl Walk<'_, '_, '_> {
         place: &SourcePlace,
     ) -> Option<DetailedError> {
         if error.code == ErrorCode::UnknownProperty {
+            if self.is_of_own_block(name, place) {
+                let hint = format!(
+                    "`...`, `for` and `when` cannot read their own block: declare `{name}` outside it"
+                );
+                return Some(hinted(error, &hint));
+            }
             if self.has_variable(name) {
                 return Some(hinted(error, &format!("for the input variable, write `properties.{name}`")));
             }
@@ -194,8 +212,12 @@ impl Walk<'_, '_, '_> {
         reference: Handle,
     ) -> DetailedError {
         let offered = self.referable(reference);
-        let near =
-            similar(error, |it| contains(&offered, it) || it.ends_with(')') && !is_internal_method(it));
+        // A method is no replacement for a property, unless only its parentheses are missing.
+        let is_method = |shown: &str| {
+            let is_called = error.code == ErrorCode::UnknownMethod || shown.split('(').next() == Some(name);
+            is_called && shown.ends_with(')') && !is_internal_method(shown)
+        };
+        let near = similar(error, |shown| contains(&offered, shown) || is_method(shown));
         let mut meant = self.meant_reference(name, reference, &offered);
         let hint = match meant.clone() {
             Some(meant) => format!("did you mean `{meant}`?"),

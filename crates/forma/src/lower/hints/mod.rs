@@ -80,6 +80,7 @@ impl Walk<'_, '_, '_> {
             .or_else(|| self.unknown_member(error, place))
             .or_else(|| self.unknown_class(error, place))
             .or_else(|| self.misplaced_member(error, place))
+            .or_else(|| self.amended_collection(error, place))
             .or_else(|| self.reserved_property(error))
             .or_else(|| self.misused_value(error))
             .or_else(|| by_detail(error))

@@ -18,6 +18,8 @@ pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<Strin
         _ if line.starts_with('#') && !line.trim_start_matches('#').starts_with('"') => {
             "a comment starts with `//`"
         }
+        _ if rest.starts_with("module \"") => block("module")?,
+        _ if before.is_empty() && is_declaration(rest) => "declare a value with `local`",
         _ if matches!(detail, Some(Detail::IncompleteProperty)) => block(rest.split_once(" \"")?.0)?,
         _ if matches!(detail, Some(Detail::DuplicateMember { name }) if &**name == "forma") => {
             "merge the two blocks into one"
@@ -30,10 +32,27 @@ pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<Strin
         _ if expected == Some("else") && rest.starts_with('{') => {
             "to add members only sometimes, write `when (condition) { … }`"
         }
-        _ if expected == Some("(") && last_name == "for" => "write `for (item in items) { … }`",
+        _ if expected == Some("(") && last_name == "for"
+            || expected == Some("in")
+            || before.ends_with("for (") =>
+        {
+            "write `for (item in items) { … }`"
+        }
         _ if expected == Some("=") => "a property is set with `=`, not with `:`",
         Some('\'') => "a string is written in double quotes",
         _ if !matches!(detail, Some(Detail::UnexpectedToken { .. })) => return None,
+        _ if rest.starts_with("=>") || rest.starts_with("->") => "write a function as `(item) -> …`",
+        Some('=') if before.ends_with("==") || before.ends_with("!=") => "compare with `==` or `!=`",
+        Some('[') if rest.starts_with("[for ") && !is_local => {
+            "write a loop inside the block, without `=`: `name { for (item in items) { … } }`"
+        }
+        Some('[')
+            if rest.starts_with("[]")
+                && last_name.starts_with(char::is_alphabetic)
+                && before.contains(':') =>
+        {
+            "write the type as `Listing<…>`"
+        }
         Some('[') if is_value && !is_local => "write a list without `=` and commas: `name { first; second }`",
         Some('[') => "write a list as `List(first, second)`",
         Some('{') if is_value && is_local => {
@@ -48,6 +67,12 @@ pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<Strin
         _ => return None,
     };
     Some(hint.to_owned())
+}
+
+/// Whether code begins with JavaScript's declaration of a variable.
+fn is_declaration(code: &str) -> bool {
+    let name = code.strip_prefix("let ").or_else(|| code.strip_prefix("var "));
+    name.is_some_and(|name| name.starts_with(char::is_alphabetic))
 }
 
 /// Whether code begins with `name {`.

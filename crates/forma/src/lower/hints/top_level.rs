@@ -61,6 +61,7 @@ pub(in crate::lower) fn unread_hint(name: &str) -> String {
         ("variable" | "variables" | "vars" | "inputs" | "parameters", _) => {
             "for input variables, declare `class Settings { … }` and `properties: Settings`".to_owned()
         }
+        ("locals", _) => "declare each value at the top level: `local name = value`".to_owned(),
         _ => "if it is a helper value, mark it `local` or `hidden`; a resource must be in `forma { }`"
             .to_owned(),
     }

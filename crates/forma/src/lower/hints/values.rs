@@ -22,6 +22,7 @@ impl Walk<'_, '_, '_> {
             Detail::WrongType { expected, actual } => self.mismatch(error, expected, actual)?,
             Detail::WrongKeyType { actual } => self.mismatch(error, "Int", actual)?,
             Detail::NotIterable { actual } if self.is_reference(actual) => self.not_yet(error, actual),
+            Detail::NotIterable { actual } => self.listed_object(error, actual)?,
             Detail::WrongOperands { operator, operands } => {
                 let class = operands.iter().find(|class| self.is_reference(class))?;
                 match &**operator {
