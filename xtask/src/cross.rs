@@ -46,7 +46,7 @@ exec "$@"
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     match arguments {
         ["macos"] => check_for_macos(),
-        ["arm"] => try_on_arm(),
+        ["arm", cargo_flags @ ..] => try_on_arm(cargo_flags),
         // `try_on_arm` starts this in its namespace.
         ["try", binary] => {
             let scratch = tempfile::tempdir().map_err(failed(Path::new(binary)))?;
@@ -75,7 +75,8 @@ fn check_for_macos() -> Result<(), TaskError> {
     Ok(())
 }
 
-fn try_on_arm() -> Result<(), TaskError> {
+/// `cargo_flags` can leave out features, which shortens the build.
+fn try_on_arm(cargo_flags: &[&str]) -> Result<(), TaskError> {
     for program in [ARM_COMPILER, EMULATOR] {
         if output(program, &["--version"]).is_err() {
             let stderr =
@@ -85,7 +86,8 @@ fn try_on_arm() -> Result<(), TaskError> {
     }
     let tools = Part::Cross.install()?;
     let mut build = cross_cargo(&tools, "build", ARM);
-    build.args(["--package", "formwork"]).env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", ARM_COMPILER);
+    build.args(["--package", "formwork"]).args(cargo_flags);
+    build.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", ARM_COMPILER);
     // A static binary needs no ARM libraries on this machine.
     build.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUSTFLAGS", "-C target-feature=+crt-static");
     finish(build)?;

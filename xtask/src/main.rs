@@ -13,8 +13,8 @@
 //! - `cargo xtask kubernetes-table 1.NN [SWAGGER.json]` adds a version to the K8S plugin's table of kinds and fields;
 //! - `cargo xtask dist [--bin PATH] [--target TARGET] [--out DIR]` builds the release archive and the Debian package, or
 //!   packs an existing binary; `cargo xtask dist-check (PACKAGE | git)…` installs and tries them;
-//! - `cargo xtask cross macos` type-checks every crate and test for macOS; `cargo xtask cross arm` builds the binary for
-//!   Linux on ARM, and tries it under qemu;
+//! - `cargo xtask cross macos` type-checks every crate and test for macOS; `cargo xtask cross arm [CARGO FLAG…]` builds the
+//!   binary for Linux on ARM, and tries it under qemu;
 //! - `cargo xtask bench [NAME] [--bin DIRECTORY] [--write]` measures figures of `docs/performance.md`, and `--write` puts them
 //!   there. Without a name it times small commands, formations and a large forma. The names are:
 //!   - `cloud [--part defaults | parallelism | refresh | large | limited]… [--resources N] [--latency MILLISECONDS] [--rate N]`:

@@ -17,7 +17,9 @@ pub(crate) struct Prompt {
 impl Prompt {
     /// Starts a command, and reads its output up to the question.
     pub(crate) fn reach(mut command: Command) -> Result<Self, Error> {
-        let terminal = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC)?;
+        let terminal = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?;
+        // macOS has no flag for this in `openpt`.
+        rustix::io::fcntl_setfd(&terminal, rustix::io::FdFlags::CLOEXEC)?;
         grantpt(&terminal)?;
         unlockpt(&terminal)?;
         let name = ptsname(&terminal, Vec::new())?.into_string()?;

@@ -82,7 +82,7 @@ fn prepare(target: &str) -> Result<(), TaskError> {
 
 fn build(target: &str) -> Result<(), TaskError> {
     eprintln!(
-        "building formwork for {target} with the profile `dist`; this takes about 40 minutes on two cores"
+        "building formwork for {target} with the profile `dist`; this takes about 45 minutes of processor time"
     );
     output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork", "--target", target])
         .map(drop)
