@@ -6,8 +6,8 @@ use std::io::{self, Read, Seek};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Component, Path, PathBuf};
 
-/// The most files and directories of a package, in any form.
-pub(crate) const MOST_ENTRIES: usize = 20_000;
+/// The most files and directories of a zip archive, or of an unpacked package.
+const MOST_ENTRIES: usize = 20_000;
 /// The most bytes of an unpacked package. The largest known provider has 1.4 GB.
 const MOST_BYTES: u64 = 4 << 30;
 /// The most bytes that one byte of an archive unpacks to. Programs shrink to about a tenth.
@@ -32,7 +32,7 @@ pub(crate) fn unzip_with(
 ) -> io::Result<Files> {
     let mut archive = zip::ZipArchive::new(archive).map_err(io::Error::other)?;
     if archive.len() > MOST_ENTRIES {
-        return Err(too_many());
+        return Err(too_many(MOST_ENTRIES));
     }
     let most = size.saturating_mul(MOST_RATIO).clamp(SMALL, MOST_BYTES);
     let too_large = || io::Error::other(format!("its {size} bytes unpack to more than the limit of {most}"));
@@ -65,7 +65,7 @@ pub(crate) fn copy_directory(source: &Path, destination: &Path) -> io::Result<Fi
             let entry = entry?;
             entries += 1;
             if entries > MOST_ENTRIES {
-                return Err(too_many());
+                return Err(too_many(MOST_ENTRIES));
             }
             let path = within.join(entry.file_name());
             if entry.file_type()?.is_dir() {
@@ -133,6 +133,6 @@ pub(crate) fn refused(name: &str, why: &str) -> io::Error {
     io::Error::other(format!("its entry `{}` {why}", name.escape_debug()))
 }
 
-pub(crate) fn too_many() -> io::Error {
-    io::Error::other(format!("it has more than {MOST_ENTRIES} files and directories"))
+pub(crate) fn too_many(most: usize) -> io::Error {
+    io::Error::other(format!("it has more than {most} files and directories"))
 }

@@ -1,6 +1,6 @@
 //! Unpacks the archive of a module. Unlike a provider's, it may be a tar archive, and may have links.
 
-use crate::archive::{self, MOST_ENTRIES, checked, refused, too_many};
+use crate::archive::{self, checked, refused, too_many};
 use crate::links::Links;
 use flate2::bufread::GzDecoder;
 use std::fs;
@@ -9,6 +9,8 @@ use std::path::Path;
 
 /// The most bytes that a tar archive unpacks to.
 const MOST_BYTES: u64 = 512 << 20;
+/// The most entries of a tar archive. It may hold a whole repository, of which a package is only a part.
+const MOST_ENTRIES: usize = 50_000;
 /// The most memory for reading xz, in KiB. Its highest preset needs 65 MiB, but a header can ask for 4 GiB.
 const MOST_XZ_MEMORY: u32 = 256 << 10;
 
@@ -71,7 +73,7 @@ fn untar(stream: &mut dyn Read, directory: &Path, links: &mut Links) -> io::Resu
     for (index, entry) in archive.entries()?.enumerate() {
         let mut entry = entry?;
         if index == MOST_ENTRIES {
-            return Err(too_many());
+            return Err(too_many(MOST_ENTRIES));
         } else if entry.raw_file_position().saturating_add(entry.size()) > MOST_BYTES {
             return Err(too_large());
         }
