@@ -2,6 +2,7 @@
 
 use crate::args::{Command, Commands, Export, Inventory, Review, State, Static, Status};
 use crate::context::context;
+use crate::error::CommandError;
 use crate::session::Session;
 use crate::ui::notice;
 use formwork_api::view::decode;
@@ -22,13 +23,19 @@ enum Limit<'a> {
 }
 
 /// Limits the session, or completes the command's short names, if an environment is selected.
-pub(super) async fn limit(session: &mut Session, command: &mut Command) {
-    let (Command::Static(command), Some(client)) = (command, session.client_in_environment()) else { return };
+///
+/// # Errors
+/// A short name would make `--take-over` change a stack outside the environment.
+pub(super) async fn limit(session: &mut Session, command: &mut Command) -> Result<(), CommandError> {
+    let (Command::Static(command), Some(client)) = (command, session.client_in_environment()) else {
+        return Ok(());
+    };
     match limit_of(command) {
         Limit::Requests(named) => limit_requests(session, named).await,
-        Limit::Plan => complete_names(&client, command).await,
+        Limit::Plan => complete_names(session, &client, command).await?,
         Limit::None => {}
     }
+    Ok(())
 }
 
 /// Makes the session's requests cover only the environment's stacks, and warns if the server cannot do that.
@@ -111,21 +118,31 @@ fn limit_of(command: &Static) -> Limit<'_> {
 }
 
 /// Puts the stack before each label that a command edits. A review keeps the names, and is applied without a selection.
-async fn complete_names(client: &Client, command: &mut Static) {
-    let (names, project_id): (Vec<&mut String>, _) = match command {
-        Static::State(State::Mv { source, scope, .. }) => (vec![source], scope.project_id.as_deref()),
-        Static::State(State::Rm { resources, scope, .. }) => {
-            (resources.iter_mut().collect(), scope.project_id.as_deref())
+async fn complete_names(session: &Session, selected: &Client, command: &mut Static) -> Result<(), CommandError> {
+    let (names, approval, scope): (Vec<&mut String>, _, _) = match command {
+        Static::State(State::Mv { source, approval, scope, .. }) => (vec![source], approval, scope),
+        Static::State(State::Rm { resources, approval, scope, .. }) => {
+            (resources.iter_mut().collect(), approval, scope)
         }
-        Static::Rotate(rotate) => (vec![&mut rotate.generator], rotate.scope.project_id.as_deref()),
-        _ => return,
+        Static::Rotate(rotate) => (vec![&mut rotate.generator], &mut rotate.approval, &mut rotate.scope),
+        _ => return Ok(()),
     };
-    let entries: Vec<StateEntry> = list(client, "/state", project_id).await;
+    let project_id = scope.project_id.as_deref();
+    let own: Vec<StateEntry> = list(selected, "/state", project_id).await;
+    // The server looks for a short name in every stack. Without `--take-over`, it refuses to change another's.
+    let reachable: Vec<StateEntry> =
+        if approval.take_over { list(session.client(), "/state", project_id).await } else { Vec::new() };
     for name in names {
-        if let Some(stack) = stack_of(name, &entries) {
+        if let Some(stack) = stack_of(name, &own) {
             *name = format!("{stack}/{name}");
+        } else if let Some(stack) = stack_of(name, &reachable) {
+            return Err(CommandError::Nothing(format!(
+                "the selected environment has no resource `{name}`. To change the one in the stack `{stack}`, write \
+                 `{stack}/{name}`"
+            )));
         }
     }
+    Ok(())
 }
 
 /// The only stack that has a short name: `LABEL`, `LABEL@TARGET` or `CALL/ADDRESS`.

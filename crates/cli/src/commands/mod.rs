@@ -153,7 +153,10 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                 }
                 session.send_rules(&rules);
                 history::report_source(&mut session, &global, &command);
-                Box::pin(environment_stacks::limit(&mut session, &mut command)).await;
+                if let Err(error) = Box::pin(environment_stacks::limit(&mut session, &mut command)).await {
+                    session.leave().await;
+                    return Err(error);
+                }
                 let outcome = Box::pin(dispatch(&session, command)).await.map_err(rules::explain_old_agent);
                 let was_canceled = session.leave().await;
                 outcome.map(|exit| if was_canceled { Exit::Interrupted } else { exit })

@@ -109,6 +109,9 @@ fn a_command_reads_and_edits_only_the_stacks_of_its_environment() {
     run(&home, "apply --environment prod --yes").ok();
     run(&home, "create-formation --name notes-prod --template-file notes.yaml --environment prod").ok();
     says(&home, "state show a --environment dev", 1, "There is no resource `a`");
+    for line in ["state rm a", "state mv a b"] {
+        says(&home, &format!("{line} --environment dev --take-over --yes"), 1, "write `site-prod/a`");
+    }
     says(&home, "drift --environment dev", 0, "no stack of the environment `dev` was found");
     run(&home, "apply --environment dev --yes").ok();
     let history = run(&home, "history site-prod --json").ok().json();
