@@ -82,6 +82,24 @@ async fn a_file_beyond_the_limit_is_not_unpacked() {
 }
 
 #[tokio::test]
+async fn a_tar_archive_may_have_more_entries_than_a_package() {
+    let mut directory = tar::Header::new_gnu();
+    directory.set_path("other/").expect("a name");
+    directory.set_entry_type(EntryType::Directory);
+    directory.set_size(0);
+    directory.set_cksum();
+    // A gzip file may have several members, so each part is compressed only once.
+    let gzipped = |content: &[u8]| {
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(content).expect("written");
+        encoder.finish().expect("finished")
+    };
+    let thousand = gzipped(&directory.as_bytes().repeat(1_000));
+    let content = [thousand.repeat(21), gzipped(&tarred(&[MAIN]))].concat();
+    assert_eq!(variables(&unpack(content, "").await.expect("unpacked")), ["a"]);
+}
+
+#[tokio::test]
 async fn links_inside_the_package_become_copies() {
     let entries = [
         (Symlink, "modules/a/main.tf", "../../alias/shared.tf"),
