@@ -118,7 +118,11 @@ fn limit_of(command: &Static) -> Limit<'_> {
 }
 
 /// Puts the stack before each label that a command edits. A review keeps the names, and is applied without a selection.
-async fn complete_names(session: &Session, selected: &Client, command: &mut Static) -> Result<(), CommandError> {
+async fn complete_names(
+    session: &Session,
+    selected: &Client,
+    command: &mut Static,
+) -> Result<(), CommandError> {
     let (names, approval, scope): (Vec<&mut String>, _, _) = match command {
         Static::State(State::Mv { source, approval, scope, .. }) => (vec![source], approval, scope),
         Static::State(State::Rm { resources, approval, scope, .. }) => {

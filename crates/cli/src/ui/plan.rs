@@ -31,6 +31,9 @@ const INDENT: usize = 6;
 /// The columns for the names of the attributes that are known only after the apply.
 const UNKNOWN_NAMES_WIDTH: usize = 60;
 
+/// The keys of the metadata of a forma's resource, and the properties that set them.
+const ANNOTATIONS: [(&str, &str); 2] = [("Group", "group"), ("ReplaceOrder", "replaceOrder")];
+
 /// The action of a change in a module that runs one of its provider's actions.
 pub(super) const INVOKE: &str = "invoke";
 
@@ -139,6 +142,29 @@ impl Change<'_> {
 
     fn stack(&self) -> Option<&str> {
         plan_summary::stack_of(self.0)
+    }
+
+    /// The changes to Formwork's own settings of the resource. A forma's metadata is named as the forma writes it.
+    fn settings(&self) -> Vec<PropertyChange> {
+        let is_annotation = |key: &String| ANNOTATIONS.iter().any(|(known, _)| key == known);
+        let is_known =
+            |side: &Value| side.as_object().is_some_and(|members| members.keys().all(is_annotation));
+        let mut settings = Vec::new();
+        for setting in &self.0.details.settings {
+            let sides = [setting.before.as_ref(), setting.after.as_ref()];
+            if setting.name == "metadata"
+                && self.0.stack.is_some()
+                && sides.into_iter().flatten().all(is_known)
+            {
+                for (key, name) in ANNOTATIONS {
+                    let [before, after] = sides.map(|side| side.and_then(|members| members.get(key)));
+                    settings.extend((before != after).then(|| PropertyChange::plain(name, before, after)));
+                }
+            } else {
+                settings.push(setting.clone());
+            }
+        }
+        settings
     }
 
     /// Where a move comes from, in words.
@@ -384,7 +410,8 @@ impl Page<'_> {
         if let Some(summary) = &brief.summary {
             self.note(summary, Style::new());
         }
-        let settings = change.0.details.settings.iter().map(|it| (format!("({})", clean(&it.name)), it));
+        let settings = change.settings();
+        let settings = settings.iter().map(|setting| (format!("({})", clean(&setting.name)), setting));
         self.properties(&settings.collect::<Vec<_>>(), false);
         for warning in &change.0.details.warnings {
             self.note(&format!("warning: {warning}"), self.style.warning);
@@ -422,7 +449,8 @@ impl Page<'_> {
         let summary =
             is_short.then(|| super::crd::summarise(&change.0.resource_type, &mut properties)).flatten();
         let named = properties.iter().map(|it| (literal::name(&it.name), it));
-        let settings = change.0.details.settings.iter().map(|it| (format!("({})", clean(&it.name)), it));
+        let settings = change.settings();
+        let settings = settings.iter().map(|setting| (format!("({})", clean(&setting.name)), setting));
         self.properties(&named.chain(settings).collect::<Vec<_>>(), action == ShownAction::Create);
         if let Some(summary) = summary {
             self.note(&summary, Style::new());
@@ -704,6 +732,16 @@ mod tests {
         let many: Vec<String> = (10..40).map(|at| format!("name{at}")).collect();
         assert!(plan(many.clone(), false).ends_with("name16 and 23 more  (known after apply)\n"));
         assert!(plan(many, true).ends_with("name38, name39  (known after apply)\n"));
+    }
+
+    #[test]
+    fn a_formas_metadata_is_named_as_the_forma_writes_it() {
+        let update = json!({"stack": "s", "logical_id": "a", "resource_type": "t", "action": "update", "settings": [
+            {"name": "metadata", "before": {"Group": "web"}, "after": {"Group": "web", "ReplaceOrder": "createFirst"}},
+        ]});
+        let shown = text(&json!({ "changes": [update] }), Options::default());
+        assert!(shown.contains("(replaceOrder)") && shown.contains("\"createFirst\""), "{shown}");
+        assert!(!shown.contains("metadata") && !shown.contains("web"), "{shown}");
     }
 
     #[test]

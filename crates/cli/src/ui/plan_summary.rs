@@ -92,7 +92,7 @@ impl<'a> Summary<'a> {
     pub(super) fn of(planned: &'a Plan) -> Self {
         let changed = || planned.changes.iter().filter(|change| !change.effect.shown_action.is_unchanged());
         let mut settings: Vec<&SettingChange> =
-            planned.settings.iter().filter(|setting| !is_first_owner(setting)).collect();
+            planned.settings.iter().filter(|setting| !is_bookkeeping(setting)).collect();
         // A plan that needs confirmation must show a reason.
         if settings.is_empty() && changed().next().is_none() {
             settings = planned.settings.iter().collect();
@@ -253,9 +253,14 @@ pub(super) fn stack_of(change: &Change) -> Option<&str> {
     change.stack.as_deref().filter(|stack| *stack != TARGET_STACK)
 }
 
-/// Whether a setting only records the project or the environment of a stack that had none.
-fn is_first_owner(setting: &SettingChange) -> bool {
-    matches!(setting.kind.as_str(), "project" | "environment") && setting.change.before.is_none()
+/// Whether a setting only records the first owner of a stack, or turns off a safeguard that was not on.
+fn is_bookkeeping(setting: &SettingChange) -> bool {
+    setting.change.before.is_none()
+        && match setting.kind.as_str() {
+            "project" | "environment" => true,
+            "safeguard" => setting.change.after == Some(serde_json::Value::Bool(false)),
+            _ => false,
+        }
 }
 
 fn named(object: &Endangered<'_>) -> String {
@@ -378,6 +383,20 @@ mod tests {
             heading(&json!({ "changes": [recorded] })),
             "Plan   1 unchanged\n\nNo object changes, but the apply updates the state.\n"
         );
+    }
+
+    #[test]
+    fn a_safeguard_counts_unless_it_was_off_and_stays_off() {
+        let counts = |safeguard: &Value| {
+            heading(&json!({ "changes": [change("create", "File", "a")], "settings": [safeguard] }))
+                .contains("setting")
+        };
+        let mut safeguard = json!({ "kind": "safeguard", "stack": "s", "name": "protect", "after": true });
+        assert!(counts(&safeguard));
+        safeguard["after"] = false.into();
+        assert!(!counts(&safeguard));
+        safeguard["before"] = true.into();
+        assert!(counts(&safeguard));
     }
 
     #[test]
