@@ -96,7 +96,11 @@ fn answer(outcome: Result<Value, CommandError>, collector: &Collector) -> Result
             })
         }
         Ok(body) => Ok(Reply { body, warnings }),
-        Err(error) => Err(Failure { warnings, ..failure(&error) }),
+        Err(error) => {
+            let mut failed = failure(&error);
+            failed.warnings.extend(warnings);
+            Err(failed)
+        }
     };
     let line = serde_json::to_string(&outcome).map_err(io::Error::from)?;
     Ok(writeln!(io::stdout(), "{line}")?)
@@ -117,12 +121,18 @@ fn failure(error: &CommandError) -> Failure {
     } else {
         detail.known_meta().details
     };
+    // A warning beside the errors often says how to correct them.
+    let warnings = if let CommandError::Forma { diagnostics, .. } = error {
+        diagnostics.warnings().map(explained).collect()
+    } else {
+        Vec::new()
+    };
     Failure {
         code: detail.shown_code().to_owned(),
         message: without_encoding(&detail.message).into_owned(),
         hint: error.hint().map(|it| hint::with_profile(&it)),
         errors: decoded(errors),
-        warnings: Vec::new(),
+        warnings: decoded(warnings),
         facts: (!facts.is_empty()).then(|| Box::new(facts.into())),
         audience,
     }

@@ -60,6 +60,10 @@ fn the_editor_and_an_assistant_get_the_hints_of_the_command_line() {
         let shown = editor.checked(&main);
         let answer = client.call("validate", &json!({}), &Value::Null);
 
+        // The editor names files by their whole paths, and repeats an error of another file after a lead-in.
+        let folder = format!("{}/", home.path().join("p").display());
+        let messages = shown.iter().filter_map(|found| found["message"].as_str());
+        let messages: Vec<String> = messages.map(|message| message.replace(&folder, "")).collect();
         let expected = &case.steps[0].1;
         let mut problems =
             ["errors", "warnings"].into_iter().filter_map(|kind| answer[kind].as_array()).flatten();
@@ -72,9 +76,7 @@ fn the_editor_and_an_assistant_get_the_hints_of_the_command_line() {
             let is_printed = lines.iter().map(String::as_str).chain(hint).all(|line| printed.contains(line));
             lines.extend(hint.map(|hint| format!("hint: {hint}")));
             let text = lines.join("\n");
-            is_printed
-                && text.contains(expected)
-                && shown.iter().any(|found| found["message"] == text.as_str())
+            is_printed && text.contains(expected) && messages.iter().any(|message| message.ends_with(&text))
         });
         if !is_same {
             wrong.push(format!("{source}{printed}\neditor: {}\nassistant: {answer}", json!(shown)));
