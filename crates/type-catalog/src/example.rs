@@ -1,6 +1,7 @@
 //! Writes the import of a module, and a minimal forma for a type.
 
 use crate::resolve::{Field, Kind, Located, Resolver, Shape};
+use crate::vocabulary::SAMPLES;
 use std::fmt::Write as _;
 
 /// The most levels of nested blocks.
@@ -91,7 +92,9 @@ pub(crate) fn usage(field: &Field) -> Option<String> {
 fn body(resolver: &Resolver<'_>, class: &Located, depth: usize, is_wanted: fn(&Field) -> bool) -> String {
     let (margin, mut text) = ("  ".repeat(depth), String::new());
     for field in resolver.fields(class).into_iter().filter(is_wanted).take(MAX_PROPERTIES) {
-        let value = value(resolver, &field.shape, depth);
+        let sample = SAMPLES.iter().find(|(uri, name, _)| *uri == class.uri && *name == field.property.name);
+        let value =
+            sample.map_or_else(|| value(resolver, &field.shape, depth), |(.., sample)| (*sample).to_owned());
         let sign = if value.starts_with('{') { "" } else { " =" };
         let _ = writeln!(text, "{margin}{}{sign} {value}", field.property.name);
     }

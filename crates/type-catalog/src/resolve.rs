@@ -212,6 +212,11 @@ impl<'c> Resolver<'c> {
                 shape.takes_references |= it.class().name == "Resolvable";
                 shape.is_secret |= it.class().name == "SecretValue";
             }
+            // Its many alternatives say less than its name.
+            Some(Found::Alias(uri, ..)) if uri == FORMAE && name.ends_with("Dependency") => {
+                shape.takes_references = true;
+                shape.alternatives.push(Kind::Plain(name.to_owned()));
+            }
             Some(Found::Class(located)) => shape.alternatives.push(Kind::Block(located)),
             Some(Found::Alias(uri, aliased, doc))
                 if depth < MAX_CHAIN && self.expansions.get() < MAX_EXPANSIONS =>

@@ -71,3 +71,6 @@ pub(crate) const UNNAMED_SERVICES: [&str; 2] = ["ec2", "vpc"];
 
 /// The words that say nothing about a type. The last ends a pasted import.
 pub(crate) const FILLERS: [&str; 6] = ["a", "an", "the", "for", "of", "pkl"];
+
+/// The values that examples give to settings for which a provider rejects a placeholder, by module and property.
+pub(crate) const SAMPLES: [(&str, &str, &str); 1] = [("@tfaws/tfaws.pkl", "region", "\"us-east-1\"")];

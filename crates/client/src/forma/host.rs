@@ -248,7 +248,7 @@ impl FormaHost {
         };
         let error = match error {
             LoadError::Invalid { diagnostics, map } => LoadError::Invalid {
-                diagnostics: super::imports::with_suggestions(&self.host, diagnostics),
+                diagnostics: super::imports::with_suggestions(&self.host, diagnostics, &map),
                 map,
             },
             error => error,

@@ -6,7 +6,7 @@ use crate::pkl::Host;
 use crate::project::modules;
 use crate::session::plugins;
 use crate::types::{ProjectPackages, packages_of};
-use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Suggest};
+use formwork_core_model::{Diagnostic, DiagnosticDetail, Diagnostics, Place, SourceMap, Suggest};
 use formwork_type_catalog::{Catalog, PackageFiles, key, module_addresses, nearest_module};
 use pkl_parser::import_name;
 use std::path::{Path, PathBuf};
@@ -29,23 +29,70 @@ struct Advice {
 }
 
 /// Returns the diagnostics, with a suggestion for each import that leads to no module.
-pub(super) fn with_suggestions(host: &Host, found: Diagnostics) -> Diagnostics {
+pub(super) fn with_suggestions(host: &Host, found: Diagnostics, map: &SourceMap) -> Diagnostics {
     let is_import =
         |diagnostic: &Diagnostic| matches!(diagnostic.detail, Some(DiagnosticDetail::UnknownModule { .. }));
     if !found.iter().any(is_import) {
         return found;
     }
     let mut explained = Diagnostics::default();
-    let mut count = 0;
+    let mut places = Vec::new();
     for diagnostic in &found {
         let mut diagnostic = diagnostic.clone();
-        if is_import(&diagnostic) && count < MAX_SUGGESTED {
-            count += 1;
-            explain(host, &mut diagnostic);
+        if is_import(&diagnostic) {
+            if let Some((place, detail)) = import_of_package(&diagnostic, map) {
+                diagnostic.place = Some(place);
+                diagnostic.detail = Some(detail);
+            }
+            // Each use of an import fails, and one error says it all.
+            if places.contains(&diagnostic.place) {
+                continue;
+            }
+            places.push(diagnostic.place.clone());
+            if places.len() <= MAX_SUGGESTED {
+                explain(host, &mut diagnostic);
+            }
         }
         explained.push(diagnostic);
     }
     explained
+}
+
+/// The place and the whole address of the import behind an error that names only a package, as `@random/`, and stands
+/// where the import is used.
+fn import_of_package(diagnostic: &Diagnostic, map: &SourceMap) -> Option<(Place, DiagnosticDetail)> {
+    let Some(DiagnosticDetail::UnknownModule { address: package, .. }) = &diagnostic.detail else {
+        return None;
+    };
+    if !package.ends_with('/') {
+        return None;
+    }
+    let used = diagnostic.place.as_ref()?;
+    let text = &map.files.iter().find(|file| file.name == used.file)?.text;
+    let used_line = text.lines().nth((used.line as usize).checked_sub(1)?)?;
+    let used_code: String = used_line.chars().skip((used.column as usize).saturating_sub(1)).collect();
+    let mut imports = Vec::new();
+    for (line, number) in text.lines().zip(1_u32..) {
+        let Some(start) = line.find(&format!("\"{package}")) else { continue };
+        let Some((address, rest)) = line[start + 1..].split_once('"') else { continue };
+        if line.trim_start().starts_with("//") {
+            continue;
+        }
+        let alias = rest.trim_start().strip_prefix("as ").and_then(|after| after.split_whitespace().next());
+        let is_used_here = number == used.line
+            || used_code.starts_with(&format!("{}.", alias.unwrap_or(import_name(address))));
+        let column = u32::try_from(line[..start].chars().count() + 1).ok()?;
+        let end_column = column + u32::try_from(address.chars().count() + 2).ok()?;
+        let place = Place { file: used.file.clone(), line: number, column, end_line: number, end_column };
+        let is_named_by_address = alias.is_none() && line.trim_start().starts_with("import ");
+        imports.push((
+            is_used_here,
+            place,
+            DiagnosticDetail::UnknownModule { address: address.into(), is_named_by_address },
+        ));
+    }
+    let (_, place, detail) = imports.into_iter().min_by_key(|(is_used_here, ..)| !*is_used_here)?;
+    Some((place, detail))
 }
 
 fn explain(host: &Host, diagnostic: &mut Diagnostic) {

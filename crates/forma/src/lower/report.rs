@@ -170,9 +170,12 @@ pub fn detail_of(error: &DetailedError) -> Option<DiagnosticDetail> {
         Detail::WrongType { .. } => DiagnosticDetail::WrongType,
         Detail::UnknownMember { name, similar, .. } => misspelling(error.code, name, similar),
         Detail::UnknownType { .. } | Detail::UnknownImport { .. } => DiagnosticDetail::UnknownName,
-        Detail::UnknownModule { .. } | Detail::UnknownDependency { .. } => {
-            unknown_module(error).unwrap_or(DiagnosticDetail::UnknownName)
-        }
+        Detail::UnknownModule { .. } => unknown_module(error).unwrap_or(DiagnosticDetail::UnknownName),
+        // Pkl reports this where the import is used, so only the beginning of the address is known.
+        Detail::UnknownDependency { name } => DiagnosticDetail::UnknownModule {
+            address: format!("@{name}/").into(),
+            is_named_by_address: false,
+        },
         Detail::DuplicateMember { .. } => DiagnosticDetail::DuplicateMember,
         // The first line of the message has all of the constraint only if that is on one line.
         Detail::ViolatedConstraint { source } if !source.contains('\n') => {
@@ -222,6 +225,9 @@ fn is_invalid_code(error: &DetailedError) -> bool {
 fn unknown_module(error: &DetailedError) -> Option<DiagnosticDetail> {
     let place = error.place().filter(|place| !super::sources::is_foreign(&place.uri))?;
     let code: String = place.text.chars().skip((place.column as usize).saturating_sub(1)).collect();
+    if !["import", "amends", "extends", "\""].iter().any(|start| code.starts_with(*start)) {
+        return None;
+    }
     let (address, rest) = code.split_once('"')?.1.split_once('"')?;
     let is_clause = place.text.trim_start().starts_with("import ");
     let is_named_by_address = is_clause && !rest.trim_start().starts_with("as ");
