@@ -116,7 +116,7 @@ fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
         Detail::UndefinedProperty { name } if &**name == "default" && code == "new" => {
             "name its class, as in `new formae.Stack { … }`".to_owned()
         }
-        Detail::UndefinedProperty { name } if &**name == "default" && code.starts_with('"') => {
+        Detail::UndefinedProperty { name } if &**name == "default" && is_of_entry(error) => {
             "its type has no default to amend: write `= new Dynamic` or `= new Listing` before the `{`"
                 .to_owned()
         }
@@ -131,6 +131,11 @@ fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
         ),
         _ => return None,
     })
+}
+
+/// Whether an error is at an entry's key. The frame before that one is the type's, which may be the author's too.
+fn is_of_entry(error: &DetailedError) -> bool {
+    error.trace.iter().take(2).any(|frame| code_at(&frame.place).starts_with('"'))
 }
 
 fn unknown_name(name: &str) -> Option<String> {
