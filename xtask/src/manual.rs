@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 const MOST_PAGES: usize = 120;
-/// Words are counted as `wc -w` counts them, outside code blocks, comments and generated pages.
+/// Words are counted outside code blocks, comments and generated pages.
 const MOST_WORDS: usize = 100_000;
 const GENERATED: [&str; 6] = [
     "docs/reference/cli.md",
@@ -37,10 +37,15 @@ fn excess(pages: &Pages<'_>) -> Option<String> {
     let count = manual().count();
     let written = manual().filter(|(path, _)| !GENERATED.contains(path));
     let lines = written.flat_map(|(_, text)| prose(text));
-    let words: usize = lines.map(|(_, line)| line.split_whitespace().count()).sum();
+    let words: usize = lines.map(|(_, line)| count_words(line)).sum();
     (count > MOST_PAGES || words > MOST_WORDS).then(|| {
         format!("docs/ has {count} pages and {words} words: shorten it to {MOST_PAGES} and {MOST_WORDS}")
     })
+}
+
+/// Markdown's own signs, such as the `|` between the cells of a table, are not words.
+fn count_words(line: &str) -> usize {
+    line.split_whitespace().filter(|word| word.chars().any(char::is_alphanumeric)).count()
 }
 
 fn broken_links(pages: &Pages<'_>, exists: impl Fn(&str) -> bool) -> Vec<String> {
@@ -120,7 +125,7 @@ mod tests {
             "<!-- setup\ncd shop\n-->\n<!-- exit: 3 -->\n```sh\nformwork apply\n```\n".to_owned(),
         );
         assert_eq!(excess(&pages), None);
-        pages.insert("docs/b.md", words(1));
+        pages.insert("docs/b.md", "| word |\n|---|\n".to_owned());
         assert!(excess(&pages).is_some_and(|message| message.contains("4 pages and 100001 words")));
     }
 }
