@@ -4,6 +4,7 @@ mod access;
 mod admin;
 mod agent;
 mod answer;
+mod applied_outputs;
 mod basics;
 mod chat;
 mod command;
@@ -36,6 +37,7 @@ mod mcp;
 #[cfg(feature = "terraform")]
 mod module;
 mod nearby;
+mod output;
 mod parameter_warnings;
 mod pkl;
 mod plugin;
@@ -284,7 +286,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
             outcome
         }
         Static::Destroy(arguments) => forma::destroy(session, &arguments).await,
-        Static::Output(arguments) => forma::output(session, &arguments).await,
+        Static::Output(arguments) => output::output(session, &arguments).await,
         Static::State(command) => forma::state(session, &command).await,
         Static::Inventory(command) => forma::inventory(session, &command).await,
         Static::Sync(arguments) => forma::sync(session, &arguments).await,

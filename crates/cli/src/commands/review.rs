@@ -1,8 +1,8 @@
 //! `review`, and the last step of a command with `--submit`.
 
 use super::answer::{exit_code, print_decoded, print_output, send_request};
+use super::applied_outputs;
 use super::deploy::{follow, unknown_outcomes};
-use super::forma::applied_outputs;
 use crate::args::{self, FormaDecisions, FormaOutput, PlanFormat, ReviewId, StateScope, Verdict};
 use crate::context::context;
 use crate::error::CommandError;

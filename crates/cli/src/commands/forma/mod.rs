@@ -1,11 +1,9 @@
 //! The commands on formae: apply, destroy, eval, graph, inventory.
 
-pub(super) mod applied_outputs;
 mod extract;
 mod inventory;
 pub(super) mod lookups;
 mod options;
-mod output;
 mod parked;
 mod plan_file;
 mod plan_scope;
@@ -32,7 +30,6 @@ pub(super) use extract::Destination;
 pub(crate) use extract::extract;
 pub(crate) use inventory::{discover, inventory, sync};
 
-pub(crate) use output::output;
 pub(crate) use rollback::rollback;
 pub(crate) use rotate::rotate;
 #[cfg(feature = "mcp")]

@@ -3,9 +3,10 @@
 use super::options::RequestOptions;
 use super::parked::Parked;
 use super::template::FormationChange;
-use super::{applied_outputs, plan_file, plan_scope, selection};
+use super::{plan_file, plan_scope, selection};
 use crate::args::{Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::answer::{exit_code, response_body, send_request};
+use crate::commands::applied_outputs;
 use crate::commands::deploy::{follow, unknown_outcomes};
 use crate::commands::{refusals, restore};
 use crate::error::CommandError;

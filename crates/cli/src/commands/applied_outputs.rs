@@ -38,7 +38,7 @@ pub(super) fn stacks_of(request: &FormaCommand, planned: &FormaResult) -> BTreeS
 }
 
 /// Reads the outputs of the named stacks.
-pub(in crate::commands) async fn of_stacks(
+pub(super) async fn of_stacks(
     session: &Session,
     project: Option<&str>,
     names: &BTreeSet<String>,
@@ -53,14 +53,14 @@ pub(in crate::commands) async fn of_stacks(
 }
 
 /// Reads the outputs of the formation with this id.
-pub(in crate::commands) async fn of_formation(session: &Session, id: &str) -> Vec<StackOutputs> {
+pub(super) async fn of_formation(session: &Session, id: &str) -> Vec<StackOutputs> {
     let formation: Option<FormationOutputs> =
         get(session, &format!("/formations/{}", Client::segment(id)), &[]).await;
     formation.into_iter().map(super::output::of_formation).collect()
 }
 
 /// Prints the outputs on stderr, unless the output is for a machine, and warns of each that has no value.
-pub(in crate::commands) fn print(stacks: &[StackOutputs], is_machine: bool) {
+pub(super) fn print(stacks: &[StackOutputs], is_machine: bool) {
     for stack in stacks {
         if !is_machine {
             ui::write(format_args!("{}", ui::outputs::render_applied(stack)));
