@@ -2,7 +2,7 @@
 
 use super::condensed::{self, Field, Shared};
 use super::excerpt::{self, Extent};
-use super::plan_summary::{self, Coverage, Summary};
+use super::plan_summary::{self, Coverage, Summary, TargetChange};
 use super::value_diff::{self, Entry, Line};
 use super::{literal, object_id, partial_text};
 use crate::error::SourceText;
@@ -264,7 +264,7 @@ fn render_in_parts(
     for (change, brief) in shown.iter().zip(&briefs) {
         match brief.as_ref().zip(shared.as_ref()) {
             Some((brief, shared)) => page.condensed(change, brief, shared),
-            None => page.change(change),
+            None => page.change(change, summary.target_change(change.0)),
         }
         drain(&mut page.text);
     }
@@ -419,7 +419,7 @@ impl Page<'_> {
         self.is_spaced = false;
     }
 
-    fn change(&mut self, change: &Change<'_>) {
+    fn change(&mut self, change: &Change<'_>, target_change: Option<TargetChange<'_>>) {
         let action = change.action();
         let mut title = self.name_of(change);
         if action == ShownAction::Move {
@@ -442,7 +442,22 @@ impl Page<'_> {
             properties.extend(change.0.details.defaults.iter().cloned());
             properties.extend(change.outputs());
         }
-        for cause in change.causes(&properties) {
+        let mut causes = change.causes(&properties);
+        if let Some(TargetChange { old, new }) = target_change {
+            let label = &change.0.logical_id;
+            // The planner takes it for another resource. Its cause is a part of the plan's hash, and has no kind of its own.
+            let undeclared = format!("`{label}` is no longer declared");
+            causes.retain(|cause| *cause != undeclared);
+            self.note(
+                &format!("the target of `{label}` changed from `{old}` to `{new}`"),
+                self.style.warning,
+            );
+            self.note(
+                &format!("to keep it, set its `target` to `{old}`; a resource without `target` gets the first target"),
+                self.style.warning,
+            );
+        }
+        for cause in causes {
             self.note(cause, self.style.quiet);
         }
         let is_short = self.extent == Extent::Excerpt;
@@ -647,6 +662,19 @@ mod tests {
         assert!(plan(json!([delete])).contains("- T  scratch   at target eu   id customers.csv\n"));
         delete["inner_changes"] = json!([{ "address": "aws_vpc.main", "action": "delete", "id": "vpc-1" }]);
         assert!(plan(json!([delete])).contains("at target eu\n      - aws_vpc.main   id vpc-1\n"));
+    }
+
+    #[test]
+    fn a_resource_that_is_created_at_another_target_is_still_declared() {
+        let change = |label, action, target| json!({"stack": "s", "logical_id": label, "resource_type": "T", "action": action, "target": target});
+        let mut delete = change("f", "delete", "t");
+        delete["cause"] = json!([{ "text": "`f` is no longer declared" }]);
+        let plan =
+            |label| text(&json!({ "changes": [change(label, "create", "two"), delete] }), Options::default());
+        let moved = plan("f");
+        assert!(moved.contains("the target of `f` changed from `t` to `two`\n"), "{moved}");
+        assert!(moved.contains("set its `target` to `t`") && !moved.contains("declared"), "{moved}");
+        assert!(!plan("g").contains("changed from"));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use formwork_core_model::{ErrorCode, TARGET_STACK};
 use formwork_diagnostics::clean;
 use indexmap::IndexMap;
 use owo_colors::{OwoColorize as _, Style};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write as _;
 
 /// The most lines that name objects. With the counts and the question, they fit a terminal of 24 rows.
@@ -86,6 +86,18 @@ pub(super) struct Summary<'a> {
     pub(super) settings: Vec<&'a SettingChange>,
     /// The stacks with a change that is shown.
     pub(super) stacks: BTreeSet<&'a str>,
+    /// The target of each resource that is created.
+    created_at: HashMap<Address<'a>, &'a str>,
+}
+
+/// The stack, the type and the label of a resource.
+type Address<'a> = (&'a str, &'a str, &'a str);
+
+/// The change of a resource's target, which a plan has as a create and a removal.
+#[derive(Clone, Copy)]
+pub(super) struct TargetChange<'a> {
+    pub(super) old: &'a str,
+    pub(super) new: &'a str,
 }
 
 impl<'a> Summary<'a> {
@@ -101,7 +113,21 @@ impl<'a> Summary<'a> {
             .filter_map(stack_of)
             .chain(settings.iter().filter_map(|setting| setting.stack.as_deref()))
             .collect();
-        Self { planned, settings, stacks }
+        let created_at = changed()
+            .filter(|change| change.effect.shown_action == ShownAction::Create)
+            .filter_map(|change| address(change).zip(change.details.target.as_deref()))
+            .collect();
+        Self { planned, settings, stacks, created_at }
+    }
+
+    /// The two targets, if the change removes a resource that the plan creates at another target.
+    pub(super) fn target_change(&self, change: &'a Change) -> Option<TargetChange<'a>> {
+        if !matches!(change.effect.shown_action, ShownAction::Delete | ShownAction::Forget) {
+            return None;
+        }
+        let old = change.details.target.as_deref()?;
+        let new = *self.created_at.get(&address(change)?)?;
+        (old != new).then_some(TargetChange { old, new })
     }
 
     /// Whether the plan changes a resource or a setting.
@@ -194,10 +220,10 @@ impl<'a> Summary<'a> {
     /// replacement.
     pub(super) fn risk_lines(&self) -> Vec<RiskLine> {
         let by_risk = self.endangered();
-        let share = MAX_RISK_LINES / by_risk.len().max(1);
+        let needs: Vec<usize> = by_risk.values().map(Vec::len).collect();
         let width = by_risk.keys().map(|risk| risk.word().len()).max().unwrap_or(0);
         let mut lines = Vec::new();
-        for (risk, objects) in &by_risk {
+        for ((risk, objects), share) in by_risk.iter().zip(shares(&needs, MAX_RISK_LINES)) {
             let texts: Vec<String> = if objects.len() <= share {
                 objects.iter().map(named).collect()
             } else {
@@ -225,7 +251,15 @@ impl<'a> Summary<'a> {
             if let Some(risk) = Risk::of(action).or(is_warned_of.then_some(Risk::Warning)) {
                 // The label belongs to the replacement, which stays.
                 let is_old = matches!(action, ShownAction::ReplaceCleanup | ShownAction::ReplaceRetained);
-                let name = if is_old { format!("{label} (its old object)") } else { label.clone() };
+                let name = match self.target_change(change) {
+                    Some(TargetChange { old, new }) => {
+                        format!(
+                            "{label} (its target changed from `{old}` to `{new}`; set `target` to keep it)"
+                        )
+                    }
+                    None if is_old => format!("{label} (its old object)"),
+                    None => label.clone(),
+                };
                 found.entry(risk).or_default().push(Endangered { type_name, name, warnings });
             }
             for inner in &change.details.inner_changes {
@@ -239,8 +273,47 @@ impl<'a> Summary<'a> {
                 }
             }
         }
+        for objects in found.values_mut() {
+            objects.sort_by(|left, right| sort_key(&left.name).cmp(&sort_key(&right.name)));
+        }
         found
     }
+}
+
+fn address(change: &Change) -> Option<Address<'_>> {
+    Some((stack_of(change)?, change.resource_type.as_str(), change.logical_id.as_str()))
+}
+
+/// The key that sorts names alphabetically, but `f9` before `f10` and `a[9]` before `a[10]`.
+fn sort_key(name: &str) -> (&str, usize, &str) {
+    (name.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == ']'), name.len(), name)
+}
+
+/// Divides `room` lines evenly. The lines that one part does not need go to the others.
+fn shares(needs: &[usize], room: usize) -> Vec<usize> {
+    let mut given = vec![0_usize; needs.len()];
+    for _ in 0..room {
+        let wanting = given.iter_mut().zip(needs).filter(|(share, need)| **share < **need);
+        if let Some((share, _)) = wanting.min_by_key(|(share, _)| **share) {
+            *share += 1;
+        }
+    }
+    given
+}
+
+/// Lists names on at most `most` lines. The last one counts those that do not fit.
+fn wrapped(mut names: &[&str], most: usize) -> Vec<String> {
+    let mut lines = Vec::new();
+    while !names.is_empty() {
+        if lines.len() + 1 >= most {
+            lines.push(text::listed(names, DETAIL_WIDTH));
+            break;
+        }
+        let (line, others) = names.split_at(text::count_fitting(names, DETAIL_WIDTH));
+        lines.push(line.join(", "));
+        names = others;
+    }
+    lines
 }
 
 /// Whether an action deletes an object. A replacement does.
@@ -271,7 +344,7 @@ fn named(object: &Endangered<'_>) -> String {
     line
 }
 
-/// At most `most` lines, one for each type. The types that a plugin warns of come first, since they may hold data.
+/// At most `most` lines, which the types share. The types that a plugin warns of come first, since they may hold data.
 fn by_type(objects: &[Endangered<'_>], most: usize) -> Vec<String> {
     let mut ordered: Vec<&Endangered<'_>> = objects.iter().collect();
     ordered.sort_by_key(|object| object.warnings.is_empty());
@@ -280,9 +353,11 @@ fn by_type(objects: &[Endangered<'_>], most: usize) -> Vec<String> {
         types.entry(object.type_name).or_default().push(&object.name);
     }
     let shown = if types.len() > most { most.saturating_sub(1) } else { most };
-    let mut lines: Vec<String> = (types.iter().take(shown))
-        .map(|(type_name, names)| format!("{type_name}  {}", text::listed(names, DETAIL_WIDTH)))
-        .collect();
+    let needs: Vec<usize> = types.values().take(shown).map(|names| wrapped(names, shown).len()).collect();
+    let mut lines = Vec::new();
+    for ((type_name, names), share) in types.iter().zip(shares(&needs, shown)) {
+        lines.extend(wrapped(names, share).iter().map(|line| format!("{type_name}  {line}")));
+    }
     let others: usize = types.values().skip(shown).map(Vec::len).sum();
     if others > 0 {
         lines.push(format!("and {others} more of {} other types", types.len() - shown));
@@ -351,18 +426,43 @@ mod tests {
         let mut changes: Vec<Value> =
             (100..400).map(|at| change("delete", "File", &format!("page-{at}"))).collect();
         changes.extend([change("delete", "Database", "orders"), change("replace", "Key", "signing")]);
+        let text = closing(&changes);
+        let lines: Vec<&str> = text.lines().skip(2).collect();
+        assert_eq!(lines.len(), MAX_RISK_LINES, "{text}");
+        assert_eq!(lines[..2], ["  replace  Key  signing", "  delete   Database  orders"]);
         assert_eq!(
-            closing(&changes).lines().skip(2).collect::<Vec<_>>(),
-            [
-                "  replace  Key  signing",
-                "  delete   File  page-100, page-101, page-102, page-103, page-104, page-105 and 294 more",
-                "  delete   Database  orders",
-            ]
+            lines[MAX_RISK_LINES - 1],
+            "  delete   File  page-178, page-179, page-180, page-181, page-182, page-183 and 216 more"
         );
         let types: Vec<Value> = (0..40).map(|at| change("delete", &format!("T{at}"), "a")).collect();
         let text = closing(&types);
         assert_eq!(text.lines().count(), 2 + MAX_RISK_LINES, "{text}");
         assert!(text.ends_with("  delete  and 25 more of 25 other types\n"), "{text}");
+    }
+
+    #[test]
+    fn names_are_sorted_and_none_is_left_out_while_there_is_room() {
+        let changes: Vec<Value> =
+            (1..20).rev().map(|at| change("delete", "File", &format!("f{at}"))).collect();
+        assert_eq!(
+            closing(&changes).lines().skip(2).collect::<Vec<_>>(),
+            [
+                "  delete  File  f1, f2, f3, f4, f5, f6, f7, f8, f9, f10, f11, f12, f13, f14",
+                "  delete  File  f15, f16, f17, f18, f19",
+            ]
+        );
+    }
+
+    #[test]
+    fn the_summary_says_that_a_target_changed() {
+        let at = |action: &str, target: &str| {
+            let mut file = change(action, "File", "f");
+            file["target"] = target.into();
+            file
+        };
+        let text = closing(&[at("create", "two"), at("delete", "t")]);
+        assert!(text.contains("delete  File  f (its target changed from `t` to `two`; "), "{text}");
+        assert!(closing(&[at("create", "t"), at("delete", "t")]).ends_with("delete  File  f\n"));
     }
 
     #[test]

@@ -42,14 +42,19 @@ pub(crate) fn fitted(text: &str, most: usize) -> String {
     cut
 }
 
-/// Lists as many names as fit in `most` columns, at least one, and counts the others.
-pub(crate) fn listed(names: &[&str], most: usize) -> String {
+/// The number of names that fit in `most` columns as a list; at least one, if there is any.
+pub(crate) fn count_fitting(names: &[&str], most: usize) -> usize {
     let mut used = 0;
     let fitting = names.iter().take_while(|name| {
         used += columns(name) + 2;
         used <= most + 2
     });
-    let (shown, others) = names.split_at(fitting.count().max(1).min(names.len()));
+    fitting.count().max(1).min(names.len())
+}
+
+/// Lists as many names as fit in `most` columns, at least one, and counts the others.
+pub(crate) fn listed(names: &[&str], most: usize) -> String {
+    let (shown, others) = names.split_at(count_fitting(names, most));
     let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
     shown.join(", ") + &more
 }
