@@ -44,9 +44,11 @@ impl RollbackPolicy {
             }
             Static::Apply(apply) => (apply.yes || apply.review.is_some()) && !apply.only_looks(),
             Static::Destroy(destroy) => destroy.yes && !destroy.submit && destroy.plan_out.is_none(),
-            Static::Rollback(rollback) => rollback.approval.yes,
-            Static::Rotate(rotate) => rotate.approval.yes,
-            Static::State(State::Mv { approval, .. } | State::Rm { approval, .. }) => approval.yes,
+            Static::Rollback(rollback) => rollback.approval.yes && !rollback.approval.submit,
+            Static::Rotate(rotate) => rotate.approval.yes && !rotate.approval.submit,
+            Static::State(State::Mv { approval, .. } | State::Rm { approval, .. }) => {
+                approval.yes && !approval.submit
+            }
             Static::Import(Import::Terraform(import)) => import.yes && !import.simulate,
             _ => false,
         };

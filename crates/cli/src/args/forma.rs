@@ -114,7 +114,7 @@ pub(crate) struct FormaApply {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["yes", "discard"])]
     pub(crate) plan_out: Option<PathBuf>,
     /// Show the plan and keep it on the server for approval
-    #[arg(long, conflicts_with_all = ["yes", "simulate", "discard", "plan", "plan_out"])]
+    #[arg(long, conflicts_with_all = ["simulate", "discard", "plan", "plan_out"])]
     pub(crate) submit: bool,
     /// Apply this approved review, but only if the source plans the same
     #[arg(long, value_name = "REVIEW_ID", value_parser = NonEmptyStringValueParser::new())]
@@ -266,7 +266,7 @@ pub(crate) struct FormaDestroy {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["yes", "adopt", "discard", "submit"])]
     pub(crate) plan_out: Option<PathBuf>,
     /// Show the plan and keep it on the server for approval
-    #[arg(long, conflicts_with_all = ["yes", "simulate", "adopt", "discard"])]
+    #[arg(long, conflicts_with_all = ["simulate", "adopt", "discard"])]
     pub(crate) submit: bool,
     /// Do not ask for confirmation
     #[arg(long, short)]

@@ -21,7 +21,7 @@ pub(crate) struct StateApproval {
     #[arg(long)]
     pub(crate) simulate: bool,
     /// Show the plan and keep it on the server for approval
-    #[arg(long, conflicts_with_all = ["yes", "simulate"])]
+    #[arg(long, conflicts_with = "simulate")]
     pub(crate) submit: bool,
     /// Do not ask for confirmation
     #[arg(long, short)]

@@ -169,12 +169,13 @@ fn every_way_to_change_a_stack_needs_a_review() {
         team.refuses(ada, &format!("{line} --yes"), 5, "Approval is required");
     }
 
-    team.pass("state mv site/a c --submit");
+    // A refusal says to add `--submit`, so that works beside `--yes`.
+    team.pass("state mv site/a c --yes --submit");
     team.refuses(ada, &format!("rollback site --to {first} --yes"), 5, "Approval is required");
     team.pass(&format!("rollback site --to {first} --submit"));
-    team.pass("plan renamed.pkl --submit");
+    team.pass("apply renamed.pkl --yes --submit");
     team.refuses(ada, "destroy --query stack:web --yes", 5, "`web`");
-    team.pass("destroy renamed.pkl --submit");
+    team.pass("destroy renamed.pkl --yes --submit");
     assert_eq!(content(home, "a"), None);
 
     emergency_is_marked(team);
