@@ -15,6 +15,8 @@ use serde_json::Value;
 use std::io::IsTerminal as _;
 use std::sync::Arc;
 
+const PERMISSION: &str = "reading a stack's outputs needs the permission `stacks:ListStacks`";
+
 pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<Exit, CommandError> {
     let project: Vec<_> = arguments.scope.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
     let stacks = send_request(session, HttpMethod::Get, "/outputs", &project, None, &Arc::default()).await?;
@@ -44,7 +46,15 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
     if arguments.reveal {
         reveal(session, &project, &mut chosen, arguments.name.as_ref()).await?;
     }
-    let Some(name) = &arguments.name else { return all(&chosen, arguments) };
+    // A server leaves out the stacks that the caller may not list.
+    let may_be_hidden = chosen.stack.is_empty() && !session.is_embedded();
+    let Some(name) = &arguments.name else { return all(&chosen, arguments, may_be_hidden) };
+    if may_be_hidden {
+        return Err(CommandError::Nothing(format!(
+            "{} that you may see; {PERMISSION}",
+            unknown(name, &chosen)
+        )));
+    }
     if chosen.secret.contains(name) {
         return Err(CommandError::Nothing(format!(
             "the output `{}` is secret: pass `--reveal` to print it",
@@ -83,17 +93,26 @@ async fn reveal(
     Ok(())
 }
 
-fn all(stack: &StackOutputs, arguments: &ShowOutput) -> Result<Exit, CommandError> {
+fn all(stack: &StackOutputs, arguments: &ShowOutput, may_be_hidden: bool) -> Result<Exit, CommandError> {
     for name in &stack.unavailable {
         say(format_args!("warning: {}", unavailable(name)));
     }
     print_output(&arguments.scope.output, &Value::Object(stack.outputs.clone()), || {
         if names(stack).next().is_none() {
-            say(format_args!("no outputs; declare them in `outputs {{ }}` and apply"));
+            say(format_args!("{}", no_outputs(may_be_hidden)));
         }
         json::print_text(&outputs::render(stack))
     })?;
     Ok(Exit::Done)
+}
+
+fn no_outputs(may_be_hidden: bool) -> String {
+    let advice = "declare them in `outputs { }` and apply";
+    if may_be_hidden {
+        format!("no outputs that you may see; {PERMISSION}. If there are none yet, {advice}")
+    } else {
+        format!("no outputs; {advice}")
+    }
 }
 
 /// The names of all outputs, with a value or without.
@@ -103,8 +122,8 @@ fn names(stack: &StackOutputs) -> impl Iterator<Item = &String> {
 
 pub(super) fn unavailable(name: &str) -> String {
     format!(
-        "the output `{}` has no value: it refers to something that does not exist, or an operation in it fails. If it \
-         refers to a secret, add `.opaque` to the reference",
+        "the output `{}` has no value: it refers to something that does not exist, or an operation in it fails. If an \
+         apply has failed, its resource may be missing until you apply again. If it refers to a secret, add `.opaque` to the reference",
         clean(name)
     )
 }
@@ -169,5 +188,17 @@ async fn formations(session: &Session, project: Option<&str>) -> Result<Vec<Stac
         if is_empty || all.len() as u64 >= page.total {
             return Ok(all);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_outputs_are_explained_by_each_possible_cause() {
+        assert!(no_outputs(true).contains("`stacks:ListStacks`"));
+        assert_eq!(no_outputs(false), "no outputs; declare them in `outputs { }` and apply");
+        assert!(unavailable("path").contains("If an apply has failed"));
     }
 }

@@ -253,8 +253,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
         confirm: None,
-        // A partly applied plan is outdated, so suggest saving a new one.
-        again: Some(format!("{} apply FILE --mode … --plan-out {}", hint::program(), quoted_path(file))),
+        again: None,
     };
     // With `--detailed-exitcode`, a script asks whether the plan can still be applied.
     let kept =

@@ -416,6 +416,9 @@ impl Work<'_> {
         if self.output.plan_format.is_none() {
             plan::print_summary(&planned.plan);
         }
+        if self.verb == "destroy" && request.query.is_some() {
+            note_unmatched_query(planned);
+        }
         if self.simulate && self.verb == "rollback" && selection::is_stopped_by_drift(request, planned) {
             let names = plan::drift_names(planned);
             let labels: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -583,8 +586,11 @@ impl Work<'_> {
     }
 
     fn next(&self, request: &FormaCommand) -> Next<'_> {
-        let next = if request.plan.is_some() { Next::Replan } else { Next::Command };
-        self.again.as_deref().map_or(Next::Same, next)
+        // A partly applied plan is outdated.
+        if request.plan.is_some() {
+            return Next::SaveAgain;
+        }
+        self.again.as_deref().map_or(Next::Same, Next::Command)
     }
 
     /// Asks for confirmation, unless `--yes` was passed. The plan's summary is the last thing before the question.
@@ -616,6 +622,16 @@ pub(super) fn plan_text(session: &Session, planned: &FormaResult) -> Result<Stri
     let too_old =
         || CommandError::Agent("the server is too old to save this plan; upgrade and restart it".to_owned());
     Ok(plan_scope::with_header(session, planned.plan_file.as_deref().ok_or_else(too_old)?))
+}
+
+/// Says so if the query of a destroy has found nothing, which "No changes" does not tell.
+fn note_unmatched_query(planned: &FormaResult) {
+    if !planned.plan.changes.is_empty() || !planned.plan.refusals.is_empty() {
+        return;
+    }
+    let context = crate::context::context();
+    let scope = context.environment().map(|name| format!(" in the environment `{name}`")).unwrap_or_default();
+    say(format_args!("note: the query matches no resource{}", formwork_diagnostics::clean(&scope)));
 }
 
 fn takes_target_over(planned: &FormaResult) -> bool {

@@ -82,6 +82,8 @@ pub(crate) enum Next<'a> {
     Command(&'a str),
     /// Run this, which writes a plan file, and apply that.
     Replan(&'a str),
+    /// Save a new plan file and apply that. The command that saved the old one is not known.
+    SaveAgain,
     /// Run the same command again. It is not quoted, because it may contain secrets.
     Same,
 }
@@ -354,6 +356,9 @@ impl Progress {
                 Next::Command(command) => format!("`{command}`"),
                 Next::Replan(command) => {
                     format!("`{command}` with the same variables, project and options as before")
+                }
+                Next::SaveAgain => {
+                    "run the same `--plan-out` command again, and apply the new plan".to_owned()
                 }
                 Next::Same => "run the same command again".to_owned(),
             };

@@ -20,6 +20,9 @@ pub(super) fn advice(names: &[String], next: Next<'_>) -> Vec<String> {
         Next::Replan(command) => {
             format!("`{command}` with the same variables and project, then apply that plan with `{flags}`")
         }
+        Next::SaveAgain => {
+            format!("run the same `--plan-out` command again, then apply that plan with `{flags}`")
+        }
         Next::Same => format!("run the same command with `{flags}`"),
     };
     let (exists, missing, mix) = match names {
@@ -36,6 +39,14 @@ pub(super) fn advice(names: &[String], next: Next<'_>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_advice_after_a_saved_plan_has_no_placeholder_for_its_source() {
+        assert_eq!(
+            advice(&["a".to_owned()], Next::SaveAgain)[2],
+            "    if it does not: run the same `--plan-out` command again, then apply that plan with `--discard a`"
+        );
+    }
 
     #[test]
     fn every_unknown_create_is_named_as_one_word() {

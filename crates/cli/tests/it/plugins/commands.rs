@@ -94,6 +94,7 @@ fn what_a_query_finds_is_destroyed_with_what_depends_on_it_if_that_was_said() {
     }
     let nothing = home.run(&["destroy", "--query", "label:nobody", "--yes"]).ok();
     assert!(nothing.stderr.contains("No changes"), "{}", nothing.stderr);
+    assert!(nothing.stderr.contains("note: the query matches no resource\n"), "{}", nothing.stderr);
     assert_eq!(effects(&cloud), 3, "nothing was destroyed");
     home.run(&["destroy", "--query", "label:one", "--yes", "--on-dependents", "cascade"]).ok();
     assert_eq!(names(&cloud), ["my bucket"]);

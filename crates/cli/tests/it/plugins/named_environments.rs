@@ -158,6 +158,12 @@ fn a_command_reads_and_edits_only_the_stacks_of_its_environment() {
     run(&home, "state mv a b --environment dev --yes").ok();
     run(&home, "destroy --query type:LOCAL::FS::File --environment dev --yes").ok();
     assert!(!home.path().join("site/out/dev.txt").exists());
+    says(
+        &home,
+        "destroy --query type:LOCAL::FS::File --environment dev --yes",
+        0,
+        "no resource in the environment `dev`",
+    );
     says(&home, "state show a --environment prod", 0, "site-prod");
 }
 
