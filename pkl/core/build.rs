@@ -10,7 +10,8 @@ use std::{env, fs};
 fn main() {
     let root = env::var("CARGO_MANIFEST_DIR").expect("cargo sets the manifest's directory");
     let out = env::var("OUT_DIR").expect("cargo sets the output directory");
-    let (directory, out) = (Path::new(&root).join("stdlib"), Path::new(&out));
+    let directory = Path::new(&root).join("stdlib");
+    let out = Path::new(&out);
     println!("cargo::rerun-if-changed={}", directory.display());
     println!("cargo::rerun-if-changed=build.rs");
     let mut names: Vec<String> = fs::read_dir(&directory)
@@ -35,7 +36,8 @@ fn main() {
         let written = tree_of(&source, &interner);
         written.hash(&mut form);
         fs::write(&tree, written).expect("the output directory can be written");
-        let (source, tree) = (source.display().to_string(), tree.display().to_string());
+        let source = source.display().to_string();
+        let tree = tree.display().to_string();
         writeln!(
             table,
             "    Module {{ name: {name:?}, source: include_str!({source:?}), tree: include_bytes!({tree:?}) }},"

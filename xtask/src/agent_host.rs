@@ -88,7 +88,8 @@ fn request(address: SocketAddr, line: &str, token: &str, body: &Value) -> Result
         body.len()
     );
     let exchange = || {
-        let (mut stream, mut answer) = (TcpStream::connect(address)?, String::new());
+        let mut stream = TcpStream::connect(address)?;
+        let mut answer = String::new();
         stream.set_read_timeout(Some(PATIENCE))?;
         stream.write_all(sent.as_bytes())?;
         stream.read_to_string(&mut answer).map(|_| answer)

@@ -50,7 +50,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 
 impl<'a> Options<'a> {
     fn parse(arguments: &[&'a str]) -> Option<Self> {
-        let (mut sequences, mut backends, mut plugin_dir) = (200, Vec::new(), None);
+        let mut sequences = 200;
+        let mut backends = Vec::new();
+        let mut plugin_dir = None;
         let mut only_restores = None;
         let common = CampaignOptions::parse(arguments, &Law::ALL, |flag, value| {
             match flag {
@@ -109,7 +111,8 @@ impl<'a> Options<'a> {
     }
 
     fn failures(&self, campaign: Campaign<'_>, seeds: &[u64]) -> Result<Vec<Report>, TaskError> {
-        let (started, failures) = (Instant::now(), Mutex::new(Vec::new()));
+        let started = Instant::now();
+        let failures = Mutex::new(Vec::new());
         let total = Mutex::new(RestoreCounts::default());
         let each = |report: Report| {
             let Report { backend, seed, commands, refusals, kills, restores, .. } = report;

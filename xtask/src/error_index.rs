@@ -45,7 +45,8 @@ pub(crate) fn page() -> Result<(String, String), TaskError> {
 
 /// Lists pages, each of which is a file's name and its text.
 fn render(pages: &[(String, String)]) -> String {
-    let (mut broad, mut precise) = (String::new(), String::new());
+    let mut broad = String::new();
+    let mut precise = String::new();
     for (file, text) in pages {
         let heading = text.lines().next().unwrap_or_default().trim_start_matches("# ");
         let (code, title) = heading.split_once(": ").unwrap_or((heading, ""));

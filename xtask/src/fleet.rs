@@ -16,7 +16,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 }
 
 fn options(arguments: &[&str]) -> Option<(Fleet, Option<PathBuf>)> {
-    let (mut fleet, mut bin) = (Fleet { clients: 20, duration: Duration::from_secs(120) }, None);
+    let mut fleet = Fleet { clients: 20, duration: Duration::from_secs(120) };
+    let mut bin = None;
     for pair in arguments.chunks(2) {
         match pair {
             ["--clients", number] => fleet.clients = number.parse().ok()?,

@@ -42,7 +42,8 @@ impl Text<'_> {
     fn module(&mut self, file: &str, module: &pkl_parser::ast::Module) {
         let doc = self.doc(module.decl.and_then(|declared| declared.doc));
         let _ = write!(self.page, "\n## `{file}`\n\n{doc}\n");
-        let (mut properties, mut methods) = (Vec::new(), Vec::new());
+        let mut properties = Vec::new();
+        let mut methods = Vec::new();
         for member in &self.ast[module.members] {
             match *member {
                 ModuleMember::Class(id) => self.class(id),
@@ -65,9 +66,11 @@ impl Text<'_> {
             return;
         }
         let above = class.superclass.map(|above| format!(" extends {}", self.text(self.ast[above].span)));
-        let (name, doc) = (self.text(class.name.span), self.doc(class.doc));
+        let name = self.text(class.name.span);
+        let doc = self.doc(class.doc);
         let _ = write!(self.page, "\n### `{name}{}`\n\n{doc}\n", above.unwrap_or_default());
-        let (mut properties, mut methods) = (Vec::new(), Vec::new());
+        let mut properties = Vec::new();
+        let mut methods = Vec::new();
         for member in class.body.map_or(&[][..], |body| &self.ast[body.members]) {
             match *member {
                 ClassMember::Property(id) => properties.push(&self.ast[id]),
@@ -82,7 +85,8 @@ impl Text<'_> {
         if !self.is_shown(alias.modifiers) {
             return;
         }
-        let (name, doc) = (self.text(alias.name.span), self.doc(alias.doc));
+        let name = self.text(alias.name.span);
+        let doc = self.doc(alias.doc);
         let ty = self.text(self.ast[alias.ty].span);
         let _ = write!(self.page, "\n### `{name}`\n\n{doc}\n\n`{ty}`\n");
     }
@@ -95,13 +99,15 @@ impl Text<'_> {
                 PropertyValue::Expr(value) => self.default(self.ast[value].span),
                 PropertyValue::None | PropertyValue::Bodies(_) => String::new(),
             };
-            let (name, ty) = (self.text(property.name.span), self.annotation(property.ty));
+            let name = self.text(property.name.span);
+            let ty = self.annotation(property.ty);
             items.push_str(&item(&format!("{name}{ty}{default}"), &self.doc(property.doc)));
         }
         for method in methods.iter().filter(|method| self.is_shown(method.modifiers)) {
             let parameters: Vec<&str> =
                 self.ast[method.params].iter().map(|parameter| parameter.span.text(self.source)).collect();
-            let (name, result) = (self.text(method.name.span), self.annotation(method.return_type));
+            let name = self.text(method.name.span);
+            let result = self.annotation(method.return_type);
             items.push_str(&item(
                 &format!("{name}({}){result}", parameters.join(", ")),
                 &self.doc(method.doc),

@@ -27,12 +27,14 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         _ => return Err(TaskError::Usage),
     };
     let formwork = cargo::formwork(bin, cargo::FAST)?;
-    let (moto, terraform) = (Moto::with_managed_policies()?, Terraform::locate()?);
+    let moto = Moto::with_managed_policies()?;
+    let terraform = Terraform::locate()?;
     let mut variables = moto.variables().to_vec();
     variables.push(("FORMWORK_TERRAFORM", terraform.program().display().to_string()));
     let project = Project::new(&formwork, &PROVIDERS, &variables)?;
     let home = project.home();
-    let (mirror, settings) = (home.join("mirror"), home.join("tofurc"));
+    let mirror = home.join("mirror");
+    let settings = home.join("tofurc");
     link_providers(&terraform, &PROVIDERS, &mirror)?;
     let installation =
         format!("provider_installation {{\nfilesystem_mirror {{ path = \"{}\" }}\n}}\n", mirror.display());
@@ -63,7 +65,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
             }
             expect(0, project.command("plan --detailed-exitcode").current_dir(&out))
         })?;
-        let (hcl, pkl) = (code_lines(&source, "tf")?, code_lines(&out, "pkl")?);
+        let hcl = code_lines(&source, "tf")?;
+        let pkl = code_lines(&out, "pkl")?;
         check(2 * pkl <= 3 * hcl, &format!("{pkl} lines of Pkl are at most 1.5 times {hcl} lines of HCL"))?;
         println!("{repository}/{example}: an empty plan, and {pkl} lines of Pkl for {hcl} of HCL\n");
     }

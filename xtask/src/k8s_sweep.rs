@@ -28,7 +28,9 @@ const TOO_SLOW: Duration = Duration::from_secs(55);
 
 /// Runs the sweep.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut kills, mut seed, mut bin) = (30_u64, 1_u64, None);
+    let mut kills = 30_u64;
+    let mut seed = 1_u64;
+    let mut bin = None;
     for pair in arguments.chunks(2) {
         match pair {
             ["--kills", number] => kills = number.parse().map_err(|_| TaskError::Usage)?,
@@ -45,7 +47,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         expected.push(contents(&project, "reference")?);
     }
     destroy(&project, "reference")?;
-    let (mut killed, mut slowest, mut round) = (0, Duration::ZERO, 0);
+    let mut killed = 0;
+    let mut slowest = Duration::ZERO;
+    let mut round = 0;
     while killed < kills {
         round += 1;
         let name = format!("round{round}x");
@@ -60,7 +64,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
             );
             let began = Instant::now();
             project.run(APPLY)?;
-            let (took, found) = (began.elapsed(), contents(&project, &name)?);
+            let took = began.elapsed();
+            let found = contents(&project, &name)?;
             if took > TOO_SLOW || found != *expected {
                 return Err(failed(format!(
                     "the second run took {took:.1?} and left\n{found}\nin place of\n{expected}"

@@ -64,7 +64,8 @@ impl Sweep {
         let server = TestPostgres::start().map_err(io::Error::other)?;
         let sweep =
             Self { server, home: tempfile::tempdir()?, formwork: bin.join("formwork").canonicalize()? };
-        let (source, plugin) = (root().join("plugins/postgres"), sweep.home.path().join(PLUGIN));
+        let source = root().join("plugins/postgres");
+        let plugin = sweep.home.path().join(PLUGIN);
         fs::create_dir_all(&plugin)?;
         let parts = [source.join("formae-plugin.pkl"), source.join("schema"), bin.join("postgres")];
         if !Command::new("cp").arg("-R").args(parts).arg(&plugin).status()?.success() {
@@ -85,7 +86,9 @@ impl Sweep {
             self.finish(phase)?;
             expected.push(self.catalog("reference"));
         }
-        let (mut killed, mut slowest, mut round) = (0, Duration::ZERO, 0);
+        let mut killed = 0;
+        let mut slowest = Duration::ZERO;
+        let mut round = 0;
         while killed < kills {
             round += 1;
             let name = format!("round{round}x");
@@ -108,7 +111,8 @@ impl Sweep {
     fn finish_again(&self, phase: &str, name: &str, expected: &str) -> io::Result<Duration> {
         let began = Instant::now();
         let said = self.finish(phase)?;
-        let (took, found) = (began.elapsed(), self.catalog(name));
+        let took = began.elapsed();
+        let found = self.catalog(name);
         if took > TOO_SLOW || found != expected {
             let why = format!("`{phase}` took {took:.1?} and left\n{found}\nin place of\n{expected}\n{said}");
             return Err(io::Error::other(why));
@@ -129,7 +133,8 @@ impl Sweep {
     }
 
     fn command(&self, line: &str) -> Command {
-        let (mut command, home) = (Command::new(&self.formwork), self.home.path());
+        let mut command = Command::new(&self.formwork);
+        let home = self.home.path();
         command.args(line.split(' ')).current_dir(home).env_clear().env("HOME", home).env("TMPDIR", home);
         command.env("FORMWORK_DATA_DIR", home.join("data")).env("FORMWORK_PLUGIN_DIR", home.join("plugins"));
         command.stdin(Stdio::null()).stdout(Stdio::null());

@@ -40,7 +40,8 @@ const TAKEN: [&str; 7] = ["label", "group", "target", "stack", "alias", "managed
 
 /// The module's path in the workspace, and its text.
 pub(crate) fn module() -> (String, String) {
-    let (catalog, mut text) = (Platform::catalog(), HEAD.to_owned());
+    let catalog = Platform::catalog();
+    let mut text = HEAD.to_owned();
     for rules in catalog.names().iter().filter_map(|name| catalog.get(name)) {
         class(&mut text, rules.schema());
     }

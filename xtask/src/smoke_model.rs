@@ -19,8 +19,11 @@ const TEMPERATURE: &str = "      temperature: 0\n";
 const FORCED_CALL: &str = "      tool_bindings: [{ tool_id: { ref: FindTicket } }]\n      step_rules: [{ step: 1, tool_choice: { type: tool, tool_name: find-ticket } }]\n";
 
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut model, mut embedder, mut template, mut bin, mut server) =
-        (None, None, None, None, "llama-server");
+    let mut model = None;
+    let mut embedder = None;
+    let mut template = None;
+    let mut bin = None;
+    let mut server = "llama-server";
     for pair in arguments.chunks(2) {
         match *pair {
             ["--model", file] => model = Some(file),

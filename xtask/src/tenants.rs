@@ -71,7 +71,8 @@ impl<'a> Options<'a> {
 
     /// Returns the reports with faults, and the counts of all.
     fn play(&self, campaign: Campaign<'_>, seeds: &[u64]) -> Result<(Vec<Report>, Tally), TaskError> {
-        let (started, results) = (Instant::now(), Mutex::new((Vec::new(), Tally::default())));
+        let started = Instant::now();
+        let results = Mutex::new((Vec::new(), Tally::default()));
         let each = |report: Report| {
             let passed = report.fault.is_none();
             if self.common.show || !passed {

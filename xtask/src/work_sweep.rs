@@ -76,7 +76,8 @@ fn demand(holds: bool, problem: impl FnOnce() -> String) -> io::Result<()> {
 
 impl Sweep {
     fn new(bin: &Path) -> io::Result<Self> {
-        let (server, provider) = (TestPostgres::start().map_err(io::Error::other)?, Provider::start());
+        let server = TestPostgres::start().map_err(io::Error::other)?;
+        let provider = Provider::start();
         for path in ["/tool", "/hook"] {
             provider.serve(path, |_| Reply::json(200, &json!({})).after(SLOW));
         }
@@ -87,8 +88,8 @@ impl Sweep {
             let number = seen.last_user_text().trim_start_matches("n: ").parse::<u64>().ok();
             Reply::call("effect", json!({ "n": number, "by": "agent" }))
         });
-        let (homes, formwork) =
-            ([tempfile::tempdir()?, tempfile::tempdir()?], bin.join("formwork").canonicalize()?);
+        let homes = [tempfile::tempdir()?, tempfile::tempdir()?];
+        let formwork = bin.join("formwork").canonicalize()?;
         Ok(Self { provider, homes, formwork, database: server.fresh_url(), _server: server })
     }
 
@@ -101,8 +102,8 @@ impl Sweep {
         for kill in 0..kills {
             let mut dice = DefaultHasher::new();
             (seed, kill).hash(&mut dice);
-            let (victim, pause) =
-                (usize::from(dice.finish() % 2 == 1), Duration::from_millis(dice.finish() / 2 % 900));
+            let victim = usize::from(dice.finish() % 2 == 1);
+            let pause = Duration::from_millis(dice.finish() / 2 % 900);
             for _ in 0..RUNS_PER_KILL {
                 let line =
                     format!(r#"start-run --orchestration-id {orchestration} --input {{"n":{}}}"#, runs.len());
@@ -115,7 +116,8 @@ impl Sweep {
         }
         // Each run has one child.
         let total = |line: &str| Ok::<_, io::Error>(self.json(0, line)?["total"].as_u64().unwrap_or(0));
-        let (second, started) = (Duration::from_secs(1), kills * RUNS_PER_KILL);
+        let second = Duration::from_secs(1);
+        let started = kills * RUNS_PER_KILL;
         wait_for("all runs to succeed", second, || {
             let failed = self.json(0, "list-runs --status failed --limit 1")?;
             demand(failed["total"] == 0, || format!("a run failed: {failed}"))?;
@@ -140,7 +142,8 @@ impl Sweep {
     }
 
     fn command(&self, process: usize, line: &str) -> Command {
-        let (mut command, home) = (Command::new(&self.formwork), self.homes[process].path());
+        let mut command = Command::new(&self.formwork);
+        let home = self.homes[process].path();
         command.args(line.split(' ')).current_dir(home).env_clear().env("HOME", home).stdin(Stdio::null());
         command.env("FORMWORK_DATA_DIR", home.join("data")).env("FORMWORK_DATABASE_URL", &self.database);
         command

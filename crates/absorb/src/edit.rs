@@ -132,7 +132,8 @@ pub(crate) fn edited(original: &str, edits: &[&Edit]) -> Option<String> {
     splices.sort_by_key(|(range, _)| Reverse((range.start, range.end)));
     let is_crlf = original[line_end(original, 0)..].starts_with("\r\n");
     let lines = |new: String| if is_crlf { new.replace('\n', "\r\n") } else { new };
-    let (mut text, mut untouched) = (original.to_owned(), original.len());
+    let mut text = original.to_owned();
+    let mut untouched = original.len();
     for (range, splice) in splices {
         text.get(range.clone()).filter(|_| range.end <= untouched)?;
         untouched = range.start;
@@ -288,7 +289,9 @@ mod tests {
                 _ => format!("{open}{}{close}", items.join(between)),
             };
             for choice in 0..128 {
-                let (mut removed, mut added, mut expected) = (Vec::new(), Vec::new(), Vec::new());
+                let mut removed = Vec::new();
+                let mut added = Vec::new();
+                let mut expected = Vec::new();
                 for (bit, item) in ["p", "A", "q", "B", "r", "C", "s"].into_iter().enumerate() {
                     let is_there = choice >> bit & 1 == 1;
                     expected.extend(is_there.then_some(item));

@@ -95,7 +95,8 @@ pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted], guard: Guard<'_>
     let outcomes = changes.iter().enumerate().map(outcome).collect();
     let concealed = source.concealed(drifted);
     let file = |(number, edits): (usize, Vec<&Edit>)| {
-        let (file, concealed) = (&source.files()[number], &concealed[number].text);
+        let file = &source.files()[number];
+        let concealed = &concealed[number].text;
         Some(EditedFile {
             name: file.name.clone(),
             before: file.text.to_string(),

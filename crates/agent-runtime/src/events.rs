@@ -32,7 +32,7 @@ pub fn emit(tx: &mut Tx<'_>, event: &Event<'_>) -> Result<()> {
 /// Files an exception, and sends `exceptions.created` unless it repeats an open one.
 pub(crate) fn raise(tx: &mut Tx<'_>, project: &ProjectId, occurrence: Occurrence) -> Result<()> {
     let Some(new) = occurrence.file(tx, project)? else { return Ok(()) };
-    let (resource_type, data) =
-        (exceptions::TYPE, serde_json::json!({ "exception": crate::listing::shown(&new) }));
+    let resource_type = exceptions::TYPE;
+    let data = serde_json::json!({ "exception": crate::listing::shown(&new) });
     emit(tx, &Event { project, name: "exceptions.created", resource_type, resource_id: &new.id, data })
 }

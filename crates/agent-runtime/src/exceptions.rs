@@ -121,7 +121,8 @@ impl Occurrence {
 
     /// Counts it in its open exception, or creates one and returns that.
     pub(crate) fn file(self, tx: &mut Tx<'_>, project: &ProjectId) -> Result<Option<StoredObject>> {
-        let (key, now) = (self.key(), iso(tx.now()?));
+        let key = self.key();
+        let now = iso(tx.now()?);
         if let Some(open) = tx.raw.find(Some(project), TYPE, &key)?.and_then(Record::of) {
             change(tx, &open, |exception| {
                 exception.occurrence_count += 1;
@@ -140,7 +141,9 @@ impl Occurrence {
             resolved_by: None,
             resolution_note: None,
         });
-        let (id, type_name, project) = (new_id("exc"), TYPE.to_owned(), Some(project.clone()));
+        let id = new_id("exc");
+        let type_name = TYPE.to_owned();
+        let project = Some(project.clone());
         Ok(Some(tx.raw.insert(NewObject {
             id,
             type_name,
@@ -187,7 +190,8 @@ async fn settle(
 ) -> Result<Reply> {
     let caller = call.caller()?;
     let record = runtime.named(&caller, TYPE, call.id(0)).await?;
-    let (permit, actor) = (runtime.authorise(&caller, action, &record).await?, caller.actor().to_string());
+    let permit = runtime.authorise(&caller, action, &record).await?;
+    let actor = caller.actor().to_string();
     let changed = runtime.write(move |tx| {
         tx.audit(permit)?;
         let record = tx.get(&record.project, TYPE, &record.id)?;
@@ -214,18 +218,17 @@ async fn resolve(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid(format!("`note` can have {LONGEST_NOTE} bytes at most")));
     }
     settle(&runtime, &call, RESOLVE, |exception, actor| {
-        (exception.status, exception.resolved_by, exception.resolution_note) =
-            (Status::Resolved, Some(actor), note);
+        exception.status = Status::Resolved;
+        exception.resolved_by = Some(actor);
+        exception.resolution_note = note;
     })
     .await
 }
 
 pub(crate) fn routes() -> Vec<Route> {
-    let (one, seen, done) = (
-        "/exceptions/{exception_id}",
-        "/exceptions/{exception_id}/acknowledge",
-        "/exceptions/{exception_id}/resolve",
-    );
+    let one = "/exceptions/{exception_id}";
+    let seen = "/exceptions/{exception_id}/acknowledge";
+    let done = "/exceptions/{exception_id}/resolve";
     vec![
         LIST.describe(Route::new(
             Method::GET,

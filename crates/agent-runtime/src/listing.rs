@@ -89,7 +89,8 @@ impl Listing {
             self.filters.iter().filter_map(|name| Some((*name, call.query(name)?))).collect();
         let linked = filters.iter().copied().find(|(name, _)| self.indexed.contains(name));
         // The store lists oldest first, so the newest are those left at the end.
-        let (mut newest, mut total) = (VecDeque::new(), 0_usize);
+        let mut newest = VecDeque::new();
+        let mut total = 0_usize;
         if !projects.is_empty() {
             let keep = |object: StoredObject| {
                 if filters.iter().all(|(name, value)| object.doc[*name] == *value) {

@@ -15,9 +15,11 @@ const ENDINGS: &str = "accesskey apikey authcode authkey basicauth cookie creden
 
 /// Whether the name of a header or of a context key suggests a credential: `api_key` does, and `author` does not.
 pub(crate) fn is_credential(name: &str) -> bool {
-    let (mut spaced, letters) = (String::new(), name.as_bytes());
+    let mut spaced = String::new();
+    let letters = name.as_bytes();
     for (at, letter) in letters.iter().enumerate() {
-        let (before, after) = (at.checked_sub(1).map(|at| &letters[at]), letters.get(at + 1));
+        let before = at.checked_sub(1).map(|at| &letters[at]);
+        let after = letters.get(at + 1);
         // `apiKey` and `APIKey` are two words each.
         if letter.is_ascii_uppercase() && before.into_iter().chain(after).any(u8::is_ascii_lowercase) {
             spaced.push(' ');

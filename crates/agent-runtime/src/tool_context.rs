@@ -19,7 +19,8 @@ pub fn parse(given: &Json) -> Result<BTreeMap<String, String>> {
             )));
         }
     };
-    let (mut context, mut headers) = (BTreeMap::new(), BTreeSet::new());
+    let mut context = BTreeMap::new();
+    let mut headers = BTreeSet::new();
     for (key, value) in members {
         if formwork_http::header::HeaderName::try_from(key).is_err() || !headers.insert(key.to_lowercase()) {
             let message = format!(

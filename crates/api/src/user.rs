@@ -128,7 +128,8 @@ mod tests {
 
     #[test]
     fn printing_shows_no_credential() {
-        let (username, password) = ("ada".to_owned(), "canary".to_owned());
+        let username = "ada".to_owned();
+        let password = "canary".to_owned();
         let credentials = Credentials { username: username.clone(), password: password.clone() };
         let create = CreateUser { username: username.clone(), password: password.clone(), role: None };
         let login = Login { id: "user_1".to_owned(), username, role: UserRole::User, token: password };

@@ -141,7 +141,8 @@ mod tests {
 
     #[test]
     fn a_bag_of_parameters_has_each_name_once() {
-        let (file, process) = (EnvFile::parse("").expect("valid"), BTreeMap::new());
+        let file = EnvFile::parse("").expect("valid");
+        let process = BTreeMap::new();
         let variables = Variables { file: &file, process: &process };
         let refused = |bag| parameters(&[], Some(bag), &variables).expect_err("refused").to_string();
         assert_eq!(

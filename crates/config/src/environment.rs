@@ -71,7 +71,8 @@ impl Environment {
             Some("1" | "true") => Ok(true),
             None | Some("0" | "false") => Ok(false),
             Some(value) => {
-                let (value, expected) = (value.to_owned(), "`1`, `true`, `0` or `false`");
+                let value = value.to_owned();
+                let expected = "`1`, `true`, `0` or `false`";
                 Err(ConfigError::InvalidVariable { name, value, expected })
             }
         }

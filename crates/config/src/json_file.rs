@@ -8,7 +8,8 @@ use std::path::Path;
 /// Parses a file's text, and drops the `$schema` key that editors use.
 pub(crate) fn parse(path: &Path, text: &str) -> Result<Value, ConfigError> {
     let mut document: Value = serde_json::from_str(text).map_err(|error| {
-        let (line, column) = (error.line(), error.column());
+        let line = error.line();
+        let column = error.column();
         ConfigError::MalformedProfiles {
             path: path.to_owned(),
             line,

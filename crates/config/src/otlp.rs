@@ -29,8 +29,8 @@ impl Otlp {
             || environment
                 .text(name::OTEL_TRACES_EXPORTER)?
                 .is_some_and(|list| !list.split(',').any(|it| is(it, "otlp")));
-        let (whole, base) =
-            (environment.text(name::OTLP_TRACES_ENDPOINT)?, environment.text(name::OTLP_ENDPOINT)?);
+        let whole = environment.text(name::OTLP_TRACES_ENDPOINT)?;
+        let base = environment.text(name::OTLP_ENDPOINT)?;
         let Some(url) = whole.or(base).filter(|_| !is_off) else { return Ok(None) };
         // Each has a twin for traces alone, which takes precedence.
         let setting = |of_traces: &'static str, general: &'static str| {
@@ -93,7 +93,8 @@ mod tests {
 
     #[test]
     fn the_setting_for_traces_overrides_the_general_one() {
-        let (base, unknown) = ((name::OTLP_ENDPOINT, "http://c"), (name::OTLP_PROTOCOL, "thrift"));
+        let base = (name::OTLP_ENDPOINT, "http://c");
+        let unknown = (name::OTLP_PROTOCOL, "thrift");
         assert_eq!(
             outcome(&[base, unknown]),
             "`OTEL_EXPORTER_OTLP_PROTOCOL` is `thrift`, but must be `http/protobuf`, `http/json` or `grpc`"

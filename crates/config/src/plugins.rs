@@ -196,7 +196,8 @@ fn parse_entry(
                 let names = names.ok_or_else(|| invalid(path, place(), "a list of variable names"))?;
                 for variable in names {
                     if is_private_variable(variable) {
-                        let (plugin, variable) = (plugin.to_owned(), variable.to_owned());
+                        let plugin = plugin.to_owned();
+                        let variable = variable.to_owned();
                         return Err(ConfigError::PrivateVariable { path: path.to_owned(), plugin, variable });
                     }
                     if variable.strip_suffix('*').unwrap_or(variable).contains('*') {
@@ -212,7 +213,8 @@ fn parse_entry(
             _ => {
                 let nearest = Suggest::default().nearest(&key, KEYS);
                 let nearest = nearest.and_then(|near| KEYS.into_iter().find(|known| *known == near));
-                let (path, plugin) = (path.to_owned(), plugin.to_owned());
+                let path = path.to_owned();
+                let plugin = plugin.to_owned();
                 return Err(ConfigError::UnknownPluginKey { path, plugin, key, nearest });
             }
         }

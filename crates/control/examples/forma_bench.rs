@@ -49,7 +49,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let store = Arc::new(store);
     let world = World::over(store.clone(), Arc::new(SystemClock), Cloud::default()).await;
     let mut blind = World::in_project("other", store, Arc::new(SystemClock), Cloud::default(), false).await;
-    (blind.project, blind.admin) = (world.project.clone(), world.admin.clone());
+    blind.project = world.project.clone();
+    blind.admin = world.admin.clone();
     let declared = forma("many", RESOURCES);
     let mut changed = declared.clone();
     changed["Resources"][1]["Properties"]["value"] = "changed".into();

@@ -108,7 +108,8 @@ mod tests {
             unset: Vec::new(),
             certainty: Certainty::Certain,
         };
-        let (key, path) = (InstanceKey::from_bytes([7; 32]), Path::of(["secret"]));
+        let key = InstanceKey::from_bytes([7; 32]);
+        let path = Path::of(["secret"]);
         let mark = Some(object.secret_mark(&key, &path));
         let mut row = Row::new("row".into(), "stack".into(), "a".into(), "thing".into(), 0);
         row.current = Some(object);

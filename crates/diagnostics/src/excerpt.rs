@@ -29,7 +29,9 @@ impl Excerpt {
         };
         let first = if length <= WINDOW { 0 } else { start.saturating_sub(LEAD).min(length - WINDOW) };
         let last = (first + WINDOW).min(length);
-        let (mut text, mut before, mut marked) = (String::new(), 0, 0);
+        let mut text = String::new();
+        let mut before = 0;
+        let mut marked = 0;
         if first > 0 {
             text.push('…');
             before += 1;

@@ -267,7 +267,8 @@ fn a_cleanup_in_doubt_doubts_the_object_it_was_about() {
     before.deposed = vec![object("old"), object("older")];
     let about = OpenIntent { native_id: Some("old".into()), ..intent("form_op_1", IntentKind::Cleanup) };
     before.intent = Some(about);
-    let (step, kind) = (StepId(0), Some(IntentKind::Cleanup));
+    let step = StepId(0);
+    let kind = Some(IntentKind::Cleanup);
     let outcome = Outcome::Uncertain { failure: why() };
     let fact = Entry::Settled { step, kind, row: before.id.clone(), outcome };
     let cleanup = plan(Action::Cleanup { native_id: Some("old".into()) });

@@ -80,7 +80,8 @@ impl Operation {
 fn refilled(prepared: Prepared, sent: Stored, ignored: &IgnoredChanges, pinned: &PinnedType) -> Prepared {
     let ignored = ignored.secrets_in(&pinned.schema, &sent);
     let has = |path: &Path, digest: Digest| digest_part(&prepared.sent, path) == Some(digest);
-    let (mut fills, mut kept) = (Vec::new(), Vec::new());
+    let mut fills = Vec::new();
+    let mut kept = Vec::new();
     sent.for_each_leaf(&mut |path, leaf| {
         let Some(digest) = leaf.digest() else { return };
         let is_ignored = ignored.contains(path);

@@ -69,7 +69,9 @@ fn object(name: &str, leaf: InputLeaf) -> Inputs {
 }
 
 fn resolve(inputs: &Inputs, keeping: SecretKeeping) -> Result<Prepared, Unresolved> {
-    let (row, schema, key) = (row(echo()), schema(), key());
+    let row = row(echo());
+    let schema = schema();
+    let key = key();
     let rows = |_: &RowRef| Some(&row);
     let resolver = Resolver { rows: &rows, key: &key, schema: &schema, keeping, previous: None, after: None };
     resolver.resolve(inputs)
@@ -137,7 +139,8 @@ fn a_secret_that_a_provider_holds_is_asked_for_and_compares_as_whose_it_is() {
     Arc::make_mut(&mut reference.reference).visibility = Visibility::Opaque;
     let inputs = object("open", InputLeaf::Ref(reference));
     let resolve = |row: &Row| {
-        let (schema, key) = (schema(), key());
+        let schema = schema();
+        let key = key();
         let resolver = Resolver {
             rows: &|_: &RowRef| Some(row),
             key: &key,
@@ -169,7 +172,8 @@ fn a_secret_that_a_provider_holds_is_asked_for_and_compares_as_whose_it_is() {
 fn a_secret_that_a_provider_holds_may_stand_in_a_text_and_a_part_of_it_alone() {
     let mut row = row(echo());
     row.current.as_mut().expect("it has one").target = TargetRev { name: "Here".into(), revision: 0 };
-    let (schema, key) = (schema(), key());
+    let schema = schema();
+    let key = key();
     let resolver = Resolver {
         rows: &|_: &RowRef| Some(&row),
         key: &key,
@@ -194,7 +198,9 @@ fn a_secret_that_a_provider_holds_may_stand_in_a_text_and_a_part_of_it_alone() {
         let Stored::Leaf(leaf) = &members["open"] else { panic!("a secret") };
         leaf.digest().expect("a digest")
     };
-    let (whole, part, text) = (sent(InputLeaf::Ref(whole)), sent(InputLeaf::Ref(part)), sent(text));
+    let whole = sent(InputLeaf::Ref(whole));
+    let part = sent(InputLeaf::Ref(part));
+    let text = sent(text);
     assert_eq!(digest(&part), digest_of_part(&key, digest(&whole), &Path::of(["user"])));
     let pieces =
         [TextPiece::Text("u:".into()), TextPiece::Secret(digest(&part)), TextPiece::Text("@db-1".into())];
@@ -250,7 +256,9 @@ fn a_text_is_joined_and_a_secret_in_it_hides_all_of_it() {
     assert_eq!(prepared.fills[0].pieces, pieces);
     assert!(!format!("{:?}", prepared.sent).contains("db-1"));
     // The row stores the digest that the planner computed for the string.
-    let (row, schema, key) = (row(echo()), schema(), key());
+    let row = row(echo());
+    let schema = schema();
+    let key = key();
     let after = Planned::object(IndexMap::from_iter([(
         "open".into(),
         Planned::Leaf(PlannedLeaf::Secret(secret("db-1/pw"))),
@@ -281,7 +289,9 @@ fn a_kept_value_is_named_and_not_sent() {
 
 #[test]
 fn a_property_that_no_ledger_holds_resolves_to_what_it_was_when_it_was_sent() {
-    let (row, schema, key) = (row(echo()), schema(), key());
+    let row = row(echo());
+    let schema = schema();
+    let key = key();
     let reference = bound(property("nowhere"));
     let before = Stored::object(IndexMap::from_iter([(
         "open".into(),
@@ -305,7 +315,9 @@ fn a_property_that_no_ledger_holds_resolves_to_what_it_was_when_it_was_sent() {
 
 #[test]
 fn an_element_that_an_earlier_step_removed_does_not_keep_its_old_value() {
-    let (row, schema, key) = (row(Stored::Plain(json!({ "list": ["a"] }))), schema(), key());
+    let row = row(Stored::Plain(json!({ "list": ["a"] })));
+    let schema = schema();
+    let key = key();
     let bound = bound(RefPath::Property(Path::of(["list", "1"])));
     let sent = StoredLeaf::Resolved { reference: bound.reference.clone(), sent: json!("b") };
     let before = Stored::object(IndexMap::from_iter([("open".into(), Stored::Leaf(sent))]));

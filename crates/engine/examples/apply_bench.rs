@@ -106,7 +106,8 @@ fn engine(file: &Path, plugin: &Arc<Instantly>) -> Result<(Arc<Engine>, Arc<Sqli
     registry.register(Arc::clone(plugin) as _, ["T".into()])?;
     let options = EngineOptions::new("bench".into());
     let key = InstanceKey::from_bytes([7; 32]);
-    let (clock, hooks) = (Arc::new(SystemClock), Arc::new(NoHooks));
+    let clock = Arc::new(SystemClock);
+    let hooks = Arc::new(NoHooks);
     Ok((Engine::new(Arc::clone(&store) as _, Arc::new(registry), key, clock, hooks, options), store))
 }
 
@@ -158,7 +159,8 @@ async fn apply(plan: Plan) -> Result<(Duration, Vec<Duration>), Box<dyn Error>> 
 /// Abandons an apply midway, as a killed process would, and recovers it.
 async fn recovery(resources: u32) -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
-    let (file, plugin) = (directory.path().join("store"), Arc::<Instantly>::default());
+    let file = directory.path().join("store");
+    let plugin = Arc::<Instantly>::default();
     {
         let (engine, _store) = engine(&file, &plugin)?;
         let handle = engine.begin(request(wide(resources))).await?;
@@ -210,7 +212,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     println!("  memory per resource: {in_all} bytes, of which plan {of_plan}");
     let (elapsed, gaps) = apply(chain(resources)).await?;
     println!("chain {resources}: {elapsed:.0?}, {:.1} µs per resource", per(elapsed, resources));
-    let (median, late) = (gaps[gaps.len() / 2], gaps[gaps.len() * 99 / 100]);
+    let median = gaps[gaps.len() / 2];
+    let late = gaps[gaps.len() * 99 / 100];
     println!("  from one call to the next: p50 {median:.0?}, p99 {late:.0?}");
     recovery(resources).await
 }

@@ -163,7 +163,8 @@ impl Driver {
             closed: AtomicBool::new(false),
         });
         let work = Work::new(Arc::clone(&calls), Arc::clone(&plan), requester, options.missing_plugin_millis);
-        let (actor, asker) = (calls.actor.clone(), Asker::run(calls.operation.clone()));
+        let actor = calls.actor.clone();
+        let asker = Asker::run(calls.operation.clone());
         let owners = Arc::new(crate::engine::owner_search(shared, Arc::clone(&plan), actor, asker));
         let resumed = (start_mode != StartMode::Start).then_some(&operation);
         Self {

@@ -564,7 +564,8 @@ async fn begin(
     let claims = decisions::claims(&plan, &rows, &minted, &decisions, &elsewhere);
     let decided = decisions::events(&plan, &rows, &decisions, (&id, &actor, now));
     let claiming = minted.clone();
-    let (stored_slots, locks) = (StoredSlots::of(&rows), Locks::of(&plan, &rows));
+    let stored_slots = StoredSlots::of(&rows);
+    let locks = Locks::of(&plan, &rows);
     let spec = OperationSpec {
         id: id.clone(),
         plan: Arc::clone(&plan),

@@ -171,7 +171,9 @@ impl Calls {
             self.check_not_closed(target, &now).await?;
         }
         if record.scope.is_none() && !now.is_empty() {
-            let (project, target_now, scope) = (self.project.clone(), target.clone(), now.clone());
+            let project = self.project.clone();
+            let target_now = target.clone();
+            let scope = now.clone();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 ScopeRecord::store_first(tx, &project, (&target_now.row, &target_now.sent), scope)?;
                 Ok(Json::Null)
@@ -220,7 +222,8 @@ impl Calls {
             return false;
         }
         let scope = |record: Result<ScopeRecord, Misplaced>| record.ok()?.scope;
-        let (one, other) = (scope(self.scope_record(one).await), scope(self.scope_record(other).await));
+        let one = scope(self.scope_record(one).await);
+        let other = scope(self.scope_record(other).await);
         one.zip(other).is_some_and(|(one, other)| one.is_apart_from(&other))
     }
 

@@ -251,7 +251,8 @@ mod tests {
 
     #[test]
     fn an_empty_scope_passes_only_if_none_is_recorded_or_a_user_allowed_it() {
-        let (known, unknown) = (ScopeRecord::new(Some(Scope::new("a"))), || Ok(Scope::default()));
+        let known = ScopeRecord::new(Some(Scope::new("a")));
+        let unknown = || Ok(Scope::default());
         assert_eq!(ScopeRecord::default().compare(unknown(), &Stored::default()), Standing::Same);
         assert_eq!(known.compare(unknown(), &Stored::default()), Standing::Elsewhere(Scope::default()));
         let allowing = ScopeRecord { allows_unknown: true, ..known };

@@ -82,7 +82,8 @@ impl Annotations {
         let is_named = |key: &Arc<str>| patch.properties.child(&Segment::Key(Arc::clone(key))).is_some();
         self.values.retain(|(steps, _)| !matches!(steps.first(), Some(Step::Key(key)) if is_named(key)));
         self.values.extend(own.values);
-        let (group, replace_order) = (own.group.or(self.group), own.replace_order.or(self.replace_order));
+        let group = own.group.or(self.group);
+        let replace_order = own.replace_order.or(self.replace_order);
         patch.handling.order = replace_order;
         patch.metadata = Self { group, replace_order, values: self.values }.into_metadata();
     }

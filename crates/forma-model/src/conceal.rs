@@ -50,7 +50,10 @@ pub(crate) fn blank_secret_defaults(text: &mut String) {
 
 /// The lines of a text; those that a text of several lines takes are one.
 fn passages(text: &str) -> Vec<Range<usize>> {
-    let (mut all, mut start, mut end, mut within) = (Vec::new(), 0, 0, false);
+    let mut all = Vec::new();
+    let mut start = 0;
+    let mut end = 0;
+    let mut within = false;
     for line in text.split_inclusive('\n') {
         end += line.len();
         within ^= line.matches(FENCE).count() % 2 == 1;

@@ -122,7 +122,8 @@ impl Forma {
                 format!("resource `{}` of type `{}` in the stack `{}`", it.label, it.type_name, it.stack);
             (what, &it.path)
         });
-        let (mut first, mut found) = (HashMap::new(), Vec::new());
+        let mut first = HashMap::new();
+        let mut found = Vec::new();
         for (what, path) in stacks.chain(targets).chain(policies).chain(resources) {
             if let Some(before) = first.get(&what).copied() {
                 let message = format!("The {what} is declared more than once");

@@ -301,7 +301,8 @@ mod tests {
 
     #[test]
     fn an_incomplete_unknown_or_bottomless_call_is_refused() {
-        let (start, end) = (frame(&json!({ CALL: "json" })), frame(&json!({ CALL: END })));
+        let start = frame(&json!({ CALL: "json" }));
+        let end = frame(&json!({ CALL: END }));
         let deep = (0..=MAX_DEPTH).fold(reference(), |inner, _| call("json", &inner));
         for text in [start.repeat(100_000), start, end, call("eval", &reference()), deep, frame(&json!([1]))]
         {

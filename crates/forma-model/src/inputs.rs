@@ -78,7 +78,8 @@ pub(crate) fn add_scalars(value: &Json, found: &mut Vec<String>) {
 
 /// Whether a label contains a value, in any case, and not as part of a longer word.
 fn has_word(label: &str, value: &str) -> bool {
-    let (label, value) = (label.to_lowercase(), value.to_lowercase());
+    let label = label.to_lowercase();
+    let value = value.to_lowercase();
     let is_apart = |(at, _): (usize, &str)| {
         !label[..at].ends_with(char::is_alphanumeric)
             && !label[at + value.len()..].starts_with(char::is_alphanumeric)

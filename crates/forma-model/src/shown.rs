@@ -109,7 +109,8 @@ mod tests {
 
     #[test]
     fn a_message_names_references_and_hides_all_else() {
-        let (frame, secret) = (reference("s", "a"), encoded(&json!({ "$call": "canary" })));
+        let frame = reference("s", "a");
+        let secret = encoded(&json!({ "$call": "canary" }));
         for (opening, closing) in OPENINGS.iter().zip(CLOSINGS) {
             let text = format!(
                 "key {opening}{frame}{closing}, {opening}{secret}{closing}, {opening}{}...",

@@ -81,7 +81,8 @@ fn one_type() -> OneType {
 fn json(count: usize) -> String {
     let mut text = String::from("{\"parameters\": {\"P\": {\"default\": \"p\"}}, \"resources\": {\n");
     for index in 0..count {
-        let (one, two) = (index / 2, index / 3);
+        let one = index / 2;
+        let two = index / 3;
         let comma = if index == 0 { "" } else { ",\n" };
         let _ = write!(
             text,
@@ -97,7 +98,8 @@ fn json(count: usize) -> String {
 fn yaml(count: usize) -> String {
     let mut text = String::from("parameters:\n  P: { default: p }\nresources:\n");
     for index in 0..count {
-        let (one, two) = (index / 2, index / 3);
+        let one = index / 2;
+        let two = index / 3;
         let _ = write!(
             text,
             "  R{index}:\n    type: agent\n    properties:\n      name: agent {index}\n      instructions: {{ sub: \

@@ -89,11 +89,13 @@ pub(crate) fn tokens(text: &str) -> Vec<Token<'_>> {
         if let Some(after) = here.strip_prefix("$${") {
             push_text(&mut tokens, &rest[..at]);
             push_text(&mut tokens, "${");
-            (rest, from) = (after, 0);
+            rest = after;
+            from = 0;
         } else if let Some(name) = token_name(here).filter(|name| !name.starts_with("body.")) {
             push_text(&mut tokens, &rest[..at]);
             tokens.push(Token::Name(name));
-            (rest, from) = (&here[name.len() + 3..], 0);
+            rest = &here[name.len() + 3..];
+            from = 0;
         } else {
             // Beyond a tool's token as a whole, so that nothing within it is read.
             from = at + token_name(here).map_or(1, |name| name.len() + 3);

@@ -138,7 +138,9 @@ impl<'a> Lowering<'a> {
         path: Path,
     ) -> ResourceDesired {
         let properties_path = path.key(self.properties_key.clone());
-        let (mut properties, mut metadata, mut import) = (Expr::empty_object(), None, None);
+        let mut properties = Expr::empty_object();
+        let mut metadata = None;
+        let mut import = None;
         for (name, section) in item.members().into_iter().flatten() {
             match name.as_str() {
                 "properties" => {

@@ -59,7 +59,8 @@ impl CustomTypes {
     /// A plugin for each type. `now` gives the time that signatures carry.
     pub fn plugins(&self, now: &Now) -> Vec<(TypeName, Arc<dyn ResourcePlugin>)> {
         let plugin = |custom: &Arc<CustomType>| {
-            let (transport, now) = (self.transport.clone(), Arc::clone(now));
+            let transport = self.transport.clone();
+            let now = Arc::clone(now);
             let plugin = HandlerPlugin { custom: Arc::clone(custom), transport, now };
             (custom.name.clone(), Arc::new(plugin) as Arc<dyn ResourcePlugin>)
         };

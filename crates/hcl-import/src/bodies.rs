@@ -130,7 +130,8 @@ impl Translator<'_> {
         let is_root = at.pointer.as_deref() == Some("");
         let address =
             at.object.map(|position| self.declarations[position].address.clone()).unwrap_or_default();
-        let (mut written, mut kept) = (Written::default(), Vec::new());
+        let mut written = Written::default();
+        let mut kept = Vec::new();
         let data_source = at.object.filter(|position| self.declarations[*position].is_data());
         written.lines = self.comment_lines(&Comments::found(|comments| comments.add(body.decor().prefix())));
         for member in &members(&[body]) {

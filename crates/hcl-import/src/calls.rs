@@ -111,7 +111,8 @@ impl Translator<'_> {
         let declared = self.declarations[position].declared;
         let address = self.declarations[position].address.clone();
         let names = input_names(&module.variables);
-        let (mut lines, mut nulls) = (Vec::new(), Vec::new());
+        let mut lines = Vec::new();
+        let mut nulls = Vec::new();
         for input in declared.block.body.attributes() {
             let key = input.key.as_str();
             lines.extend(self.comment_lines(&Comments::found(|comments| comments.visit_attr(input))));
@@ -163,7 +164,8 @@ impl Translator<'_> {
         variable: &Variable,
         (site, name): (&str, &str),
     ) -> Translated<(Option<String>, Option<String>)> {
-        let (expression, shape) = (&input.value, Shape::of_variable(&variable.kind));
+        let expression = &input.value;
+        let shape = Shape::of_variable(&variable.kind);
         let is_secret = variable.sensitive || variable.ephemeral;
         let dependencies = self.dependencies(Mentions::of(expression));
         let is_cyclic = dependencies.iter().any(|on| self.reaches(*on, position));
@@ -246,7 +248,8 @@ impl Translator<'_> {
             })?;
             entries.push(format!("[{}] = {target}", string(own)));
         }
-        let (formae, terraform) = (self.formae(), self.import("@formae/terraform.pkl", &["terraform"]));
+        let formae = self.formae();
+        let terraform = self.import("@formae/terraform.pkl", &["terraform"]);
         let symbol = self.names.symbol(
             &format!("providers of {name}"),
             &[&format!("{name}_providers"), &format!("providers_{name}")],
@@ -276,7 +279,8 @@ impl Translator<'_> {
         if self.definitions.iter().any(|it| it.symbol == symbol) {
             return Ok(reference);
         }
-        let (formae, label) = (self.formae(), string(&target.label));
+        let formae = self.formae();
+        let label = string(&target.label);
         let block =
             source.configuration.of_kind("provider").find(|it| provider_of(source.configuration, it) == name);
         if let Some(block) = block {
@@ -305,9 +309,10 @@ impl Translator<'_> {
         for member in
             written.iter().filter(|it| !["alias", "version"].contains(&it.key) && !given.contains_key(it.key))
         {
-            let (key, at) = (member.key, At { object: None, pointer: None, secrets: Secrets::Refused });
-            let (own, subject) =
-                (format!("provider.{name}/{key}"), format!("`{key}` of the provider `{name}`"));
+            let key = member.key;
+            let at = At { object: None, pointer: None, secrets: Secrets::Refused };
+            let own = format!("provider.{name}/{key}");
+            let subject = format!("`{key}` of the provider `{name}`");
             let field = fields
                 .get(key)
                 .ok_or_else(|| Gap::new("the installed version of the provider does not have it"));

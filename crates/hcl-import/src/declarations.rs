@@ -112,7 +112,8 @@ pub fn providers_of_call(configuration: &Configuration, call: &Declared) -> BTre
 }
 
 fn address_of(declared: &Declared) -> Option<String> {
-    let (first, second) = (declared.label(0)?, declared.label(1));
+    let first = declared.label(0)?;
+    let second = declared.label(1);
     match declared.kind() {
         "resource" => Some(format!("{first}.{}", second?)),
         "data" => Some(format!("data.{first}.{}", second?)),
@@ -154,7 +155,8 @@ fn fits(instance: &Instance, repeat: Repeat) -> bool {
 fn unfinished_moves(source: &Source<'_>) -> Vec<String> {
     let problem = |declared: &Declared| {
         let address = |name: &str| declared.attribute(name).and_then(path_text);
-        let (from, to) = (address("from")?, address("to"));
+        let from = address("from")?;
+        let to = address("to");
         let is_left = |it: &&Instance| match &to {
             Some(to) => selects(&from, &it.address) && (selects(to, &from) || !selects(to, &it.address)),
             None => selects(&from, &it.resource),
@@ -310,7 +312,8 @@ impl<'a> Translator<'a> {
             self.names.symbol(&format!("values of {address}"), &wishes.map(String::as_str))
         });
         self.blocks.insert(address.clone(), (declared, Some(self.declarations.len())));
-        let (outputs, dependencies) = (Rc::new(outputs), BTreeSet::new());
+        let outputs = Rc::new(outputs);
+        let dependencies = BTreeSet::new();
         self.declarations.push(Declaration {
             declared,
             address,

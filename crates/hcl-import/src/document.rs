@@ -70,9 +70,10 @@ impl<'a> Translator<'a> {
 
     fn declaration(&mut self, position: usize) -> Translated<()> {
         let Declaration { declared, kind, repeat, .. } = self.declarations[position];
-        let (address, symbol) =
-            (self.declarations[position].address.clone(), self.declarations[position].symbol.clone());
-        (self.current, self.own_loop) = (Some(declared), None);
+        let address = self.declarations[position].address.clone();
+        let symbol = self.declarations[position].symbol.clone();
+        self.current = Some(declared);
+        self.own_loop = None;
         let name = declared.label(0).unwrap_or_default();
         let (class, target) = match kind {
             Kind::Object(class) => {
@@ -174,7 +175,8 @@ impl<'a> Translator<'a> {
 
     fn stack_output(&mut self, declared: &'a Declared) -> Option<String> {
         self.current = Some(declared);
-        let (name, expression) = (declared.label(0)?, declared.attribute("value")?);
+        let name = declared.label(0)?;
+        let expression = declared.attribute("value")?;
         let own = format!("output.{name}");
         let is_secret = declared.attribute("sensitive").is_some_and(|it| it.as_bool() != Some(false))
             || self.source.state.sensitive_outputs.iter().any(|it| it == name);

@@ -194,7 +194,8 @@ impl Translator<'_> {
                 object.iter().map(|(_, value)| self.term(value.expr())).collect::<Translated<Vec<_>>>()?;
             return Ok(Term::object(keys.into_iter().zip(values).collect()));
         }
-        let (mut members, mut element) = (Vec::new(), Ty::Null);
+        let mut members = Vec::new();
+        let mut element = Ty::Null;
         for (key, value) in object {
             let key = match key {
                 ObjectKey::Ident(name) => Term::text(name.as_str()).code,
@@ -271,7 +272,8 @@ impl Translator<'_> {
         (key, value): (&str, &str),
         is_ordered: bool,
     ) -> Translated<Generator> {
-        let (key, value) = (self.loop_variable(key), self.loop_variable(value));
+        let key = self.loop_variable(key);
+        let value = self.loop_variable(value);
         let frame = over.element_frame();
         let mut code = over.code.clone();
         let (key_type, element) = match (&over.ty, over.ty.map_element()) {
@@ -322,8 +324,8 @@ impl Translator<'_> {
 
     fn comprehension(&mut self, source: &ForExpr) -> Translated {
         let over = self.term(&source.intro.collection_expr)?;
-        let (key, value) =
-            (source.intro.key_var.as_ref().map(|it| it.as_str()), source.intro.value_var.as_str());
+        let key = source.intro.key_var.as_ref().map(|it| it.as_str());
+        let value = source.intro.value_var.as_str();
         let is_ordered = source.key_expr.is_none() || source.grouping;
         let generator = self.generator(&over, (key.unwrap_or("item_key"), value), is_ordered)?;
         let (member, result) =

@@ -113,7 +113,8 @@ impl Translator<'_> {
             return Some(found.framed(frame));
         }
         // A key whose value is null does not get the fallback.
-        let (map, key) = (map.operand(), &key.code);
+        let map = map.operand();
+        let key = &key.code;
         let code = format!("if ({map}.containsKey({key})) {map}[{key}] else {}", fallback.code);
         Some(Term::compound(code, found.ty).framed(frame))
     }
@@ -201,7 +202,9 @@ fn codes(terms: &[Term]) -> String {
 
 /// The parts of a `format` whose verbs have no flags.
 fn formatted(pattern: &str, values: &[Term]) -> Option<Vec<Piece>> {
-    let (mut pieces, mut values, mut rest) = (Vec::new(), values.iter(), pattern);
+    let mut pieces = Vec::new();
+    let mut values = values.iter();
+    let mut rest = pattern;
     while let Some((text, after)) = rest.split_once('%') {
         pieces.push(Piece::Text(text.to_owned()));
         pieces.push(match after.chars().next()? {

@@ -180,7 +180,8 @@ pub(crate) fn has_text(expression: &Expression) -> bool {
 
 /// The texts of a configuration and of its variables' values: those that it does not mark as sensitive, and the others.
 pub(crate) fn texts(configuration: &Configuration, variables: &Json) -> (BTreeSet<String>, BTreeSet<String>) {
-    let (mut open, mut sensitive) = (Texts::default(), BTreeSet::new());
+    let mut open = Texts::default();
+    let mut sensitive = BTreeSet::new();
     for declared in configuration.blocks.iter().filter(|it| it.kind() != "variable") {
         open.visit_body(&declared.block.body);
     }

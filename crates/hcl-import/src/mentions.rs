@@ -62,7 +62,8 @@ impl Translator<'_> {
 
     /// Whether one declaration depends on another, directly or not.
     pub(crate) fn reaches(&self, from: usize, to: usize) -> bool {
-        let (mut seen, mut open) = (BTreeSet::new(), vec![from]);
+        let mut seen = BTreeSet::new();
+        let mut open = vec![from];
         while let Some(next) = open.pop() {
             if seen.insert(next) {
                 open.extend(&self.declarations[next].dependencies);

@@ -46,8 +46,9 @@ impl Translator<'_> {
     /// The loop of a declaration, if it has one.
     pub(crate) fn repetition(&mut self, position: usize) -> Option<Repetition> {
         let declaration = &self.declarations[position];
-        let (declared, repeat, address) =
-            (declaration.declared, declaration.repeat, declaration.address.clone());
+        let declared = declaration.declared;
+        let repeat = declaration.repeat;
+        let address = declaration.address.clone();
         let is_call = matches!(declaration.kind, Kind::Call(_));
         let keys: Vec<Json> = declaration.instances.iter().map(|it| key_of(it).clone()).collect();
         let is_count = repeat != Repeat::ForEach;
@@ -208,8 +209,9 @@ impl Translator<'_> {
         let is_object = matches!(declaration.kind, Kind::Object(_)) && !declaration.is_data();
         let has_flag =
             |flag: &str| is_object && declaration.instances.iter().any(|it| it.json.expose()[flag] == true);
-        let (mut creates_first, mut retains, mut protects) =
-            (has_flag("create_before_destroy"), has_flag("skip_destroy"), false);
+        let mut creates_first = has_flag("create_before_destroy");
+        let mut retains = has_flag("skip_destroy");
+        let mut protects = false;
         let mut lines = Vec::new();
         for provisioner in body.get_blocks("provisioner") {
             let gap = Gap::because(Cause::Provisioner, "Formwork has none");

@@ -190,7 +190,8 @@ impl<'a> Translator<'a> {
     fn sensitive_arguments(&self) -> (Arguments, Arguments) {
         let source = self.source;
         let literals = Literals::new(source.configuration, source.variables);
-        let (mut of_objects, mut passed) = (Arguments::default(), Arguments::default());
+        let mut of_objects = Arguments::default();
+        let mut passed = Arguments::default();
         for declaration in &self.declarations {
             let declared = declaration.declared;
             let literals = literals.within("each", declared.attribute("for_each"));
@@ -214,7 +215,9 @@ impl<'a> Translator<'a> {
     /// The state's strings that a schema marks as sensitive, and its unmarked ones, each with whether it names its object.
     fn stored_strings(&self) -> (BTreeSet<&'a str>, BTreeSet<(&'a str, bool)>) {
         let source = self.source;
-        let (mut secret, mut public, mut by_type) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
+        let mut secret = BTreeSet::new();
+        let mut public = BTreeSet::new();
+        let mut by_type = BTreeMap::new();
         for instance in &source.state.instances {
             let Some(class) = source.classes.get(&instance.provider_type) else { continue };
             let own: &Fields = by_type

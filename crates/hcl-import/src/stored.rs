@@ -145,7 +145,8 @@ impl Reader<'_> {
                 Ok(Term::new(self.placeholder, Ty::Ref(Shape::Text)))
             };
         }
-        let (mut pieces, mut done) = (Vec::new(), 0);
+        let mut pieces = Vec::new();
+        let mut done = 0;
         for (start, _) in text.char_indices().filter(|_| !self.links.is_empty()) {
             if start < done || text[..start].ends_with(char::is_alphanumeric) {
                 continue;
@@ -221,7 +222,8 @@ impl<'a> Translator<'a> {
         gap: &Gap,
     ) -> Option<Vec<String>> {
         let dependencies = self.dependencies(member.mentions());
-        let (name, place) = (self.names.property(&field.name), self.place(member.span()));
+        let name = self.names.property(&field.name);
+        let place = self.place(member.span());
         let instances = self.declarations[position].instances.clone();
         if gap.is_secret && member.is_literal() {
             self.warn_if_edited(position, member, pointer);
@@ -235,8 +237,10 @@ impl<'a> Translator<'a> {
             let outcome = format!("{subject} has the state's value{follows}");
             self.freeze(Frozen { span: member.span(), mentions: member.mentions(), outcome, gap });
         }
-        let (links, secrecy) = (self.links(&dependencies), self.secrecy(member.mentions(), gap));
-        let (formae, placeholder) = (self.formae(), self.placeholder());
+        let links = self.links(&dependencies);
+        let secrecy = self.secrecy(member.mentions(), gap);
+        let formae = self.formae();
+        let placeholder = self.placeholder();
         let mut variants = Vec::new();
         for instance in &instances {
             let marks = marks(instance);

@@ -296,8 +296,12 @@ impl Term {
 
     /// A string of several parts. `formae` is the symbol of that module.
     pub(crate) fn template(pieces: &[Piece], formae: &str) -> Translated {
-        let (mut line, mut lines, mut text) = (String::new(), String::new(), String::new());
-        let (mut frame, mut is_literal, mut is_plain) = (String::new(), true, true);
+        let mut line = String::new();
+        let mut lines = String::new();
+        let mut text = String::new();
+        let mut frame = String::new();
+        let mut is_literal = true;
+        let mut is_plain = true;
         for piece in pieces {
             match piece {
                 Piece::Text(own) => {

@@ -24,11 +24,9 @@ fn draft(hcl: &str, boxes: &Json, lessons: &Lessons) -> Result<Draft, Vec<String
         |text: &str| Configuration::parse(&[("main.tf".to_owned(), text.to_owned())].into()).expect("HCL");
     let resource = |(name, instances): (&String, &Json)| json!({"mode": "managed", "type": "x_box", "name": name, "provider": "provider.x", "instances": instances});
     let resources: Vec<Json> = boxes.as_object().expect("an object").iter().map(resource).collect();
-    let (configuration, called) = (
-        parse(hcl),
-        parse(
-            "variable \"size\" { default = 1 }\nvariable \"key\" { sensitive = true }\noutput \"id\" { value = 1 }\n",
-        ),
+    let configuration = parse(hcl);
+    let called = parse(
+        "variable \"size\" { default = 1 }\nvariable \"key\" { sensitive = true }\noutput \"id\" { value = 1 }\n",
     );
     let module = Module {
         name: "shelf".to_owned(),
@@ -120,7 +118,8 @@ fn no_secret_and_no_digest_is_written() {
 fn a_value_or_a_loop_that_differs_from_the_state_is_replaced() {
     let hcl = "locals { n = 3 }\nresource \"x_box\" \"a\" {\n  count = local.n\n  name = \"new-${count.index}\"\n}\n";
     let instance = |at: u8| json!({"index_key": at, "attributes": {"name": format!("old-{at}")}});
-    let (boxes, mut lessons) = (json!({"a": [instance(0), instance(1)]}), Lessons::default());
+    let boxes = json!({"a": [instance(0), instance(1)]});
+    let mut lessons = Lessons::default();
     for count in [3, 2] {
         let evaluated = (0..count).map(|at| (format!("x_box.a[{at}]"), json!({"name": format!("new-{at}")})));
         assert!(

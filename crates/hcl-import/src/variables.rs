@@ -65,7 +65,8 @@ pub fn assigned_values(
 /// The values that a translation may have made secret properties, by their names: those of variables, and the inputs of
 /// modules that are written out.
 pub fn secret_candidates(configuration: &Configuration, variables: &Json) -> BTreeMap<String, Json> {
-    let (literals, mut all) = (Literals::new(configuration, variables), BTreeMap::new());
+    let literals = Literals::new(configuration, variables);
+    let mut all = BTreeMap::new();
     for call in configuration.of_kind("module") {
         for input in call.block.body.attributes() {
             let name = input_property(call.label(0).unwrap_or_default(), input.key.as_str());

@@ -144,7 +144,8 @@ impl Configuration {
     /// # Errors
     /// A file is not well formed, or the files are too large.
     pub fn parse(files: &BTreeMap<String, String>) -> Result<Self, HclError> {
-        let (mut this, mut overrides) = (Self::default(), Vec::new());
+        let mut this = Self::default();
+        let mut overrides = Vec::new();
         let mut token_count = 0;
         for (name, text) in files {
             let Some((stem, preferred)) = split(name) else { continue };
@@ -239,7 +240,9 @@ fn blocks(file: &str, text: &str) -> Result<Vec<Declared>, HclError> {
         failed(Some(before.filter(|byte| *byte == b'\n').count() + 1), error.message().to_owned())
     })?;
     let last_comments = body.decor().suffix().map_or("", |space| &**space).to_owned();
-    let (mut found, mut line, mut counted) = (Vec::new(), 1, 0);
+    let mut found = Vec::new();
+    let mut line = 1;
+    let mut counted = 0;
     for structure in body {
         let start = structure.span().map_or(counted, |span| span.start);
         line += text.get(counted..start).unwrap_or_default().matches('\n').count();

@@ -200,7 +200,8 @@ impl Configuration {
         kind: &str,
         read: impl Fn(&str, &Declared) -> Result<T, HclError>,
     ) -> Result<Vec<T>, HclError> {
-        let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut found = Vec::new();
         for block in self.of_kind(kind) {
             let name = block.label(0).filter(|name| hcl::Identifier::new(*name).is_ok());
             let name = name.ok_or_else(|| block.error(format!("this `{kind}` block has no valid name")))?;

@@ -64,7 +64,8 @@ pub(crate) fn convert(expression: &Expression) -> Result<Value, &'static str> {
 fn calculated(operation: &BinaryOp) -> Option<Value> {
     const LARGEST_EXACT: f64 = 9_007_199_254_740_991.0;
     let [left, right] = [&operation.lhs_expr, &operation.rhs_expr].map(|it| convert(it).ok()?.as_f64());
-    let (left, right) = (left?, right?);
+    let left = left?;
+    let right = right?;
     let result = match operation.operator {
         BinaryOperator::Plus => left + right,
         BinaryOperator::Minus => left - right,

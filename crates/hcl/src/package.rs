@@ -58,7 +58,9 @@ impl Package {
     /// A file cannot be read, a link leads too far, or the package is too large.
     pub fn read(directory: &Path, links: Links) -> Result<Self, HclError> {
         let top = directory.canonicalize().map_err(|error| failed(directory, &error))?;
-        let (mut this, mut entries, mut bytes) = (Self::default(), 0, 0_u64);
+        let mut this = Self::default();
+        let mut entries = 0;
+        let mut bytes = 0_u64;
         // Each directory has its name in the package, and the real paths of itself and the directories above it.
         let mut open: Vec<(String, Vec<PathBuf>)> = vec![(String::new(), vec![top.clone()])];
         while let Some((prefix, chain)) = open.pop() {

@@ -43,7 +43,8 @@ impl Proxies {
             Some(Proxy::parse(&format!("{scheme}{}", value.trim())).ok_or(ProxyError::Variable(name)))
         };
         let hosts = first(&["no_proxy", "NO_PROXY"]).map(|(_, hosts)| hosts).unwrap_or_default();
-        let (http, https) = (proxy("http_proxy", "HTTP_PROXY"), proxy("https_proxy", "HTTPS_PROXY"));
+        let http = proxy("http_proxy", "HTTP_PROXY");
+        let https = proxy("https_proxy", "HTTPS_PROXY");
         Self { http, https, exclusions: Vec::new() }.except(hosts.split([',', ' ']))
     }
 

@@ -72,7 +72,8 @@ pub(crate) fn unused_config() -> ClientConfig {
 fn trusting(certificates: Vec<CertificateDer<'static>>, leaves: Leaves) -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(certificates.iter().cloned());
-    let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
+    let roots = Arc::new(roots);
+    let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .expect("the provider has cipher suites for the default protocol versions");

@@ -8,7 +8,8 @@ use formwork_rules::Wildcards::StarAndQuestionMark;
 impl PolicyDocument {
     /// A document that allows every action on every resource.
     pub fn allowing_all() -> Self {
-        let (actions, resources) = (vec![ActionPattern::All], vec![SrnPattern::All]);
+        let actions = vec![ActionPattern::All];
+        let resources = vec![SrnPattern::All];
         Self {
             statements: vec![Statement { effect: Effect::Allow, actions, resources, conditions: Vec::new() }],
         }

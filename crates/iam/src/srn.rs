@@ -83,7 +83,9 @@ impl SrnPattern {
         }
         let mut segments = text.splitn(4, ':');
         let prefix = segments.next()?;
-        let (project, type_name, id) = (segments.next()?, segments.next()?, segments.next()?);
+        let project = segments.next()?;
+        let type_name = segments.next()?;
+        let id = segments.next()?;
         let filled = [project, type_name, id].iter().all(|segment| !segment.is_empty());
         (prefix == PREFIX && filled && !id.contains(':')).then(|| Self::Segments {
             project: project.to_owned(),

@@ -271,7 +271,8 @@ proptest! {
         for index in (1..shuffled.len()).rev() {
             shuffled.swap(index, usize::try_from(seed >> (index % 32)).unwrap_or(0) % (index + 1));
         }
-        let (one, other) = (user(json!(given)), user(json!(shuffled)));
+        let one = user(json!(given));
+        let other = user(json!(shuffled));
         for (action, srn, context) in questions() {
             prop_assert_eq!(decide(&one, action, &srn, &context).allowed, decide(&other, action, &srn, &context).allowed);
         }
@@ -282,7 +283,8 @@ proptest! {
         added["effect"] = json!("Allow");
         let mut more = given.clone();
         more.push(added);
-        let (before, after) = (user(json!(given)), user(json!(more)));
+        let before = user(json!(given));
+        let after = user(json!(more));
         for (action, srn, context) in questions() {
             let was = decide(&before, action, &srn, &context).allowed;
             prop_assert!(!was || decide(&after, action, &srn, &context).allowed);
@@ -294,7 +296,8 @@ proptest! {
         added["effect"] = json!("Deny");
         let mut more = given.clone();
         more.push(added);
-        let (before, after) = (user(json!(given)), user(json!(more)));
+        let before = user(json!(given));
+        let after = user(json!(more));
         for (action, srn, context) in questions() {
             let is = decide(&after, action, &srn, &context).allowed;
             prop_assert!(!is || decide(&before, action, &srn, &context).allowed);
@@ -303,7 +306,8 @@ proptest! {
 
     #[test]
     fn two_layers_allow_exactly_what_each_of_them_allows(owner in statements(), key in statements()) {
-        let (of_owner, of_key) = (user(json!(owner)), user(json!(key)));
+        let of_owner = user(json!(owner));
+        let of_key = user(json!(key));
         let both = of_owner.clone().under(Layer::Policies(vec![policy("pol_2", json!(key))]));
         for (action, srn, context) in questions() {
             let allowed = |subject: &Subject| decide(subject, action, &srn, &context).allowed;

@@ -115,7 +115,9 @@ impl World {
     }
 
     async fn sign_in(&self, new_id: &'static str, at: Timestamp) {
-        let (issuer, subject, name) = ("https://idp".to_owned(), "7".to_owned(), format!("name at {}", at.0));
+        let issuer = "https://idp".to_owned();
+        let subject = "7".to_owned();
+        let name = format!("name at {}", at.0);
         let person = Person { issuer, subject, name, signed_on: signed_on(), role: Role::Admin };
         self.write(move |tx| record_sign_in(tx, person, new_id.to_owned(), at)).await;
     }
@@ -199,7 +201,8 @@ async fn the_work_of_a_job_keeps_the_denies_of_each_rule_that_may_have_matched_i
         let world = World::new().await;
         let rule = |id: &str, conditions: &Json, role, policy_ids| {
             let conditions = serde_json::from_value(conditions.clone()).expect("maps");
-            let (name, provider) = (id.to_owned(), "idp_2".to_owned());
+            let name = id.to_owned();
+            let provider = "idp_2".to_owned();
             RuleDoc { name, provider, conditions, role, policy_ids, project: None }.new_object(id, None)
         };
         let own = json!({ "StringEquals": { "repository_id": "42", "ref": "main" } });

@@ -122,7 +122,8 @@ fn weight(value: &Json) -> u64 {
 }
 
 fn each(value: &Json, weigh: impl Fn(&Json) -> u64) -> u64 {
-    let (mut sum, mut pending) = (0_u64, vec![value]);
+    let mut sum = 0_u64;
+    let mut pending = vec![value];
     while let Some(value) = pending.pop() {
         sum = sum.saturating_add(weigh(value));
         match value {

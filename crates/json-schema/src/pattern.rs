@@ -50,7 +50,8 @@ pub(crate) fn check(schema: &Json) -> Result<u64, TooMuch> {
 
 /// What all patterns of a schema weigh.
 fn sum(schema: &Json) -> Result<u64, TooMuch> {
-    let (mut all, mut pending) = (0_u64, vec![schema]);
+    let mut all = 0_u64;
+    let mut pending = vec![schema];
     while let Some(value) = pending.pop() {
         match value {
             Json::Array(items) => pending.extend(items),

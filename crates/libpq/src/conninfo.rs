@@ -97,7 +97,8 @@ impl Parser {
         }
         let servers: Vec<_> = servers.split(',').map(host_and_port).collect::<Result<_, _>>()?;
         let (hosts, ports): (Vec<_>, Vec<_>) = servers.into_iter().unzip();
-        let (hosts, ports) = (hosts.join(","), ports.join(","));
+        let hosts = hosts.join(",");
+        let ports = ports.join(",");
         let parts = [
             ("user", user),
             ("password", password),
@@ -120,7 +121,8 @@ impl Parser {
 /// The value at the start of a text, and the rest.
 fn value(text: &str) -> Result<(String, &str), SettingsError> {
     let quoted = text.strip_prefix('\'');
-    let (mut characters, mut value) = (quoted.unwrap_or(text).chars(), String::new());
+    let mut characters = quoted.unwrap_or(text).chars();
+    let mut value = String::new();
     loop {
         match characters.next() {
             None if quoted.is_some() => return Err(Malformed("a quoted value has no closing `'`")),

@@ -47,7 +47,8 @@ fn after<'l>(line: &'l str, value: &str) -> Option<&'l str> {
 
 /// The text up to the first colon that has no backslash.
 fn field(text: &str) -> String {
-    let (mut characters, mut value) = (text.chars(), String::new());
+    let mut characters = text.chars();
+    let mut value = String::new();
     while let Some(character) = characters.next().filter(|it| *it != ':') {
         value.push(if character == '\\' { characters.next().unwrap_or('\\') } else { character });
     }

@@ -163,7 +163,9 @@ fn ssl_mode(given: &Parameters) -> Result<SslMode, SettingsError> {
 }
 
 fn servers(given: &Parameters, sockets: &str) -> Result<Vec<Server>, SettingsError> {
-    let (hosts, addresses, ports) = (given.list("host"), given.list("hostaddr"), given.list("port"));
+    let hosts = given.list("host");
+    let addresses = given.list("hostaddr");
+    let ports = given.list("port");
     let count = hosts.len().max(addresses.len()).max(1);
     if [&hosts, &addresses].iter().any(|list| !list.is_empty() && list.len() != count) {
         return Err(invalid("hostaddr", "one address for each host"));
@@ -242,7 +244,8 @@ mod tests {
     fn resolved(text: &str, variables: &[(&str, &str)]) -> Result<Settings, SettingsError> {
         let variables =
             variables.iter().map(|&(name, value)| (name.to_owned(), Secret::new(value.to_owned())));
-        let (user, sockets) = (Some("ana".to_owned()), "/sockets".to_owned());
+        let user = Some("ana".to_owned());
+        let sockets = "/sockets".to_owned();
         Settings::resolve(text, &Surroundings { variables: variables.collect(), home: None, user, sockets })
     }
 

@@ -46,7 +46,8 @@ impl Documents {
         let path = path_of(&uri.0);
         let own = origin.or_else(|| file_uri(path.as_ref()?).ok()).unwrap_or_else(|| uri.0.clone());
         self.revision += 1;
-        let (module, revision) = (Module::parse(own, text), self.revision);
+        let module = Module::parse(own, text);
+        let revision = self.revision;
         self.open.insert(uri.clone(), Document { uri, path, version, revision, module, is_doubtful: false });
     }
 
@@ -99,12 +100,13 @@ pub(crate) fn range(text: &Text, span: Span) -> Range {
 pub(crate) fn edits(before: &Text, after: &str) -> Vec<TextEdit> {
     let [old, new] = [before.as_str(), after].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(1);
-    let (mut start, mut found) = (0, Vec::new());
+    let mut start = 0;
+    let mut found = Vec::new();
     for operation in
         similar::capture_diff_slices_deadline(similar::Algorithm::Myers, &old, &new, Some(deadline))
     {
-        let (removed, added) =
-            (Text::new(old[operation.old_range()].concat()), new[operation.new_range()].concat());
+        let removed = Text::new(old[operation.old_range()].concat());
+        let added = new[operation.new_range()].concat();
         if removed.as_str() != added {
             let (span, text) = removed.difference(&added);
             let span = Span::new(start + span.start, start + span.end);

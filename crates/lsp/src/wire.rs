@@ -33,7 +33,8 @@ fn unreadable(code: ErrorCode, message: impl Into<String>) -> Incoming {
 /// After a fault it searches for the next header, and does not trust the length that was announced. JSON has no line end
 /// within a string, so no body can be taken for a header.
 pub(crate) fn read_all(mut input: impl BufRead, mut receive: impl FnMut(Incoming) -> bool) -> io::Result<()> {
-    let (mut length, mut is_lost) = (None::<usize>, false);
+    let mut length = None::<usize>;
+    let mut is_lost = false;
     while let Some(line) = end_of_line(&mut input)? {
         let line = String::from_utf8_lossy(&line).trim().to_ascii_lowercase();
         let mut fault = None;
@@ -44,7 +45,8 @@ pub(crate) fn read_all(mut input: impl BufRead, mut receive: impl FnMut(Incoming
             }
             if length.take_if(|length| *length > MAX_MESSAGE_BYTES).is_some() {
                 let message = format!("The message is larger than the limit of {MAX_MESSAGE_BYTES} bytes.");
-                (fault, is_lost) = (Some(unreadable(ErrorCode::InvalidRequest, message)), false);
+                fault = Some(unreadable(ErrorCode::InvalidRequest, message));
+                is_lost = false;
             }
         } else if let Some(length) = length.take_if(|_| line.is_empty()) {
             let mut body = vec![0; length];
@@ -105,7 +107,8 @@ fn repaired(body: &[u8]) -> Vec<u8> {
         let digits = bytes.get(at..at + 6)?.strip_prefix(br"\u")?;
         u16::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok()
     }
-    let (mut bytes, mut at) = (String::from_utf8_lossy(body).into_owned().into_bytes(), 0);
+    let mut bytes = String::from_utf8_lossy(body).into_owned().into_bytes();
+    let mut at = 0;
     while at < bytes.len() {
         let length = match (unit(&bytes, at), unit(&bytes, at + 6)) {
             (Some(0xD800..=0xDBFF), Some(0xDC00..=0xDFFF)) => 12,

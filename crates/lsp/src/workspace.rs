@@ -73,8 +73,10 @@ impl Project {
     fn load(context: &Context, root: PathBuf, stamp: Vec<Written>) -> Self {
         let mut context = context.clone().with_observer(Arc::new(Silent));
         let mut confinement = Confinement::new(Vec::new(), LOAD_TIME);
-        (confinement.root, confinement.is_preview) = (Some(root.clone()), true);
-        (context.confinement, context.eval_limits.memory) = (Some(confinement), Some(crate::check::MEMORY));
+        confinement.root = Some(root.clone());
+        confinement.is_preview = true;
+        context.confinement = Some(confinement);
+        context.eval_limits.memory = Some(crate::check::MEMORY);
         let options = EvalOptions { working_dir: Some(root.clone()), ..EvalOptions::default() };
         let host = |no_project| {
             let project =
@@ -125,7 +127,8 @@ impl Workspace {
             .path
             .as_ref()
             .map_or_else(nowhere, |path| of_copy(path).unwrap_or_else(|| root_of(path)));
-        let (stamp, mut projects) = (project_stamp(&root), self.projects.borrow_mut());
+        let stamp = project_stamp(&root);
+        let mut projects = self.projects.borrow_mut();
         let known = projects.iter().position(|it| it.root == root).map(|at| projects.remove(at));
         let known = known.filter(|it| it.is_current(&stamp));
         let project = known.unwrap_or_else(|| Rc::new(Project::load(&self.context, root, stamp)));
@@ -161,7 +164,8 @@ impl View<'_> {
 
     /// A file that an editor can open to see a module. One is written if there is none.
     pub(crate) fn file_of(&self, module: &Module) -> Option<PathBuf> {
-        let (uri, text) = (module.uri(), module.text().as_str());
+        let uri = module.uri();
+        let text = module.text().as_str();
         if let Some(file) = self.file(uri) {
             return Some(file);
         }
@@ -215,7 +219,8 @@ impl View<'_> {
         if package == "formae" {
             return ["@formae/formae.pkl", "@formae/platform.pkl"].map(str::to_owned).into();
         }
-        let (mut found, mut open) = (Vec::new(), vec![format!("@{package}/")]);
+        let mut found = Vec::new();
+        let mut open = vec![format!("@{package}/")];
         while let Some(directory) = open.pop().filter(|_| found.len() < MAX_LISTED) {
             let entries = self.entries(base, &directory);
             let is_top = directory.matches('/').count() == 1;

@@ -86,7 +86,8 @@ impl Consent {
         let question = Question::of(plan);
         let request = question.request()?;
         if context.protocol_version().is_some_and(|it| !it.has_initialize()) {
-            let (id, binding) = (formwork_secret::hex(&formwork_secret::random_bytes::<16>()), binding(plan));
+            let id = formwork_secret::hex(&formwork_secret::random_bytes::<16>());
+            let binding = binding(plan);
             let options = SealOptions::new().associated_data(binding.as_bytes()).ttl(PATIENCE);
             let state = self.0.seal_with(id.as_bytes(), &options);
             *stage = Stage::Asked(id);

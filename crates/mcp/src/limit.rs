@@ -135,7 +135,8 @@ pub(crate) fn text(head: Value, text: &str, offset: usize) -> Value {
         Some(letter)
     };
     let part: String = text.chars().skip(offset).map_while(fits).collect();
-    let (next, total) = (offset.saturating_add(part.chars().count()), text.chars().count());
+    let next = offset.saturating_add(part.chars().count());
+    let total = text.chars().count();
     document["text"] = part.into();
     if next < total {
         let note = format!("{} more characters: call again with `offset` {next}", total - next);
@@ -191,7 +192,8 @@ mod tests {
     #[test]
     fn pages_fit_and_together_have_every_item() {
         let items: Vec<Value> = (0..3_000).map(|n| json!({ "n": n, "text": "\"é\\\n" })).collect();
-        let (mut seen, mut offset) = (Vec::new(), Some(0));
+        let mut seen = Vec::new();
+        let mut offset = Some(0);
         while let Some(at) = offset {
             let page = page_of(json!({ "head": "x".repeat(50_000) }), "items", items.clone(), at);
             assert!(bytes(&page) < 16_000);
@@ -206,7 +208,8 @@ mod tests {
         let document = json!({ "a": "\u{1}\"ü".repeat(9_000), "b": vec![json!({ "c": 1 }); 2_000] });
         let short = whole_or_part(document.clone(), None);
         assert!(bytes(&short) < 16_000 && short["left_out"].is_string(), "{short}");
-        let (mut whole, mut offset) = (String::new(), Some(0));
+        let mut whole = String::new();
+        let mut offset = Some(0);
         while offset.is_some() {
             let part = whole_or_part(document.clone(), offset);
             assert!(bytes(&part) < 16_000);

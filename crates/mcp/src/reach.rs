@@ -219,7 +219,8 @@ mod tests {
 
     #[test]
     fn a_new_target_may_name_only_a_directory_of_the_project() {
-        let (project, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let project = tempfile::tempdir().unwrap();
+        let outside = tempfile::tempdir().unwrap();
         std::os::unix::fs::symlink(outside.path(), project.path().join("link")).unwrap();
         let below = |name: &str| json!({ "Root": project.path().join(name) });
         for (label, namespace, config, is_allowed) in [
@@ -246,7 +247,8 @@ mod tests {
     fn a_templates_root_is_judged_by_the_value_of_its_parameter() {
         let project = tempfile::tempdir().unwrap();
         let inside = project.path().to_str().unwrap();
-        let (param, sub) = (json!({ "param": "R" }), json!({ "sub": "${R}/site" }));
+        let param = json!({ "param": "R" });
+        let sub = json!({ "sub": "${R}/site" });
         for (label, root, declared, given, is_allowed) in [
             ("new", &param, json!({}), Some(inside), true),
             ("new", &sub, json!({ "default": inside }), None, true),

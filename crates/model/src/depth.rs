@@ -31,7 +31,8 @@ pub enum Unreadable {
 /// How many arrays and objects are within each other; 0 of a scalar.
 pub fn depth(value: &Json) -> usize {
     // A stack of our own, since a provider decides how deep its answers are.
-    let (mut deepest, mut pending) = (0, vec![(value, 1)]);
+    let mut deepest = 0;
+    let mut pending = vec![(value, 1)];
     while let Some((value, level)) = pending.pop() {
         match value {
             Json::Array(items) => pending.extend(items.iter().map(|item| (item, level + 1))),
@@ -69,7 +70,10 @@ pub fn read_stored<T: DeserializeOwned>(text: &str) -> Result<T, Unreadable> {
 }
 
 fn depth_of_text(text: &str) -> usize {
-    let (mut depth, mut deepest, mut in_string, mut escaped) = (0_usize, 0, false, false);
+    let mut depth = 0_usize;
+    let mut deepest = 0;
+    let mut in_string = false;
+    let mut escaped = false;
     for byte in text.bytes() {
         match byte {
             _ if escaped => escaped = false,

@@ -89,7 +89,8 @@ pub fn is_action(path: &Path) -> bool {
 
 /// The resource type in an address: `aws_s3_bucket` in `module.logs.aws_s3_bucket.this[0]`.
 pub fn type_in(address: &str) -> &str {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let mut parts = address.split(|character: char| {
         is_quoted ^= character == '"' && !is_escaped;
         is_escaped = character == '\\' && !is_escaped;

@@ -72,7 +72,8 @@ impl FromStr for PathPattern {
         if text.is_empty() || text.len() > LONGEST {
             return Err(NotAPath);
         }
-        let (mut selectors, mut rest) = (Vec::new(), text);
+        let mut selectors = Vec::new();
+        let mut rest = text;
         while !rest.is_empty() {
             let (selector, after) = next(rest, selectors.is_empty()).ok_or(NotAPath)?;
             selectors.push(selector);

@@ -229,12 +229,14 @@ impl Schema {
         let Some(property) = names.next().and_then(|name| self.property(name)) else {
             return EdgeKind::Dependency;
         };
-        let (mut kind, mut within) = (property.hint.edge_kind, property.within.as_deref());
+        let mut kind = property.hint.edge_kind;
+        let mut within = property.within.as_deref();
         while kind == EdgeKind::Dependency
             && let (Some(hints), Some(name)) = (within, names.next())
         {
             let key = hints.key(name);
-            (kind, within) = (key.hint.edge_kind, Some(&key.within));
+            kind = key.hint.edge_kind;
+            within = Some(&key.within);
         }
         kind
     }

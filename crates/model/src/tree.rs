@@ -164,7 +164,8 @@ impl<L: Clone> Tree<L> {
 
     /// The subtree at a path.
     pub fn at(&self, path: &Path) -> Option<Self> {
-        let (mut tree, mut segments) = (self, path.segments().iter());
+        let mut tree = self;
+        let mut segments = path.segments().iter();
         loop {
             if let Self::Plain(value) = tree {
                 let found = segments.try_fold(value, |value, segment| match segment {

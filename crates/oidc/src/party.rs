@@ -237,8 +237,8 @@ impl RelyingParty {
     }
 
     async fn get(&self, url: Url, deadline: Instant) -> Result<Vec<u8>, String> {
-        let (request, limits) =
-            (Request::new(Method::GET, url.clone()), Limits { deadline, max_body: MOST_BYTES });
+        let request = Request::new(Method::GET, url.clone());
+        let limits = Limits { deadline, max_body: MOST_BYTES };
         match self.client.exchange(request, limits).await {
             Ok(answer) if answer.status().is_success() => Ok(answer.into_body().into()),
             Ok(answer) => Err(format!("`{url}` answered with HTTP {}", answer.status())),

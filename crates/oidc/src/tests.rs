@@ -88,7 +88,8 @@ fn each_claim_is_checked() {
 
 #[test]
 fn only_a_published_signing_key_is_believed() {
-    let (signer, valid) = (Signer::new("k"), claims(&json!({})));
+    let signer = Signer::new("k");
+    let valid = claims(&json!({}));
     let token = signer.sign(&valid);
     assert_eq!(check(&token, &[Signer::new("k").public()], None), Err(Refusal::Signature));
     for (member, value) in [("kid", "other"), ("use", "enc"), ("alg", "ES384")] {
@@ -178,7 +179,8 @@ async fn a_withdrawn_key_stops_working_and_a_cached_one_outlasts_an_outage_for_a
 
 #[tokio::test]
 async fn the_discovery_document_must_name_the_issuer_exactly() {
-    let (issuer, signer) = (Issuer::start(), Signer::new("k"));
+    let issuer = Issuer::start();
+    let signer = Signer::new("k");
     issuer.publish(&[&signer]);
     let misspelt = format!("{}/", issuer.server.url());
     let token = signer.sign(&claims(&json!({ "iss": misspelt })));

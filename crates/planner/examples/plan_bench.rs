@@ -143,7 +143,8 @@ fn case(count: usize) -> Case {
     let rows: Vec<Row> = (0..count).map(row).collect();
     let observations = rows.iter().filter_map(|row| {
         let object = row.current.as_ref()?;
-        let (native_id, properties) = (object.native_id.clone(), object.echo.clone());
+        let native_id = object.native_id.clone();
+        let properties = object.echo.clone();
         let seen = Observation::Present { row: row.id.clone(), native_id, properties, at: Timestamp(0) };
         Some((row.id.clone(), seen))
     });

@@ -104,7 +104,8 @@ fn joined(id: &str, sent: &Stored) -> Option<Vec<Path>> {
     let all = sent.comparable();
     let elements = all.as_object()?.values().filter_map(Json::as_array).flatten().filter_map(Json::as_str);
     let values: Vec<&str> = named.iter().map(|(_, value)| *value).chain(elements).collect();
-    let (mut rest, mut parts) = (id, Vec::new());
+    let mut rest = id;
+    let mut parts = Vec::new();
     while !rest.is_empty() {
         let splits = values.iter().filter_map(|value| Some((*value, after(rest, value)?)));
         let (part, next) = splits.max_by_key(|(value, _)| value.len())?;

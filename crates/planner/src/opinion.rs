@@ -184,7 +184,8 @@ pub fn data_id(values: &Stored) -> NativeId {
 
 /// Whether `inner` lies at or below `outer`. A numeric key also matches an array index.
 pub(crate) fn is_within(inner: &Path, outer: &Path) -> bool {
-    let (inner, outer) = (inner.segments(), outer.segments());
+    let inner = inner.segments();
+    let outer = outer.segments();
     let mut pairs = inner.iter().zip(outer);
     inner.len() >= outer.len()
         && pairs.all(|(left, right)| {

@@ -289,7 +289,9 @@ mod tests {
     }
 
     fn secrets(value: &Json, stored: Option<&Stored>) -> Vec<String> {
-        let (schema, key, identity) = (schema(), key(), [Path::of(["name"])]);
+        let schema = schema();
+        let key = key();
+        let identity = [Path::of(["name"])];
         let not_secret = [Path::of(["template"]), Path::of(["setup", "*", "notes"])];
         let stored = stored.map(|it| (it, &key));
         let secrecy = Secrecy { schema: &schema, identity: &identity, not_secret: &not_secret, stored };
@@ -321,7 +323,9 @@ mod tests {
         assert_eq!(secrets(&json!({ "template": "zero" }), Some(&stored)), ["template"]);
         assert_eq!(secrets(&json!({ "template": "one" }), Some(&stored)), [""; 0]);
 
-        let (schema, key, path) = (schema(), key(), Path::of(["template"]));
+        let schema = schema();
+        let key = key();
+        let path = Path::of(["template"]);
         let not_secret = std::slice::from_ref(&path);
         let new = Secrecy { schema: &schema, identity: &[], not_secret, stored: None };
         let old = Secrecy { stored: Some((&stored, &key)), ..new };

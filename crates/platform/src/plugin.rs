@@ -56,7 +56,8 @@ impl ResourcePlugin for Platform {
             completeness: Completeness::Whole,
             actor: context.actor.clone(),
         };
-        let (key, project) = (self.key.clone(), context.project.clone());
+        let key = self.key.clone();
+        let project = context.project.clone();
         let job_entry = Arc::clone(&entry);
         let job: DomainJob = Box::new(move |tx| {
             let id = new_id(job_entry.definition().id_prefix);
@@ -106,7 +107,9 @@ impl ResourcePlugin for Platform {
             completeness: Completeness::Partial,
             actor: context.actor.clone(),
         };
-        let (key, project, id) = (self.key.clone(), context.project.clone(), request.native_id);
+        let key = self.key.clone();
+        let project = context.project.clone();
+        let id = request.native_id;
         let job_entry = Arc::clone(&entry);
         let job: DomainJob = Box::new(move |tx| {
             let found = tx.get(id.as_str())?.filter(|object| job_entry.owns(object, &project));
@@ -126,8 +129,10 @@ impl ResourcePlugin for Platform {
         let Some(entry) = Self::declarable(&request.resource_type) else {
             return Ok(unknown_type(operation, &request.resource_type));
         };
-        let (project, id) = (context.project.clone(), request.native_id.clone());
-        let (job_entry, key) = (Arc::clone(&entry), self.key.clone());
+        let project = context.project.clone();
+        let id = request.native_id.clone();
+        let job_entry = Arc::clone(&entry);
+        let key = self.key.clone();
         let job: DomainJob = Box::new(move |tx| {
             let found = tx.get(id.as_str())?.filter(|object| job_entry.owns(object, &project));
             // What is gone, or never was in this project, counts as deleted.
@@ -167,7 +172,8 @@ impl ResourcePlugin for Platform {
         context: &CallContext,
         objects: &[(TypeName, NativeId)],
     ) -> Result<Vec<DeleteBlocker>, PluginError> {
-        let (asked, project) = (objects.to_vec(), context.project.clone());
+        let asked = objects.to_vec();
+        let project = context.project.clone();
         let job: DomainJob = Box::new(move |tx| {
             let leaving: BTreeSet<&str> = asked.iter().map(|(_, id)| id.as_str()).collect();
             let mut blockers = Vec::new();

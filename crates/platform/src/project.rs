@@ -241,7 +241,8 @@ fn refuse_inherited(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), Do
         };
         tx.list(&query).map(|page| page.total)
     };
-    let (agents, chats) = (count("agent")?, count("chat")?);
+    let agents = count("agent")?;
+    let chats = count("chat")?;
     if agents + chats == 0 {
         return Ok(());
     }

@@ -51,7 +51,8 @@ impl Platform {
         let mut purged = 0;
         for reported in REPORTED {
             loop {
-                let (key, project) = (self.key.clone(), project.clone());
+                let key = self.key.clone();
+                let project = project.clone();
                 let job: DomainJob =
                     Box::new(move |tx| Ok(json!(purge_before(tx, &key, reported, &project, before)?)));
                 let answer = self.store.domain(None, None, job).await;

@@ -78,7 +78,8 @@ impl Calls<'_> {
             target_config: self.target(),
             secret_paths: Vec::new(),
         };
-        let (until, context) = (self.until(), self.context(token));
+        let until = self.until();
+        let context = self.context(token);
         let first = self.in_time(until, self.plugin.create(&context, request)).await?;
         self.follow(until, &context, first, None).await
     }
@@ -98,7 +99,8 @@ impl Calls<'_> {
             secret_paths: Vec::new(),
             kept_paths: Vec::new(),
         };
-        let (until, context) = (self.until(), self.context(None));
+        let until = self.until();
+        let context = self.context(None);
         let first = self.in_time(until, self.plugin.update(&context, request)).await?;
         self.follow(until, &context, first, Some(native_id)).await
     }
@@ -113,7 +115,8 @@ impl Calls<'_> {
             native_id: native_id.clone(),
             target_config: self.target(),
         };
-        let (until, context) = (self.until(), self.context(None));
+        let until = self.until();
+        let context = self.context(None);
         let first = self.in_time(until, self.plugin.delete(&context, request)).await?;
         self.follow(until, &context, first, Some(native_id)).await
     }
@@ -177,7 +180,8 @@ impl Calls<'_> {
         first: ProgressResult,
         native_id: Option<&NativeId>,
     ) -> Result<Ended, String> {
-        let (mut result, mut progress) = (first, None);
+        let mut result = first;
+        let mut progress = None;
         while matches!(result.operation_status, OperationStatus::InProgress | OperationStatus::Pending) {
             let Some(request_id) = result.request_id.clone().filter(|id| !id.is_empty()) else {
                 progress = Some(Err("it is in progress without a request id".to_owned()));

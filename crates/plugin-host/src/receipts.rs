@@ -78,7 +78,9 @@ mod tests {
             place.set(home.path(), plugin, &key);
             place.open().expect("it opens")
         };
-        let (first, again, other) = (open("a"), open("a"), open("b"));
+        let first = open("a");
+        let again = open("a");
+        let other = open("b");
         assert_eq!((&first.token_scope, first.key.id()), (&again.token_scope, again.key.id()));
         assert!(other.token_scope != first.token_scope && other.key.id() != first.key.id());
         assert_ne!(first.key.id(), key.id());

@@ -68,8 +68,9 @@ impl ResourcePlugin for Wrong {
     }
 
     async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
-        let (kind, id, prior) =
-            (request.resource_type.clone(), request.native_id.clone(), request.prior_properties.clone());
+        let kind = request.resource_type.clone();
+        let id = request.native_id.clone();
+        let prior = request.prior_properties.clone();
         if self.how == How::ListsWhatIsNotThere && id.as_str().ends_with("-shadow") {
             return Ok(ReadResult::present(kind, id, json!({})));
         }

@@ -89,7 +89,8 @@ mod tests {
 
     #[test]
     fn parts_of_one_place_may_share_objects() {
-        let (one, other) = (Scope::new("aws:1"), Scope::new("aws:2"));
+        let one = Scope::new("aws:1");
+        let other = Scope::new("aws:2");
         assert_ne!(one.part("east"), one.part("west"));
         assert!(!one.part("east").is_apart_from(&one.part("west")));
         assert!(one.part("east").is_apart_from(&other.part("east")));

@@ -36,7 +36,8 @@ pub(crate) fn unzip_with(
     }
     let most = size.saturating_mul(MOST_RATIO).clamp(SMALL, MOST_BYTES);
     let too_large = || io::Error::other(format!("its {size} bytes unpack to more than the limit of {most}"));
-    let (mut files, mut left) = (Files::new(), most);
+    let mut files = Files::new();
+    let mut left = most;
     for index in 0..archive.len() {
         let entry = archive.by_index(index).map_err(io::Error::other)?;
         // Some programs on Windows separate the parts of a path with backslashes.
@@ -59,7 +60,9 @@ pub(crate) fn unzip_with(
 
 /// Copies an unpacked package. Links to files are followed, as in Terraform's plugin cache.
 pub(crate) fn copy_directory(source: &Path, destination: &Path) -> io::Result<Files> {
-    let (mut files, mut open, mut entries) = (Files::new(), vec![PathBuf::new()], 0);
+    let mut files = Files::new();
+    let mut open = vec![PathBuf::new()];
+    let mut entries = 0;
     while let Some(within) = open.pop() {
         for entry in fs::read_dir(source.join(&within))? {
             let entry = entry?;

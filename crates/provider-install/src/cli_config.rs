@@ -167,7 +167,9 @@ fn rule(block: &Block) -> Result<Rule, String> {
 fn matches(pattern: &str, address: &Address) -> bool {
     let mut parts = pattern.rsplit('/');
     let fits = |part: Option<&str>, own: &str| part == Some("*") || part == Some(own);
-    let (name, namespace, host) = (parts.next(), parts.next(), parts.next());
+    let name = parts.next();
+    let namespace = parts.next();
+    let host = parts.next();
     let has_host = |it: &Address| {
         fits(host, it.host()) || host.is_none() && [DEFAULT_HOST, HASHICORP_HOST].contains(&it.host())
     };

@@ -13,7 +13,8 @@ pub(crate) fn versions(mirror: &Path, address: &Address) -> Result<Vec<Found>, I
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries.map_err(InstallError::io("read", &directory))?,
     };
-    let (prefix, suffix) = (format!("{}_", address.file_prefix()), format!("_{}.zip", platform()));
+    let prefix = format!("{}_", address.file_prefix());
+    let suffix = format!("_{}.zip", platform());
     let found = |entry: fs::DirEntry| {
         let name = entry.file_name().into_string().ok()?;
         let unpacked = entry.path().join(platform());

@@ -14,7 +14,8 @@ pub(crate) const OF_FILES: &str = "h1:";
 
 /// The SHA-256 of some bytes, in hex.
 pub(crate) fn sha256(mut content: impl Read) -> io::Result<String> {
-    let (mut digest, mut buffer) = (Sha256::new(), vec![0; 1 << 18]);
+    let mut digest = Sha256::new();
+    let mut buffer = vec![0; 1 << 18];
     loop {
         match content.read(&mut buffer) {
             Ok(0) => return Ok(hex(&digest.finalize())),

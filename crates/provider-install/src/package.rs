@@ -163,7 +163,8 @@ impl Found {
             if let Some((lock, hashes)) = &trust.locked
                 && !hashes.iter().any(|it| *it == package.hash || Some(it) == of_archive.as_ref())
             {
-                let (provider, lock) = (self.to_string(), lock.clone());
+                let provider = self.to_string();
+                let lock = lock.clone();
                 return Err(InstallError::NotLocked { provider, found: package.hash, lock });
             }
             package.hashes.extend(of_archive.clone());
@@ -175,7 +176,8 @@ impl Found {
 
     fn copy_program(&self, path: &Path, directory: &Path) -> Result<archive::Files, InstallError> {
         // With its own name, the file has the same checksum as in a mirror.
-        let (own, prefix) = (path.file_name().and_then(|name| name.to_str()), self.address.file_prefix());
+        let own = path.file_name().and_then(|name| name.to_str());
+        let prefix = self.address.file_prefix();
         let name = own.filter(|name| is_program(name, &prefix)).map_or(prefix, str::to_owned);
         archive::copy_file(path, &directory.join(&name), true).map_err(InstallError::io("copy", path))?;
         Ok(vec![name])

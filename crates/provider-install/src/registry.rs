@@ -134,7 +134,8 @@ pub(crate) async fn download(
     let (own, _) = own.ok_or_else(missing)?;
     let listed = format!("{OF_ARCHIVE}{}", release.shasum.to_ascii_lowercase());
     if *own != listed {
-        let (provider, publisher) = (found.to_string(), "its list of checksums");
+        let provider = found.to_string();
+        let publisher = "its list of checksums";
         return Err(InstallError::Checksum { provider, publisher, expected: own.clone(), found: listed });
     }
     let url = web::join(&base, &release.download_url)?;

@@ -43,7 +43,8 @@ impl Patience {
 
     /// Awaits an exchange, unless it stalls. Each arrival of bytes wakes the task, so each wake restarts the clock.
     pub(crate) async fn watch<T>(self, exchange: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        let (mut exchange, mut clock) = (pin!(exchange), pin!(sleep(self.silence)));
+        let mut exchange = pin!(exchange);
+        let mut clock = pin!(sleep(self.silence));
         poll_fn(|context| {
             if let Poll::Ready(result) = exchange.as_mut().poll(context) {
                 return Poll::Ready(result);

@@ -110,7 +110,8 @@ fn mirrored(signature: &Signature) -> Option<Signature> {
 
 /// Whether the primary key vouches for a subkey, and a subkey for signing agrees (RFC 9580, section 5.2.1.8).
 fn is_bound(subkey: &SignedPublicSubKey, key: &SignedPublicKey) -> bool {
-    let (primary, own) = (WithBrainpool(&key.primary_key), WithBrainpool(&subkey.key));
+    let primary = WithBrainpool(&key.primary_key);
+    let own = WithBrainpool(&subkey.key);
     let holds = |binding: &Signature| {
         let is_for_signing =
             binding.typ() == Some(SignatureType::SubkeyBinding) && binding.key_flags().sign();

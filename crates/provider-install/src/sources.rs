@@ -60,7 +60,8 @@ impl Sources {
 
 impl Source {
     async fn versions(&self, web: &Web, address: &Address) -> Result<Vec<Found>, InstallError> {
-        let (mut found, mut refusal) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut refusal = None;
         for address in address.spellings() {
             found.extend(match self {
                 Self::Directory(path) => directory::versions(path, &address)?,

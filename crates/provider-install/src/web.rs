@@ -151,7 +151,8 @@ impl Web {
 
     /// Tells the progress of a download from time to time.
     fn progress<'a>(&'a self, url: &'a Url) -> impl FnMut(usize, Option<usize>) + Send + 'a {
-        let (file, mut told) = (url.path().rsplit('/').next().unwrap_or_default(), Instant::now());
+        let file = url.path().rsplit('/').next().unwrap_or_default();
+        let mut told = Instant::now();
         move |received, total| {
             if told.elapsed() >= self.patience.progress && Some(received) != total {
                 told = Instant::now();

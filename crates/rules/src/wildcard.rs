@@ -186,7 +186,8 @@ mod tests {
         for pattern in words("aé*?") {
             for text in &texts {
                 let expected = by_definition(&pattern, text);
-                let (pattern, text) = (String::from_iter(&pattern), String::from_iter(text));
+                let pattern = String::from_iter(&pattern);
+                let text = String::from_iter(text);
                 assert_eq!(StarAndQuestionMark.matches(&pattern, &text), expected, "`{pattern}` on `{text}`");
             }
         }

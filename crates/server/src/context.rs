@@ -108,7 +108,10 @@ fn given_id(headers: &HeaderMap) -> Option<String> {
 fn trace_of(headers: &HeaderMap) -> Option<(String, String)> {
     let parent = headers.get(TRACEPARENT)?.to_str().ok()?;
     let mut parts = parent.split('-');
-    let (version, trace, span, flags) = (parts.next()?, parts.next()?, parts.next()?, parts.next()?);
+    let version = parts.next()?;
+    let trace = parts.next()?;
+    let span = parts.next()?;
+    let flags = parts.next()?;
     let hex = |text: &str, length: usize| {
         text.len() == length
             && text.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))

@@ -53,7 +53,8 @@ impl Cookie {
     ) -> Response {
         let (value, seconds) = value.map_or(("", 0), |value| (value.expose(), self.seconds));
         let secure = if site.is_https() { "; Secure" } else { "" };
-        let (name, path) = (self.full_name(site), site.prefix());
+        let name = self.full_name(site);
+        let path = site.prefix();
         let text = format!("{name}={value}; Path={path}/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
         if let Ok(mut cookie) = HeaderValue::try_from(text) {
             cookie.set_sensitive(true);

@@ -258,7 +258,8 @@ async fn read(app: &App, spec: &RouteSpec, request: Request) -> Result<Call, Api
         Err(_) if !spec.path.contains('{') => Vec::new(),
         Err(_) => return Err(ApiFailure::new(WireCode::ResourceNotFound, "There is no such resource.")),
     };
-    let (limit, within) = (app.options.body, app.options.body_timeout);
+    let limit = app.options.body;
+    let within = app.options.body_timeout;
     let (body, raw) = match &spec.body {
         _ if spec.admission == Admission::Stranger => {
             (Json::Null, body::read_bytes(sent, limit, within.min(app.options.stranger_timeout)).await?)

@@ -259,7 +259,8 @@ mod tests {
     /// Whether a request of this method is carried on when its client has gone.
     async fn is_carried_on(method: &str, within: Duration) -> bool {
         let done = Arc::new(AtomicBool::new(false));
-        let (doing, request) = (Arc::clone(&done), Request::builder().method(method).body(Body::empty()));
+        let doing = Arc::clone(&done);
+        let request = Request::builder().method(method).body(Body::empty());
         let answer = in_time(within, request.expect("a request"), |_| async move {
             tokio::time::sleep(Duration::from_millis(20)).await;
             doing.store(true, Ordering::SeqCst);

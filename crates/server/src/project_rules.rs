@@ -29,7 +29,8 @@ pub(crate) async fn take(
         return Ok(next.run(request).await);
     }
     let (mut parts, sent) = request.into_parts();
-    let (limit, within) = (app.options.forma_body, app.options.body_timeout);
+    let limit = app.options.forma_body;
+    let within = app.options.body_timeout;
     let mut sent = body::read_json(&parts.headers, sent, limit, within, false).await?;
     let rules = sent.as_object_mut().and_then(|members| members.shift_remove(PROJECT_RULES));
     let rules: BTreeMap<String, String> = serde_json::from_value(rules.unwrap_or_default())

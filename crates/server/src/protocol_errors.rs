@@ -117,7 +117,8 @@ impl<S: AsyncWrite + Unpin> Worded<S> {
             && self.turn.is_silent()
             && let Some(worded) = worded(bytes)
         {
-            (self.instead, self.taken) = (worded, bytes.len());
+            self.instead = worded;
+            self.taken = bytes.len();
         }
         self.taken > 0
     }

@@ -115,7 +115,8 @@ impl Query {
 
     /// The requested page of a list: 50 items by default. A larger limit than 100 is lowered to 100.
     pub(crate) fn slice(&self) -> Result<Slice, ApiFailure> {
-        let (default, max) = (Page::<()>::DEFAULT_LIMIT, Page::<()>::MAX_LIMIT);
+        let default = Page::<()>::DEFAULT_LIMIT;
+        let max = Page::<()>::MAX_LIMIT;
         let limit = self.number("limit")?.unwrap_or(default).min(max);
         if limit == 0 {
             return Err(ApiFailure::validation(format!("`limit` must be between 1 and {max}")));

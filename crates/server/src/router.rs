@@ -69,7 +69,8 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
             handler = handler.layer(from_fn(parallelism::apply));
         }
         let known = (!endpoint.any_query).then_some(known);
-        let (app, pace) = (app.clone(), endpoint.pace);
+        let app = app.clone();
+        let pace = endpoint.pace;
         let admit = from_fn(move |request: Request, next: Next| {
             guard::admit(app.clone(), known.clone(), pace, request, next)
         });

@@ -310,7 +310,8 @@ impl Serving {
             request.extensions_mut().insert(peer);
             asked.store(true, Ordering::Relaxed);
             turn.begin();
-            let (answer, turn) = (router.call(request), turn.clone());
+            let answer = router.call(request);
+            let turn = turn.clone();
             async move { answer.await.map(|response| turn.ending_with(response)) }
         });
         let stream = Worded::new(stream, turn.clone());

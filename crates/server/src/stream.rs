@@ -91,7 +91,8 @@ impl Follower {
 
     /// Queues the next events, or the end.
     async fn read(&mut self) -> Result<(), ControlError> {
-        let (control, principal) = (&self.app.control, &self.principal);
+        let control = &self.app.control;
+        let principal = &self.principal;
         let events = control.operations().events(principal, &self.operation, self.after, BATCH).await?;
         if events.is_empty() && self.may_be_over {
             let record = control.operations().record(principal, &self.operation).await?;
@@ -110,7 +111,8 @@ impl Follower {
 
     /// Queues what was written just before the operation ended, and then the end.
     async fn end(&mut self, record: formwork_core_model::OperationRecord) -> Result<(), ControlError> {
-        let (control, principal) = (&self.app.control, &self.principal);
+        let control = &self.app.control;
+        let principal = &self.principal;
         let late = control.operations().events(principal, &self.operation, self.after, BATCH).await?;
         if !late.is_empty() {
             // They are read by the next round; the operation is over in any case.

@@ -61,7 +61,9 @@ impl Lock {
     pub fn of_lease(id: &StackId) -> Self {
         let target = || {
             let mut parts = id.as_str().strip_prefix(PREFIX)?.splitn(4, '/').skip(1);
-            let (access, project, label) = (parts.next()?, parts.next()?, parts.next()?);
+            let access = parts.next()?;
+            let project = parts.next()?;
+            let label = parts.next()?;
             let access = TargetAccess::ALL.into_iter().find(|it| it.as_str() == access)?;
             Some(Self::Target { project: project.into(), label: label.into(), access })
         };

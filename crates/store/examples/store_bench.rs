@@ -55,7 +55,8 @@ async fn measure(name: &str, store: Arc<dyn Store>, singles: usize) {
         if in_flight.len() == IN_FLIGHT {
             in_flight.join_next().await.unwrap().unwrap();
         }
-        let (store, guard) = (store.clone(), guard.clone());
+        let store = store.clone();
+        let guard = guard.clone();
         in_flight.spawn(async move { store.commit(&guard, unit("grouped", number)).await.unwrap() });
     }
     in_flight.join_all().await;

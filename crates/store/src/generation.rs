@@ -64,7 +64,8 @@ fn size(log: &Path) -> u64 {
 ///
 /// The process must not have the store open: closing a file drops all of the process's locks on it.
 pub(crate) fn check(database: &Path, was_used: bool) -> Result<(), Incomplete> {
-    let (path, marker) = (database.to_owned(), marker_of(database));
+    let path = database.to_owned();
+    let marker = marker_of(database);
     let marked = fs::read_to_string(&marker).ok().and_then(|text| text.trim().parse::<u32>().ok());
     let log = log_of(database);
     let had_log = size(&log) > 0;
@@ -111,7 +112,9 @@ impl Checkpoints {
         if current(connection)? % 2 == 1 {
             raise(connection, 0)?;
         }
-        let (log, marker, due) = (log_of(database), marker_of(database), LOG_BYTES.into());
+        let log = log_of(database);
+        let marker = marker_of(database);
+        let due = LOG_BYTES.into();
         Ok(Self { log, marker, changes: 0, first_attempts: FIRST_ATTEMPTS, due })
     }
 

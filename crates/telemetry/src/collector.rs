@@ -65,7 +65,8 @@ impl Collector {
         let url =
             Url::parse(otlp.endpoint.expose()).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
         let roots = otlp.certificate.as_deref().map(Roots::read_one).transpose()?.unwrap_or_default();
-        let (url, proxies) = (url.ok_or(CollectorError::Endpoint)?, proxies.except_loopback());
+        let url = url.ok_or(CollectorError::Endpoint)?;
+        let proxies = proxies.except_loopback();
         if otlp.is_grpc && !matches!(proxies.url_for(&url), Ok(None)) {
             return Err(CollectorError::Proxy);
         }

@@ -96,7 +96,8 @@ impl Call<'_> {
 impl Drop for Call<'_> {
     fn drop(&mut self) {
         let metrics = &self.plugin.recorder.metrics;
-        let (plugin, call) = (label("plugin", self.plugin.namespace.to_string()), label("call", self.name));
+        let plugin = label("plugin", self.plugin.namespace.to_string());
+        let call = label("call", self.name);
         metrics.calls.get_or_create(&[plugin.clone(), call.clone(), label("outcome", self.outcome)]).inc();
         metrics
             .call_seconds

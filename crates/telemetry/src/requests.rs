@@ -49,7 +49,8 @@ impl OpenRequest for Request {
 
     fn answered(self: Box<Self>, status: u16) {
         let Self { recorder, method, route, began, span } = *self;
-        let (method, route) = (label("method", method), label("route", route));
+        let method = label("method", method);
+        let route = label("route", route);
         let labels = [method.clone(), route.clone(), label("code", status.to_string())];
         recorder.metrics.requests.get_or_create(&labels).inc();
         // Otherwise anyone could create a histogram for every route, with every method.

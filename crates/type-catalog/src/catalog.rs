@@ -316,13 +316,16 @@ fn read(path: &Path) -> Option<String> {
 
 /// The modules below a directory, with their relative paths. Versions are in ascending order. Links are not followed.
 fn modules_in(directory: &Path) -> Vec<(String, PathBuf)> {
-    let (mut found, mut waiting, mut seen) = (Vec::new(), vec![(String::new(), directory.to_owned())], 0);
+    let mut found = Vec::new();
+    let mut waiting = vec![(String::new(), directory.to_owned())];
+    let mut seen = 0;
     while let Some((prefix, directory)) = waiting.pop() {
         for entry in
             fs::read_dir(directory).into_iter().flatten().flatten().take(MAX_ENTRIES.saturating_sub(seen))
         {
             seen += 1;
-            let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let path = entry.path();
             match entry.file_type() {
                 _ if name.starts_with('.') => {}
                 Ok(kind) if kind.is_dir() => waiting.push((format!("{prefix}{name}/"), path)),

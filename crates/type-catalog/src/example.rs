@@ -18,7 +18,8 @@ pub(crate) struct Import<'a> {
 impl<'a> Import<'a> {
     pub(crate) fn of(uri: &'a str) -> Self {
         let mut parts = uri.trim_start_matches('@').rsplit('/');
-        let (name, directory) = (pkl_parser::import_name(uri), parts.nth(1).unwrap_or_default());
+        let name = pkl_parser::import_name(uri);
+        let directory = parts.nth(1).unwrap_or_default();
         let alias = format!("{directory}_{name}").replace(|it: char| !it.is_ascii_alphanumeric(), "_");
         let alias =
             if alias.starts_with(|it: char| it.is_ascii_digit()) { format!("_{alias}") } else { alias };
@@ -90,7 +91,8 @@ pub(crate) fn usage(field: &Field) -> Option<String> {
 
 /// The lines that set some properties of a class.
 fn body(resolver: &Resolver<'_>, class: &Located, depth: usize, is_wanted: fn(&Field) -> bool) -> String {
-    let (margin, mut text) = ("  ".repeat(depth), String::new());
+    let margin = "  ".repeat(depth);
+    let mut text = String::new();
     for field in resolver.fields(class).into_iter().filter(is_wanted).take(MAX_PROPERTIES) {
         let sample = SAMPLES.iter().find(|(uri, name, _)| *uri == class.uri && *name == field.property.name);
         let value =

@@ -64,7 +64,8 @@ impl Module {
     pub(crate) fn parse(source: &str) -> Self {
         let interner = Interner::new();
         let parsed = parse_module(source, &interner);
-        let (ast, root) = (&parsed.ast, &parsed.root);
+        let ast = &parsed.ast;
+        let root = &parsed.root;
         let reader = Reader { source, ast, members: &ast[root.members] };
         let uri = |literal| ast.constant(literal).map(str::to_owned);
         let mut module = Self {
@@ -167,7 +168,8 @@ impl<'a> Reader<'a> {
 
     /// The properties that an annotation sets.
     fn members_of(&self, annotation: &Annotation) -> impl Iterator<Item = (&'a str, ExprId)> + use<'a> {
-        let (ast, source) = (self.ast, self.source);
+        let ast = self.ast;
+        let source = self.source;
         let members = annotation.body.map_or(&[][..], |body| &ast[ast[body].members]);
         members.iter().filter_map(move |member| {
             let ObjectMemberKind::Property(id) = member.kind else { return None };

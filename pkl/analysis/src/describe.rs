@@ -157,7 +157,8 @@ impl Resolver<'_> {
     }
 
     fn documentation(&self, declaration: &Declaration) -> Option<String> {
-        let (module, ast) = (&declaration.module, declaration.module.ast());
+        let module = &declaration.module;
+        let ast = declaration.module.ast();
         let comment = match declaration.what {
             Declared::Import(at) => {
                 return self.documentation(&Declaration::new(
@@ -176,7 +177,8 @@ impl Resolver<'_> {
     }
 
     pub(crate) fn signature(&self, declaration: &Declaration) -> String {
-        let (module, ast) = (&declaration.module, declaration.module.ast());
+        let module = &declaration.module;
+        let ast = declaration.module.ast();
         let name = module.source(declaration.span());
         let source = |span: Span| flat(module.source(span));
         let with_type = |written: Option<_>| {
@@ -207,7 +209,8 @@ impl Resolver<'_> {
 
 /// For `name` in `object.view.name`, the class of `object`. Both properties must be hidden, and in one module.
 fn owner_of_view(property: &Declaration) -> Option<Node> {
-    let (module, ast) = (&property.module, property.module.ast());
+    let module = &property.module;
+    let ast = property.module.ast();
     let view = module.parent(property.node().filter(|_| property.has(ModifierKind::Hidden))?)?;
     let Node::Class(id) = view else { return None };
     let name = module.source(ast[id].name.span);
@@ -280,7 +283,8 @@ fn default_of(declaration: &Declaration) -> Option<String> {
 }
 
 fn annotations_of(declaration: &Declaration) -> Vec<Annotation> {
-    let (module, ast) = (&declaration.module, declaration.module.ast());
+    let module = &declaration.module;
+    let ast = declaration.module.ast();
     let property = |node: Node| {
         let value = default_of(&Declaration::new(module, Declared::Node(node)))?;
         Some((module.word(module.name(node)?.span).to_owned(), value))

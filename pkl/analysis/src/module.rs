@@ -49,7 +49,8 @@ pub(crate) fn without_mark(text: &str) -> Cow<'_, str> {
 impl Module {
     /// Parses a text. Its imports are resolved against the URI.
     pub fn parse(uri: impl Into<String>, text: impl Into<Arc<str>>) -> Rc<Self> {
-        let (text, interner) = (Text::new(text), Interner::new());
+        let text = Text::new(text);
+        let interner = Interner::new();
         let parsed = parse_module(&without_mark(text.as_str()), &interner);
         Rc::new(Self {
             uri: uri.into(),
@@ -128,7 +129,8 @@ impl Module {
 
     fn parents(&self) -> &HashMap<Node, Node> {
         self.parents.get_or_init(|| {
-            let (mut parents, mut open) = (HashMap::new(), vec![Node::Module]);
+            let mut parents = HashMap::new();
+            let mut open = vec![Node::Module];
             while let Some(node) = open.pop() {
                 for child in self.children(node) {
                     parents.insert(child, node);

@@ -91,6 +91,7 @@ fn symbol(module: &Module, node: Node) -> Option<Symbol> {
         _ => return None,
     };
     let line = |span| module.source(span).lines().next().unwrap_or_default().to_owned();
-    let (name, detail) = (line(name_span), detail.map(line));
+    let name = line(name_span);
+    let detail = detail.map(line);
     Some(Symbol { name, detail, kind, span: span.to(name_span), name_span, children: Vec::new() })
 }

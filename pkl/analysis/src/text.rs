@@ -72,7 +72,8 @@ impl Text {
     /// The byte at a position.
     pub fn offset(&self, position: Position) -> u32 {
         let Some(start) = self.starts.get(position.line as usize) else { return self.span().end };
-        let (line, mut units) = (self.line(position.line), 0);
+        let line = self.line(position.line);
+        let mut units = 0;
         let is_past = |(_, letter): &(usize, char)| {
             units += letter.len_utf16();
             units > position.column as usize

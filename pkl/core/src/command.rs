@@ -137,8 +137,8 @@ impl Vm<'_> {
 
     fn command(&mut self, value: Value, depth: usize) -> Result<Command> {
         let template = self.load_module(MODULE)?;
-        let (class, template) =
-            (self.class_of(value)?, self.heap.object(self.module_object(template)?).class);
+        let class = self.class_of(value)?;
+        let template = self.heap.object(self.module_object(template)?).class;
         if !self.is_subclass(class, template) {
             let message = format!("Module `{}` is not a command.", self.class_name(class));
             return Err(invalid(message).with_hint("Begin it with `extends \"pkl:Command\"`."));
@@ -196,9 +196,11 @@ impl Vm<'_> {
 
     /// The nearest doc comment of a property, and its nearest annotation of this module with the kind that it says.
     fn described(&mut self, class: ClassId, name: Symbol) -> Result<(Option<String>, Option<Annotated>)> {
-        let (mut help, mut found) = (None, None);
+        let mut help = None;
+        let mut found = None;
         for declaring in self.class(class).display.clone() {
-            let (module, members) = (self.class(declaring).module, self.class(declaring).members);
+            let module = self.class(declaring).module;
+            let members = self.class(declaring).members;
             let declared = members.named_properties().find(|(other, _)| *other == name);
             let Some(node) = declared.and_then(|(_, member)| member.ast) else { continue };
             let ir = self.module(module).ir;
@@ -219,19 +221,20 @@ impl Vm<'_> {
     }
 
     fn option(&mut self, class: ClassId, symbol: Symbol) -> Result<CommandOption> {
-        let (name, property) = (self.text_of(symbol).to_string(), self.heap.properties_of(class)[&symbol]);
+        let name = self.text_of(symbol).to_string();
+        let property = self.heap.properties_of(class)[&symbol];
         if property.typed.is_none() {
             return Err(invalid(format!("Option `{name}` needs a type annotation.")));
         }
         let (help, annotated) = self.described(class, symbol)?;
-        let (kind, annotation) =
-            (annotated.map_or(OptionKind::Flag, |(kind, _)| kind), annotated.map(|(_, it)| it));
+        let kind = annotated.map_or(OptionKind::Flag, |(kind, _)| kind);
+        let annotation = annotated.map(|(_, it)| it);
         let declared = self.property_referent(class, symbol)?;
         let (null, mut members): (Vec<_>, Vec<_>) =
             declared.members().iter().cloned().partition(|member| self.is_class(member, Known::Null));
         let ty = if members.len() == 1 { members.remove(0) } else { Referent::Union(members) };
-        let (convert, transform) =
-            (self.setting(annotation, "convert")?, self.setting(annotation, "transformAll")?);
+        let convert = self.setting(annotation, "convert")?;
+        let transform = self.setting(annotation, "transformAll")?;
         let is_collection = self.collection_kind(&ty).is_some();
         let fits = match kind {
             OptionKind::Switch => self.is_class(&ty, Known::Boolean),

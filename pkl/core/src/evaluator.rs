@@ -416,7 +416,8 @@ impl Evaluator {
                 sink(line);
             }
         });
-        let (limits, stack_size) = (self.limits.clone(), stack_size(&self.limits));
+        let limits = self.limits.clone();
+        let stack_size = stack_size(&self.limits);
         let mut vm = Vm::new(&self.store, &self.readers, ahead, limits, stack_size, trace);
         crate::host::DEADLINE.set(vm.deadline());
         vm.trace_mode = self.trace_mode;

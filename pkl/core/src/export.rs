@@ -232,7 +232,8 @@ impl Exporter<'_> {
             Value::Pair(id) => {
                 let (first, second) = *vm.heap.pair(id);
                 // Its parts are not converted, only what is in them.
-                let (first, second) = (self.export_converted(vm, first)?, self.export_converted(vm, second)?);
+                let first = self.export_converted(vm, first)?;
+                let second = self.export_converted(vm, second)?;
                 Tree::Pair(Box::new((first, second)))
             }
             Value::List(id) => Tree::List(self.items(vm, |heap| heap.list(id))?),

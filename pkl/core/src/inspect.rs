@@ -136,7 +136,8 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
     /// # Errors
     /// It fails, or it exceeds those bounds.
     pub fn probe(&mut self, definition: &Definition) -> Result<Handle, E> {
-        let (object, slot) = (definition.object, MemberRef::Property(definition.slot));
+        let object = definition.object;
+        let slot = MemberRef::Property(definition.slot);
         self.attempt(|vm| vm.probe(|vm| vm.force(object, slot))).map(Handle)
     }
 

@@ -73,7 +73,8 @@ impl<'s, 'ir, E: From<DetailedError>> Session<'s, 'ir, E> {
     /// # Errors
     /// Why it can't be parsed or evaluated.
     pub fn evaluate(&mut self, expression: &str) -> Result<Handle, E> {
-        let (module, object) = (self.module, self.object);
+        let module = self.module;
+        let object = self.object;
         self.attempt(|vm| vm.evaluate_expression(module, object, expression)).map(Handle)
     }
 

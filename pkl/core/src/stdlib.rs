@@ -54,7 +54,8 @@ mod tests {
 
     #[test]
     fn the_trees_are_those_of_the_sources() {
-        let (read, parsed) = (Interner::starting_with(fixed_names()), Interner::new());
+        let read = Interner::starting_with(fixed_names());
+        let parsed = Interner::new();
         for module in MODULES {
             let tree = tree(&format!("pkl:{}", module.name), module.source).unwrap();
             let fresh = parse_module(module.source, &parsed);

@@ -223,7 +223,8 @@ impl Store {
             members: ast::List::EMPTY,
         };
         let expr = parsed.root;
-        let (outline, syntax) = (Outline::default(), Syntax::new(parsed.ast, root));
+        let outline = Outline::default();
+        let syntax = Syntax::new(parsed.ast, root);
         let ir = self.lower(Source { uri: EXPRESSION_URI.into(), text: text.into(), outline, syntax });
         let id = ir.id;
         if let Some(first) = diagnostics.first() {
@@ -367,7 +368,8 @@ pub(crate) fn too_new(module: &ModuleIr) -> Option<Failure> {
     let numbers = |version: &str| -> Vec<u32> {
         version.split(['.', '-', '+']).take(3).map(|part| part.parse().unwrap_or(0)).collect()
     };
-    let (name, ours) = (&module.name, crate::LANGUAGE_VERSION);
+    let name = &module.name;
+    let ours = crate::LANGUAGE_VERSION;
     (numbers(wanted) > numbers(ours)).then(|| {
         let message = format!(
             "Module `{name}` requires Pkl version {wanted} or higher, but your Pkl version is {ours}."

@@ -195,7 +195,8 @@ impl Engine for Oracle {
 
 /// Runs a command to its end, but not past the deadline: the binary's own limit misses some loops.
 fn finish(command: &mut Command, limit: Duration) -> std::io::Result<Output> {
-    let (mut stdout, mut stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
+    let mut stdout = tempfile::tempfile()?;
+    let mut stderr = tempfile::tempfile()?;
     let mut child = command.stdout(stdout.try_clone()?).stderr(stderr.try_clone()?).spawn()?;
     let deadline = Instant::now() + limit;
     let status = loop {

@@ -19,7 +19,8 @@ pub fn fill_cache(packages: &Path, cache: &Path) -> io::Result<Vec<(String, Stri
     let mut hashes = Vec::new();
     for path in package_paths(packages, "")? {
         let package = Package { packages, path: &path };
-        let (archive, metadata) = (package.archive()?, package.metadata(0)?);
+        let archive = package.archive()?;
+        let metadata = package.metadata(0)?;
         let directory = cache.join("package-2").join(&path);
         fs::create_dir_all(&directory)?;
         fs::write(directory.join(format!("{}.zip", package.name())), archive)?;
@@ -113,7 +114,8 @@ fn names(directory: &Path) -> io::Result<Vec<String>> {
 fn package_paths(directory: &Path, prefix: &str) -> io::Result<Vec<String>> {
     let mut found = Vec::new();
     for name in names(directory)? {
-        let (path, inner) = (directory.join(&name), format!("{prefix}{name}"));
+        let path = directory.join(&name);
+        let inner = format!("{prefix}{name}");
         match name.contains('@') {
             true if path.is_dir() => found.push(inner),
             false => found.extend(package_paths(&path, &format!("{inner}/"))?),
@@ -127,7 +129,8 @@ fn package_paths(directory: &Path, prefix: &str) -> io::Result<Vec<String>> {
 fn files(directory: &Path, prefix: &str) -> io::Result<Vec<String>> {
     let mut found = Vec::new();
     for name in names(directory)? {
-        let (path, inner) = (directory.join(&name), format!("{prefix}{name}"));
+        let path = directory.join(&name);
+        let inner = format!("{prefix}{name}");
         if path.is_dir() {
             found.extend(files(&path, &format!("{inner}/"))?);
         } else {
@@ -143,7 +146,8 @@ mod tests {
 
     #[test]
     fn packages_know_what_their_dependencies_hash_to() {
-        let (from, cache) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let from = tempfile::tempdir().unwrap();
+        let cache = tempfile::tempdir().unwrap();
         for package in ["birds@1.0.0", "fruit@1.0.0"] {
             fs::create_dir_all(from.path().join("a.b").join(package)).unwrap();
             fs::write(from.path().join("a.b").join(package).join("m.pkl"), "x = 1").unwrap();
@@ -152,7 +156,8 @@ mod tests {
         fs::write(from.path().join("a.b/birds@1.0.0.json"), needs).unwrap();
         let hashes = fill_cache(from.path(), cache.path()).unwrap();
         assert_eq!(hashes, fill_cache(from.path(), cache.path()).unwrap());
-        let (birds, fruit) = (&hashes[0], &hashes[1]);
+        let birds = &hashes[0];
+        let fruit = &hashes[1];
         assert_eq!(
             (birds.0.as_str(), fruit.0.as_str()),
             ("package://a.b/birds@1.0.0", "package://a.b/fruit@1.0.0")

@@ -101,7 +101,8 @@ pub fn from_base64(text: &str) -> Result<Vec<u8>, Base64Error> {
         sextets += 1;
         if sextets == 4 {
             out.extend_from_slice(&bits.to_be_bytes()[1..]);
-            (bits, sextets) = (0, 0);
+            bits = 0;
+            sextets = 0;
         }
     }
     match sextets {

@@ -64,7 +64,9 @@ fn oracle() -> Option<Oracle> {
 fn stats(options: &Search) -> ExitCode {
     let Some(oracle) = oracle() else { return ExitCode::FAILURE };
     let seeds: Vec<u64> = (options.first..options.first + options.programs).collect();
-    let (mut parts, mut failed, mut silent) = (0, 0, 0);
+    let mut parts = 0;
+    let mut failed = 0;
+    let mut silent = 0;
     let mut messages: BTreeMap<String, (usize, u64)> = BTreeMap::new();
     for seeds in seeds.chunks(100) {
         let programs: Vec<Program> = seeds.iter().map(|seed| program(&mut Choices::random(*seed))).collect();
@@ -117,7 +119,8 @@ fn find(options: &Search) -> ExitCode {
     let found = search(options, &oracle, &Ours::quiet(), &|finding| {
         println!("// seed {}\n{}\n/*\n{}*/\n", finding.seed, finding.program, finding.difference);
     });
-    let (findings, silent) = (found.findings.len(), found.silent);
+    let findings = found.findings.len();
+    let silent = found.silent;
     eprintln!("{} programs, {findings} findings, {silent} without a verdict", options.programs);
     if findings == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -55,7 +55,8 @@ pub fn search(
     ours: &dyn Subject,
     tell: &(dyn Fn(&Finding) + Sync),
 ) -> Found {
-    let (next, silent) = (AtomicU64::new(search.first), AtomicU64::new(0));
+    let next = AtomicU64::new(search.first);
+    let silent = AtomicU64::new(0);
     let end = search.first + search.programs;
     let found = Mutex::new(BTreeSet::new());
     let seen: Mutex<BTreeSet<Vec<String>>> = Mutex::default();

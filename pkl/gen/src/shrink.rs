@@ -55,7 +55,8 @@ impl<F: FnMut(&[u32]) -> bool> Shrinking<F> {
             parts.sort_by_key(|part| (usize::MAX - part.len(), part.start));
             parts.dedup();
             let Some(part) = parts.get(done) else { return };
-            let (head, tail) = (self.best[..part.start].to_vec(), self.best[part.end..].to_vec());
+            let head = self.best[..part.start].to_vec();
+            let tail = self.best[part.end..].to_vec();
             let helped = (0..=2).any(|zeros| self.attempt([&head[..], &vec![0; zeros], &tail].concat()));
             if !helped {
                 done += 1;

@@ -99,7 +99,8 @@ mod tests {
 
     #[test]
     fn fixed_names_have_the_symbols_of_an_interner_that_met_them_in_order() {
-        let (met, fixed) = (Interner::new(), Interner::starting_with(fixed()));
+        let met = Interner::new();
+        let fixed = Interner::starting_with(fixed());
         for text in TEXTS.iter().chain(&["wing", "feather", "bird"]) {
             assert_eq!(met.intern(text), fixed.intern(text));
             assert_eq!(fixed.get(text), Some(fixed.intern(text)));

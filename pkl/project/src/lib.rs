@@ -58,7 +58,8 @@ pub fn attach(
 ) -> EvaluatorBuilder {
     let package = PackageReader::new(Arc::clone(packages));
     let project = ProjectPackageReader::new(Arc::clone(&dependencies), files);
-    let (https, http) = (WebReader::https(Arc::clone(packages)), WebReader::http(Arc::clone(packages)));
+    let https = WebReader::https(Arc::clone(packages));
+    let http = WebReader::http(Arc::clone(packages));
     builder
         .module_reader(package.clone())
         .resource_reader(package)

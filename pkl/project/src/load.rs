@@ -170,7 +170,8 @@ fn exported<T: DeserializeOwned>(
 }
 
 fn invalid(error: &dyn std::fmt::Display) -> LoadError {
-    let (code, message) = (ErrorCode::InvalidUri, error.to_string());
+    let code = ErrorCode::InvalidUri;
+    let message = error.to_string();
     Error { code, message, hint: None, trace: Vec::new() }.into()
 }
 

@@ -189,7 +189,8 @@ impl Packages {
         if published == artifacts.metadata_checksum {
             return Ok(());
         }
-        let (id, computed) = (artifacts.id.clone(), artifacts.metadata_checksum.clone());
+        let id = artifacts.id.clone();
+        let computed = artifacts.metadata_checksum.clone();
         Err(PublishError::Published { id, computed, published })
     }
 
@@ -293,7 +294,9 @@ impl Packages {
         let bytes: Arc<[u8]> = self.client.get(url, LARGEST_ARCHIVE)?.into();
         let computed = Sha256::of(&bytes);
         if computed != *expected {
-            let (id, url, expected) = (id.clone(), url.clone(), expected.clone());
+            let id = id.clone();
+            let url = url.clone();
+            let expected = expected.clone();
             return Err(PackageError::ArchiveChecksum { id, computed, expected, url });
         }
         let opened = Archive::open(Arc::clone(&bytes)).and_then(|archive| {
@@ -372,7 +375,8 @@ mod tests {
         let id = PackageUri::parse("package://example.com/birds@1.0.0").unwrap().id;
         let contents = Arc::new(MemoryContents::default());
         let package = Arc::new(Package { dependencies: IndexMap::new(), contents, mirrored: false });
-        let (hash, other) = (Sha256::of(b"birds"), Sha256::of(b"fish"));
+        let hash = Sha256::of(b"birds");
+        let other = Sha256::of(b"fish");
         let packages = Packages::new(Arc::new(Offline), None);
         let loaded = |hash: Option<&Sha256>| Loaded { package: Arc::clone(&package), hash: hash.cloned() };
         packages.loaded.lock().unwrap().insert(id.clone(), loaded(Some(&hash)));

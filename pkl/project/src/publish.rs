@@ -251,7 +251,8 @@ fn artifacts(
     }
     .to_json();
     let metadata_checksum = Sha256::of(metadata.as_bytes());
-    let (name, version) = (package.name.clone(), package.version.clone());
+    let name = package.name.clone();
+    let version = package.version.clone();
     Ok(Artifacts { id: id.clone(), name, version, archive, archive_checksum, metadata, metadata_checksum })
 }
 
@@ -281,7 +282,8 @@ mod tests {
             dependencies: [(needs.to_owned(), Declared::Remote(uri(needs)))].into(),
             annotations: Vec::new(),
         };
-        let (id, path) = (uri(needs).id, format!("../{needs}"));
+        let id = uri(needs).id;
+        let path = format!("../{needs}");
         let resolved = [(id.canonical().to_string(), Resolved::Local { id, path })].into();
         Publication { project, root: root.join(name), lockfile: Lockfile { resolved } }
     }

@@ -235,7 +235,8 @@ impl Compiler {
     }
 
     fn behind(&mut self, length: Length, negative: bool, node: &Node) {
-        let (height, place) = (self.register(), self.register());
+        let height = self.register();
+        let place = self.register();
         let start = self.emit(Inst::Fail);
         self.node(node);
         self.emit(Inst::BehindEnd { height, place, negative });

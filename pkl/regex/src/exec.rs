@@ -91,7 +91,8 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
 
     /// Runs from the first instruction until a match or until no choice is left.
     fn run(&mut self, start: usize) -> Result<bool, LimitError> {
-        let (mut pc, mut pos) = (0, start);
+        let mut pc = 0;
+        let mut pos = start;
         loop {
             self.budget.step()?;
             let next = match &self.program.insts[pc] {
@@ -370,7 +371,8 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
     }
 
     fn backreference(&self, group: usize, ignore_case: bool, pos: usize) -> Option<usize> {
-        let (start, end) = (self.registers[group * 2], self.registers[group * 2 + 1]);
+        let start = self.registers[group * 2];
+        let end = self.registers[group * 2 + 1];
         if start == NOTHING || end == NOTHING {
             return None;
         }

@@ -109,7 +109,8 @@ fn script(name: &str) -> Option<ClassUnicode> {
 fn block(name: &str) -> Option<ClassUnicode> {
     let (first, last) = blocks::find(name)?;
     // The surrogates have no characters.
-    let (first, last) = (char::from_u32(first)?, char::from_u32(last)?);
+    let first = char::from_u32(first)?;
+    let last = char::from_u32(last)?;
     Some(set::of_ranges(&[(first, last)]))
 }
 

@@ -71,7 +71,8 @@ fn details(group: &Group, indent: &str) -> String {
         let _ = writeln!(xml, "{indent}        <failure message=\"{message}\">{text}</failure>");
     }
     for error in &group.errors {
-        let (message, full) = (escape(&error.message), escape(&error.full));
+        let message = escape(&error.message);
+        let full = escape(&error.full);
         let _ = writeln!(xml, "{indent}        <error message=\"{message}\">{full}</error>");
     }
     if let (Some(place), true) = (&group.written, group.has_passed()) {

@@ -78,7 +78,8 @@ pub fn summary(all: &[ModuleResults]) -> String {
     if !failed && written > 0 {
         return format!("{written} examples written");
     }
-    let (mut tests, mut asserts) = (Count::default(), Count::default());
+    let mut tests = Count::default();
+    let mut asserts = Count::default();
     for group in all.iter().flat_map(ModuleResults::groups) {
         let is_written = usize::from(group.written.is_some() && group.has_passed());
         tests.add(1, usize::from(!group.has_passed()) | is_written);

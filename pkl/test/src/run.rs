@@ -234,7 +234,8 @@ fn options() -> pcf::Options {
 }
 
 fn unrendered(error: &dyn std::fmt::Display) -> Error {
-    let (code, message) = (pkl_core::ErrorCode::Render, error.to_string());
+    let code = pkl_core::ErrorCode::Render;
+    let message = error.to_string();
     Error { code, message, hint: None, trace: Vec::new() }
 }
 
@@ -330,7 +331,8 @@ fn compared(group: &Examples, known: Option<&Examples>, files: &Expected) -> Gro
         result.failures.push(mismatch(FailureKind::Group, &group.place, &told));
         return result;
     };
-    let (wanted, found) = (known.values.len(), group.values.len());
+    let wanted = known.values.len();
+    let found = group.values.len();
     if wanted != found {
         result.asserts = 1;
         let told = format!("Expected \"{name}\" to contain {wanted} examples, but found {found}");

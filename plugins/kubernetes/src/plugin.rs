@@ -307,7 +307,8 @@ impl ResourcePlugin for KubernetesPlugin {
         let ReadRequest { resource_type, native_id, target_config, redact_sensitive, prior_properties } =
             request;
         let read = async {
-            let (of, prior) = (Type::named(&resource_type)?, prior_properties.as_ref());
+            let of = Type::named(&resource_type)?;
+            let prior = prior_properties.as_ref();
             let secrets = if redact_sensitive { Secrets::Omit } else { Secrets::Show };
             if phase::has_id(&resource_type, &native_id) {
                 let session = self.open(context, &target_config).await?;
@@ -360,7 +361,8 @@ impl ResourcePlugin for KubernetesPlugin {
         request: UpdateRequest,
     ) -> Result<ProgressResult, PluginError> {
         let updated = async {
-            let (of, sent) = (Type::named(&request.resource_type)?, request.desired_properties.expose());
+            let of = Type::named(&request.resource_type)?;
+            let sent = request.desired_properties.expose();
             if let Some(used) = NamespaceUse::of_user(&request.resource_type, &request.native_id) {
                 let session = self.open(context, &request.target_config).await?;
                 return namespaces::update(&session, &used, sent).await;

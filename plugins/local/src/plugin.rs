@@ -96,7 +96,8 @@ impl LocalPlugin {
         act: impl FnOnce(&'static dyn LocalType, &Site) -> Result<T, Fault> + Send + 'static,
     ) -> Result<Result<T, Fault>, PluginError> {
         let turn = Arc::clone(&self.threads).acquire_owned().await;
-        let (now, host) = ((self.clock)(), Arc::clone(&self.host));
+        let now = (self.clock)();
+        let host = Arc::clone(&self.host);
         let found = type_of(type_name);
         let acting = tokio::task::spawn_blocking(move || {
             let root = root_of(target_config.expose(), &host);
@@ -249,7 +250,8 @@ impl ResourcePlugin for LocalPlugin {
 
     async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
         let DeleteRequest { resource_type, native_id, target_config } = request;
-        let (id, changing) = (native_id.clone(), self.changing.clone());
+        let id = native_id.clone();
+        let changing = self.changing.clone();
         let act = move |found: &dyn LocalType, site: &Site| {
             let _alone = alone(&changing, &id);
             site.root.remove_leftovers(id.as_str());

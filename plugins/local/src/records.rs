@@ -242,7 +242,8 @@ mod tests {
 
     #[test]
     fn ids_and_links_lead_nowhere_else() {
-        let (directory, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let directory = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
         let root_of = root(directory.path());
         let shelf = Shelf::new(&root_of, "passwords");
         for id in ["../a", "a/b", "", "A", "a.b", "ä", &"a".repeat(129)] {

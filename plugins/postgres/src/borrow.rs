@@ -24,7 +24,9 @@ pub(crate) async fn involved(session: &Session, models: &[&Json]) -> Result<Vec<
     if session.server.is_superuser {
         return Ok(Vec::new());
     }
-    let (mut owners, mut schemas, mut tables) = (Vec::new(), Vec::new(), Vec::new());
+    let mut owners = Vec::new();
+    let mut schemas = Vec::new();
+    let mut tables = Vec::new();
     for model in models {
         let elements = |list: &str| model.get(list).and_then(Json::as_array).into_iter().flatten();
         let keys = elements("foreignKeys").map(|key| (&key["referencedSchema"], &key["referencedTable"]));

@@ -243,7 +243,8 @@ impl ResourcePlugin for PostgresPlugin {
 
     async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let ReadRequest { resource_type, native_id, target_config, prior_properties, .. } = request;
-        let (name, id) = (resource_type.clone(), native_id.clone());
+        let name = resource_type.clone();
+        let id = native_id.clone();
         let found = self.within(context, &target_config, |call| async move {
             let kind = kind(name.as_str())?;
             let id = Id::parse(&id, kind.parts())?;

@@ -99,7 +99,9 @@ impl Pools {
         let tls = crate::tls::of(&target)?;
         let key = target.key.clone();
         let permits = Arc::new(Semaphore::new(MOST_CONNECTIONS));
-        let (idle, all, watched) = (Mutex::default(), Arc::downgrade(&self.0), AtomicBool::new(false));
+        let idle = Mutex::default();
+        let all = Arc::downgrade(&self.0);
+        let watched = AtomicBool::new(false);
         let pool = Arc::new(Pool { target, tls, writes: RwLock::default(), permits, idle, all, watched });
         pools.insert(key, pool.clone());
         Ok(pool)

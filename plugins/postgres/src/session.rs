@@ -105,7 +105,9 @@ impl Session {
         permit: OwnedSemaphorePermit,
         limits: Limits,
     ) -> Self {
-        let (server, connection, permit) = (connection.server, Some(connection), Some(permit));
+        let server = connection.server;
+        let connection = Some(connection);
+        let permit = Some(permit);
         Self {
             pool,
             database: database.to_owned(),
@@ -334,7 +336,8 @@ impl Drop for Session {
     fn drop(&mut self) {
         let Some(Connection { client, .. }) = self.connection.take() else { return };
         // A statement that still runs would hold its locks until it is over.
-        let (cancel, tls) = (client.cancel_token(), self.pool.tls.clone());
+        let cancel = client.cancel_token();
+        let tls = self.pool.tls.clone();
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move {
                 let _ = tokio::time::timeout(CANCEL, cancel.cancel_query(tls)).await;

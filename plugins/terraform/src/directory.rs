@@ -46,7 +46,8 @@ impl Directory {
 
     /// The place of an earlier directory in this clone, or its own if this is no clone of its project.
     fn counterpart(&self, before: &Self) -> PathBuf {
-        let (path, roots) = (Path::new(&before.path), self.root.as_ref().zip(before.root.as_ref()));
+        let path = Path::new(&before.path);
+        let roots = self.root.as_ref().zip(before.root.as_ref());
         let roots = roots.filter(|_| self.project == before.project);
         // A directory beside the root is as many levels above it in each clone.
         let here = roots.and_then(|(own, old)| {
@@ -59,7 +60,8 @@ impl Directory {
     /// Rejects this directory if a file of these objects is still where the `before` one has it, and the path now leads
     /// elsewhere.
     pub(crate) fn check_since(&self, before: &Self, objects: &BTreeMap<String, Json>) -> Result<(), Failure> {
-        let (old, new) = (self.counterpart(before), Path::new(&self.path));
+        let old = self.counterpart(before);
+        let new = Path::new(&self.path);
         for (address, attributes) in objects {
             for path in PATHS.iter().filter_map(|name| attributes[name].as_str()).filter(|it| !it.is_empty())
             {
@@ -92,7 +94,8 @@ mod tests {
             fs::write(top.path().join(name).join(PROJECT_FILE), json!({ "id": id }).to_string())
                 .expect("written");
         }
-        let (file, at) = (top.path().join("first/f"), |name: &str| Directory::of(&top.path().join(name)));
+        let file = top.path().join("first/f");
+        let at = |name: &str| Directory::of(&top.path().join(name));
         fs::write(&file, "").expect("written");
         let is_refused = |name: &str, path: &str| {
             let objects = [("local_file.f".to_owned(), json!({ "filename": path }))].into();

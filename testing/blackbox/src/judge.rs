@@ -152,7 +152,8 @@ mod tests {
     }
 
     fn created(id: &str, row: &str, token: &str) -> Event {
-        let (type_name, properties) = (GRAND_CHILD.to_owned(), Map::new());
+        let type_name = GRAND_CHILD.to_owned();
+        let properties = Map::new();
         Event::Created { type_name, native_id: id.into(), properties, caller: caller(row, token) }
     }
 

@@ -112,7 +112,8 @@ impl<'w, 's> Play<'w, 's> {
         resources: &[Resource],
         foreign: &BTreeMap<String, String>,
     ) -> Result<Vec<String>, Violation> {
-        let (directory, canary) = (self.world.cloud_directory(), self.world.canary.clone());
+        let directory = self.world.cloud_directory();
+        let canary = self.world.canary.clone();
         let site = Site { stack, directory: &directory, canary: &canary, foreign };
         let (template, parameters) = template(resources, &site);
         let file = format!("s{stack}.json");
@@ -131,7 +132,8 @@ impl<'w, 's> Play<'w, 's> {
         interruption: Interruption,
     ) -> Result<(), Violation> {
         let foreign = self.foreign(resources)?;
-        let (directory, canary) = (self.world.cloud_directory(), self.world.canary.clone());
+        let directory = self.world.cloud_directory();
+        let canary = self.world.canary.clone();
         let site = Site { stack, directory: &directory, canary: &canary, foreign: &foreign };
         let resources = possible(resources, &site);
         let source = self.prepare(stack, &resources, &foreign)?;
@@ -367,7 +369,8 @@ impl<'w, 's> Play<'w, 's> {
         fair: bool,
     ) -> Result<(), Violation> {
         let (ids, _) = objects(formation);
-        let (directory, canary) = (self.world.cloud_directory(), self.world.canary.clone());
+        let directory = self.world.cloud_directory();
+        let canary = self.world.canary.clone();
         let site = Site { stack, directory: &directory, canary: &canary, foreign };
         let (state, lines) = self.world.look()?;
         let unseen = if fair { BTreeSet::new() } else { edited(lines) };
@@ -389,7 +392,8 @@ impl<'w, 's> Play<'w, 's> {
             };
             let expected = resource.expected(&site, &ids, &object.properties);
             if !expected.as_ref().is_some_and(|expected| fits(&object.properties, expected)) {
-                let (is, should) = (json!(object.properties), json!(expected));
+                let is = json!(object.properties);
+                let should = json!(expected);
                 return wrong(format!("(`{id}`) is {is} after a deploy that worked, and should be {should}"));
             }
         }

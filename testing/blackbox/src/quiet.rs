@@ -30,7 +30,8 @@ pub(crate) struct Formation {
 
 /// The resources of a formation that have an object, by label, and those that have none.
 pub(crate) fn objects(formation: &Json) -> (BTreeMap<String, String>, BTreeSet<String>) {
-    let (mut with, mut without) = (BTreeMap::new(), BTreeSet::new());
+    let mut with = BTreeMap::new();
+    let mut without = BTreeSet::new();
     for resource in formation["resources"].as_array().into_iter().flatten() {
         let label = resource["logical_id"].as_str().unwrap_or_default().to_owned();
         if resource["resource_type"] == "target" {
@@ -234,11 +235,13 @@ pub(crate) fn drift(world: &mut World<'_>, formation: &Formation) -> Result<Vec<
     let report = world.json(&["drift", &formation.id])?;
     let killed = world.killed.clone();
     let (state, lines) = world.look()?;
-    let (may_differ, edited) = (may_differ(lines, &killed), edited(lines));
+    let may_differ = may_differ(lines, &killed);
+    let edited = edited(lines);
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();
     for one in report["resources"].as_array().into_iter().flatten() {
-        let (label, id) = (&one["logical_id"], one["physical_resource_id"].as_str().unwrap_or_default());
+        let label = &one["logical_id"];
+        let id = one["physical_resource_id"].as_str().unwrap_or_default();
         seen.insert(id.to_owned());
         if !may_differ.contains(&NativeId::from(id)) && one["resource_type"] != "target" {
             let detail =

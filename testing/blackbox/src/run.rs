@@ -42,7 +42,9 @@ impl fmt::Display for Report {
 
 /// Plays a sequence and judges it.
 pub fn run(stage: &Stage, sequence: &Sequence) -> Report {
-    let (mut trace, mut log, mut agent_log) = (Vec::new(), String::new(), String::new());
+    let mut trace = Vec::new();
+    let mut log = String::new();
+    let mut agent_log = String::new();
     let mut violations = Vec::new();
     match World::new(stage, sequence.seed, sequence.agent) {
         Ok(mut world) => {

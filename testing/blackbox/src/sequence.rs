@@ -199,7 +199,8 @@ impl Author {
         let slots = |sort: Sort| -> Vec<u8> {
             resources.iter().filter(|one| one.sort == sort).map(|one| one.slot).collect()
         };
-        let (roots, children) = (slots(Sort::Resource), slots(Sort::Child));
+        let roots = slots(Sort::Resource);
+        let children = slots(Sort::Child);
         let foreign = stack > 0 && self.dice.chance(30);
         let (sort, within) = match self.dice.below(100) {
             0..25 => (Sort::Resource, Within::Nothing),

@@ -83,7 +83,8 @@ impl Play<'_, '_> {
         let known = self.stacks.get(&stack).cloned().unwrap_or_default();
         let (Some(id), Some(declared)) = (known.formation, known.declared) else { return Ok(true) };
         let foreign = self.foreign(&declared)?;
-        let (directory, canary) = (self.world.cloud_directory(), self.world.canary.clone());
+        let directory = self.world.cloud_directory();
+        let canary = self.world.canary.clone();
         let site = Site { stack, directory: &directory, canary: &canary, foreign: &foreign };
         let resources: Vec<Resource> = possible(&declared, &site);
         let source = self.prepare(stack, &resources, &foreign)?;

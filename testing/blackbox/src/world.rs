@@ -127,7 +127,8 @@ impl<'s> World<'s> {
         self.commands += 1;
         let number = self.commands;
         let file = |end: &str| File::create(self.home.path().join(format!("{number}.{end}")));
-        let (out, err) = (file("out").map_err(Violation::stuck)?, file("err").map_err(Violation::stuck)?);
+        let out = file("out").map_err(Violation::stuck)?;
+        let err = file("err").map_err(Violation::stuck)?;
         let shown = arguments.join(" ");
         let mut command = self.stage.command(self.home.path(), &self.data());
         command.args(arguments).stdin(Stdio::null()).stdout(out).stderr(err);

@@ -100,7 +100,8 @@ pub(crate) fn body(response: &str) -> &str {
 
 /// The contents of each XML element of a name. They may not nest or have attributes.
 pub(crate) fn elements<'x>(xml: &'x str, name: &str) -> impl Iterator<Item = &'x str> + use<'x> {
-    let (opening, closing) = (format!("<{name}>"), format!("</{name}>"));
+    let opening = format!("<{name}>");
+    let closing = format!("</{name}>");
     let inside = |rest: &'x str| Some(rest.split_once(closing.as_str())?.0);
     xml.split(opening.as_str()).skip(1).filter_map(inside).collect::<Vec<_>>().into_iter()
 }

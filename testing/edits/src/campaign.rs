@@ -32,7 +32,8 @@ impl Campaign<'_> {
     /// Plays the sequence of each seed and passes its report to `each`. No sequence starts after that has said to stop.
     pub fn run(&self, seeds: &[u64], each: &(dyn Fn(Report) -> ControlFlow<()> + Sync)) -> Result<(), Error> {
         let program = Program { path: self.formwork, plugins: self.plugins, without_law: self.without_law };
-        let (backend, plugin) = (self.servers.backend(), self.servers.plugin());
+        let backend = self.servers.backend();
+        let plugin = self.servers.plugin();
         if backend == Backend::Aws {
             install_provider(program, "aws")?;
         }

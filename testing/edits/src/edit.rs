@@ -123,7 +123,8 @@ impl Editor {
             Edit::MoveToTarget => self.move_to_target(),
             Edit::MoveToPlace => self.move_to_place(),
             Edit::RelabelTarget => {
-                let (role, number) = (self.used_target(&[Role::Main, Role::Twin, Role::Far])?, self.number());
+                let role = self.used_target(&[Role::Main, Role::Twin, Role::Far])?;
+                let number = self.number();
                 let label = &mut self.world.source.targets.get_mut(&role)?.label;
                 let old = std::mem::replace(label, format!("target-{number}"));
                 Some(format!("relabel the target `{old}` as `{label}`"))
@@ -141,7 +142,8 @@ impl Editor {
                 Some(format!("respell a value of `{}`", resource.label))
             }
             Edit::Rename => {
-                let (at, number) = (self.choose(|name| matches!(name, Name::Loose(_)))?, self.number());
+                let at = self.choose(|name| matches!(name, Name::Loose(_)))?;
+                let number = self.number();
                 let resource = &mut self.world.source.resources[at];
                 resource.name = Name::Loose(number);
                 Some(format!("rename the object of `{}` to {}", resource.label, resource.name))
@@ -197,7 +199,8 @@ impl Editor {
     fn add(&mut self) -> Option<String> {
         let at = self.choose(|_| true)?;
         let Resource { name, target, .. } = self.world.source.resources[at];
-        let (number, stack) = (self.number(), self.any_stack());
+        let number = self.number();
+        let stack = self.any_stack();
         let name = match name {
             Name::Container(container) | Name::Item { container, .. } => Name::Item { container, number },
             Name::Loose(_) => Name::Loose(number),
@@ -207,7 +210,8 @@ impl Editor {
 
     fn add_container(&mut self, items: usize) -> String {
         // The number's parity selects the kind of container.
-        let (numbers, stack) = ([self.number(), self.number()], self.any_stack());
+        let numbers = [self.number(), self.number()];
+        let stack = self.any_stack();
         let container = numbers[self.dice.between(0, 1)];
         let label = self.declare(Name::Container(container), stack, Role::Main);
         for _ in 0..items {
@@ -224,7 +228,8 @@ impl Editor {
     }
 
     fn relabel(&mut self, at: usize) -> String {
-        let (number, wants_alias) = (self.number(), self.dice.one_in(4));
+        let number = self.number();
+        let wants_alias = self.dice.one_in(4);
         let resource = &mut self.world.source.resources[at];
         let old = std::mem::replace(&mut resource.label, format!("label-{number}"));
         // A provider's schema does not say which properties identify an object, and a bucket's create does not overwrite.
@@ -249,7 +254,8 @@ impl Editor {
         if grows {
             self.append_item(container, stack, target);
         }
-        let (container, resources) = (Name::Container(container), &mut self.world.source.resources);
+        let container = Name::Container(container);
+        let resources = &mut self.world.source.resources;
         let slots: Vec<usize> =
             (0..resources.len()).filter(|at| resources[*at].name.container() == Some(container)).collect();
         // An alias ties a label to one object.

@@ -12,7 +12,8 @@ pub(crate) fn render(source: &Source, site: &dyn Site) -> String {
         locals.push((stack.to_owned(), format!(r#"new formae.Stack {{ label = "{stack}" }}"#)));
     }
     for (role, target) in source.targets.iter().filter(|(role, _)| source.uses(**role)) {
-        let (label, config) = (&target.label, site.config(role.place(), target.respelled));
+        let label = &target.label;
+        let config = site.config(role.place(), target.respelled);
         locals.push((
             local_of(*role),
             format!(r#"new formae.Target {{ label = "{label}"; config = {config} }}"#),

@@ -125,7 +125,8 @@ mod tests {
         after: &Listing,
         replaced: &[Address],
     ) -> Vec<String> {
-        let (before, replaced) = (&listing("home:x1", "1", Some(7)), replaced.iter().copied().collect());
+        let before = &listing("home:x1", "1", Some(7));
+        let replaced = replaced.iter().copied().collect();
         faults(expected, &Outcome { exit_code, replaced, before, after })
     }
 
@@ -174,7 +175,8 @@ mod tests {
 
     #[test]
     fn a_refusal_has_its_own_exit_code_and_changes_nothing() {
-        let (expected, same) = (Expected::Refused(Refusal::WrongPlace), listing("home:x1", "1", Some(7)));
+        let expected = Expected::Refused(Refusal::WrongPlace);
+        let same = listing("home:x1", "1", Some(7));
         assert_eq!(judge(&expected, Some(1), &same, &[]), [""; 0]);
         for code in [Some(0), Some(3), Some(10), Some(101), None] {
             assert_eq!(judge(&expected, code, &same, &[]).len(), 1, "{code:?}");

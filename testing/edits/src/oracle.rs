@@ -258,7 +258,9 @@ mod tests {
         let mut world = applied();
         let before = world.live.clone();
         let item = &mut world.source.resources[1];
-        (item.label, item.stack, item.target) = ("new".to_owned(), "green", Role::Twin);
+        item.label = "new".to_owned();
+        item.stack = "green";
+        item.target = Role::Twin;
         assert_eq!(predict(&world, &Command::Plan), Expected::Reports(CHANGES));
         assert_eq!(world.run(&Command::Apply, Context::Normal), Expected::Leaves(before));
         assert_eq!(predict(&world, &Command::Plan), Expected::Reports(0));

@@ -158,7 +158,9 @@ impl<'a> Project<'a> {
         std::thread::spawn(move || {
             BufReader::new(reader).lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
         });
-        let (started, mut lines, mut progress) = (Instant::now(), Vec::new(), 0);
+        let started = Instant::now();
+        let mut lines = Vec::new();
+        let mut progress = 0;
         let mut progress_at_failure = None;
         let must_be_killed = loop {
             match printed.recv_timeout(TIME_LIMIT.saturating_sub(started.elapsed())) {

@@ -70,7 +70,8 @@ impl Cloud {
     /// [`CloudError`] if its files can't be made or read.
     pub fn open(directory: &Path) -> Result<Self, CloudError> {
         let open = |name| OpenOptions::new().read(true).append(true).create(true).open(directory.join(name));
-        let (log, lock) = (open(LOG)?, open(LOCK)?);
+        let log = open(LOG)?;
+        let lock = open(LOCK)?;
         Ok(Self {
             directory: directory.to_owned(),
             log,
@@ -151,7 +152,8 @@ impl Cloud {
             let Some(object) = state.objects.get(native_id) else { return Ok(false) };
             let mut properties = object.properties.clone();
             change(&mut properties);
-            let (type_name, native_id) = (object.type_name.clone(), native_id.clone());
+            let type_name = object.type_name.clone();
+            let native_id = native_id.clone();
             let caller = Caller::default();
             events.push((0, Event::Updated { type_name, native_id, properties, caller }));
             Ok(true)
@@ -165,7 +167,8 @@ impl Cloud {
     pub fn remove(&mut self, native_id: &NativeId) -> Result<bool, CloudError> {
         self.alone(|state, _, events| {
             let Some(object) = state.objects.get(native_id) else { return Ok(false) };
-            let (type_name, native_id) = (object.type_name.clone(), native_id.clone());
+            let type_name = object.type_name.clone();
+            let native_id = native_id.clone();
             events.push((0, Event::Deleted { type_name, native_id, caller: Caller::default() }));
             Ok(true)
         })

@@ -67,7 +67,8 @@ impl FakeCloudProcess {
     /// Creates a plugin for the cloud in one directory, for tests that bring their own types. It ignores the
     /// configuration of targets, reports no scope, and announces no types until [`serving`](Self::serving) is called.
     pub fn at(namespace: &str, directory: impl Into<PathBuf>) -> Self {
-        let (namespace, directory) = (namespace.to_owned(), Some(directory.into()));
+        let namespace = namespace.to_owned();
+        let directory = Some(directory.into());
         Self { namespace, types: Vec::new(), directory, clouds: Arc::default() }
     }
 
@@ -157,10 +158,12 @@ impl FakeCloudProcess {
 
 impl Call<'_> {
     fn note(&mut self) -> Result<(), CloudError> {
-        let (cloud, caller) = (Arc::clone(&self.cloud), &self.caller);
+        let cloud = Arc::clone(&self.cloud);
+        let caller = &self.caller;
         let mut cloud = cloud.lock().unwrap_or_else(PoisonError::into_inner);
         let (number, rule, script) = cloud.alone(|state, script, events| {
-            let (label, type_name) = (caller.label.as_deref(), self.type_name.as_str());
+            let label = caller.label.as_deref();
+            let type_name = self.type_name.as_str();
             let counted = script.rule(self.operation, type_name, label, &state.used);
             let number = state.calls + 1;
             let received = Event::Received {
@@ -174,7 +177,9 @@ impl Call<'_> {
             let rule = counted.filter(|(_, goes_so)| *goes_so).map(|(rule, _)| rule.clone());
             Ok((number, rule.unwrap_or_default(), script.clone()))
         })?;
-        (self.number, self.rule, self.script) = (number, rule, script);
+        self.number = number;
+        self.rule = rule;
+        self.script = script;
         Ok(())
     }
 
@@ -355,7 +360,8 @@ impl ResourcePlugin for FakeCloudProcess {
             return Ok(ListResult::failure(OperationErrorCode::AccessDenied, NO_TOKEN));
         };
         let found = |state: &State, at| {
-            let (seen, after) = (call.seen(at), page_token.as_deref());
+            let seen = call.seen(at);
+            let after = page_token.as_deref();
             (Vec::new(), state.list(resource_type.as_str(), seen, after, page_size, &list_parameters))
         };
         call.answer(found, |answer| answer.error_code).await

@@ -83,7 +83,9 @@ impl State {
             }
             Event::Deleted { native_id, .. } => self.now_is(line.at, native_id, None),
             Event::Accepted { request_id, due, type_name, write, caller } => {
-                let (due, type_name, write) = (*due, type_name.clone(), write.clone());
+                let due = *due;
+                let type_name = type_name.clone();
+                let write = write.clone();
                 let pending = Pending { call: line.call, due, type_name, write, caller: caller.clone() };
                 self.pending.insert(request_id.clone(), pending);
             }
@@ -179,7 +181,8 @@ impl State {
         if let Outcome::Later { millis } | Outcome::Delayed { millis } = outcome {
             let request_id = format!("request-{}", self.lines);
             let answer = ProgressResult::in_progress(operation, &request_id, write.native_id().cloned());
-            let (due, type_name) = (now.plus(*millis), type_name.to_owned());
+            let due = now.plus(*millis);
+            let type_name = type_name.to_owned();
             let accepted =
                 Event::Accepted { request_id, due, type_name, write: write.clone(), caller: caller.clone() };
             return (vec![accepted], answer);
@@ -296,7 +299,8 @@ impl State {
             native_id.clone(),
             kind.shown(&native_id, &properties),
         );
-        let (type_name, caller) = (kind.name.clone(), caller.clone());
+        let type_name = kind.name.clone();
+        let caller = caller.clone();
         events.push(Event::Created { type_name, native_id, properties, caller });
         Ok(result)
     }
@@ -322,7 +326,9 @@ impl State {
         }
         let result =
             ProgressResult::success(Operation::Update, native_id.clone(), kind.shown(native_id, &properties));
-        let (type_name, native_id, caller) = (kind.name.clone(), native_id.clone(), caller.clone());
+        let type_name = kind.name.clone();
+        let native_id = native_id.clone();
+        let caller = caller.clone();
         events.push(Event::Updated { type_name, native_id, properties, caller });
         Ok(result)
     }
@@ -338,7 +344,8 @@ impl State {
             if let Some(child) = self.children(native_id).next() {
                 return Err((Code::InvalidRequest, format!("`{child}` is in `{native_id}`")));
             }
-            let (type_name, caller) = (kind.name.clone(), caller.clone());
+            let type_name = kind.name.clone();
+            let caller = caller.clone();
             events.push(Event::Deleted { type_name, native_id: native_id.clone(), caller });
         }
         Ok(ProgressResult::deleted(native_id.clone()))

@@ -29,7 +29,8 @@ fn name(action: &Action) -> Option<&'static str> {
 
 /// What a plan does for certain, and what it may do besides.
 pub(crate) fn planned(plan: &Plan) -> (Effects, Effects) {
-    let (mut certain, mut possible) = (Effects::new(), Effects::new());
+    let mut certain = Effects::new();
+    let mut possible = Effects::new();
     for step in &plan.steps {
         let Some(name) = name(&step.action) else { continue };
         if step.type_name.as_str() == formwork_core_model::TARGET_TYPE {

@@ -86,7 +86,8 @@ fn applied(world: &mut World<'_>, declaration: &Declaration) -> Result<Arc<Plan>
 /// A plan in short.
 pub(crate) fn told(plan: &Plan) -> String {
     let step = |step: &formwork_core_model::Step| {
-        let (action, after) = (bytes(&step.action), &step.after_steps);
+        let action = bytes(&step.action);
+        let after = &step.after_steps;
         format!(
             "{}: {action} {} wave {} when {:?} after {after:?}",
             step.id, step.label, step.wave, step.when
@@ -101,7 +102,8 @@ pub(crate) fn idle(world: &mut World<'_>, forma: &Arc<Forma>) -> Result<(), Viol
     let began = world.look()?.1.len();
     let planned = world.plan(forma)?;
     if let Some(step) = planned.plan.steps.iter().find(|step| step.action != Action::NoOp) {
-        let (action, after) = (step.action.name(), bytes(&step.patch));
+        let action = step.action.name();
+        let after = bytes(&step.patch);
         let how = format!("it is planned to {action} `{}` ({}): {after}", step.label, bytes(&step.cause));
         return Err(Violation::new(LAW, how));
     }
@@ -340,7 +342,8 @@ fn same<T: PartialEq + Debug>(law: &'static str, left: &T, right: &T) -> Result<
     if left == right {
         return Ok(());
     }
-    let (left, right) = (format!("{left:#?}"), format!("{right:#?}"));
+    let left = format!("{left:#?}");
+    let right = format!("{right:#?}");
     let differing = |one: &str, other: &str| {
         let lines: std::collections::HashSet<&str> = other.lines().collect();
         one.lines().filter(|line| !lines.contains(line)).take(12).collect::<Vec<_>>().join("\n")

@@ -31,7 +31,8 @@ fn moments(lines: &[Line], declaration: &Declaration, deleted: bool) -> BTreeMap
 
 /// Whether one must go before another, by way of others.
 fn reaches(before: &Before, from: Key, to: Key, without: (Key, Key)) -> bool {
-    let (mut waiting, mut seen) = (vec![from], BTreeSet::new());
+    let mut waiting = vec![from];
+    let mut seen = BTreeSet::new();
     while let Some(key) = waiting.pop() {
         for next in before.get(&key).into_iter().flatten() {
             if (key, *next) == without || !seen.insert(*next) {

@@ -236,7 +236,8 @@ impl Writer<'_> {
 
     fn value(&self, it: Value) -> String {
         let Value { number, opaque, once } = it;
-        let (opaque, once) = (if opaque { ".opaque" } else { "" }, if once { ".setOnce" } else { "" });
+        let opaque = if opaque { ".opaque" } else { "" };
+        let once = if once { ".setOnce" } else { "" };
         format!("formae.value(\"{}-{number}\"){opaque}{once}", self.site.canary)
     }
 

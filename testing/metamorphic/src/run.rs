@@ -44,7 +44,8 @@ pub fn shrink(stage: &Stage, broken: &Broken) -> Broken {
             if let Err(broken) = run(stage, &pair)
                 && broken.violation.law == smallest.violation.law
             {
-                (smallest, again) = (*broken, true);
+                smallest = *broken;
+                again = true;
                 break;
             }
         }

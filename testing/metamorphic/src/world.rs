@@ -122,7 +122,8 @@ impl<'s> World<'s> {
         };
         let outside = OutsideTypes { plugins, ..OutsideTypes::default() };
         let options = ControlOptions { limits: Limits::default(), engine: EngineOptions::new("run".into()) };
-        let (store, clock) = (Arc::new(self.store.clone()), self.clock.clone());
+        let store = Arc::new(self.store.clone());
+        let clock = self.clock.clone();
         let key = InstanceKey::from_bytes([7; 32]);
         let control = runtime.block_on(Control::open_with(store, key, clock, options, outside));
         let control = control.map_err(|error| Violation::stuck(told(&error)))?;
@@ -270,7 +271,8 @@ impl<'s> World<'s> {
 
     /// The policies in the record of a stack; `None` if the stack does not exist.
     pub(crate) fn policies(&self, stack: &str) -> Result<Option<formwork_core_model::Json>, Violation> {
-        let (id, reader) = (formwork_forma::stack_id(&self.project, stack), self.store.reader());
+        let id = formwork_forma::stack_id(&self.project, stack);
+        let reader = self.store.reader();
         let record = self.alive()?.runtime.block_on(reader.object(id.as_str())).map_err(Violation::stuck)?;
         Ok(record.map(|record| record.doc["policies"].clone()))
     }

@@ -99,7 +99,8 @@ impl Cluster {
     fn write_credentials(&self) -> Result<(), RigError> {
         let write = |name: &str, text: &str| std::fs::write(self.directory().join(name), text);
         // A separate CA, since rustls rejects a server certificate that is its own CA.
-        let (mut ca, ca_key) = (named("test-ca", &[])?, KeyPair::generate()?);
+        let mut ca = named("test-ca", &[])?;
+        let ca_key = KeyPair::generate()?;
         ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca_pem = ca.self_signed(&ca_key)?.pem();
         write("ca.crt", &ca_pem)?;
@@ -118,7 +119,8 @@ impl Cluster {
         let accounts = KeyPair::generate()?;
         write("accounts.key", &accounts.serialize_pem())?;
         write("accounts.pub", &accounts.public_key_pem())?;
-        let (endpoint, token) = (self.endpoint(), &self.token);
+        let endpoint = self.endpoint();
+        let token = &self.token;
         write("tokens.csv", &format!("{token},admin,admin,system:masters\n"))?;
         let ca = base64::engine::general_purpose::STANDARD.encode(ca_pem);
         let kubeconfig = format!(
@@ -131,7 +133,8 @@ impl Cluster {
     }
 
     fn start_etcd(&mut self, port: u16, peer: u16) -> Result<(), RigError> {
-        let (client, peer) = (format!("http://127.0.0.1:{port}"), format!("http://127.0.0.1:{peer}"));
+        let client = format!("http://127.0.0.1:{port}");
+        let peer = format!("http://127.0.0.1:{peer}");
         let arguments = format!(
             "--name test --data-dir etcd --logger zap --log-level warn \
              --listen-client-urls {client} --advertise-client-urls {client} \
@@ -144,7 +147,8 @@ impl Cluster {
     fn start_api_server(&mut self, etcd: u16) -> Result<(), RigError> {
         // The endpoint reconciler rejects a loopback address. With aggregator routing, a webhook that names a Service is
         // looked up in that Service's endpoints, of which there are none, and is never dialled at its cluster IP.
-        let (port, endpoint) = (self.port, self.endpoint());
+        let port = self.port;
+        let endpoint = self.endpoint();
         let arguments = format!(
             "--etcd-servers http://127.0.0.1:{etcd} --bind-address 127.0.0.1 --advertise-address 127.0.0.1 \
              --external-hostname 127.0.0.1 --secure-port {port} --endpoint-reconciler-type none \

@@ -22,7 +22,8 @@ pub fn forward_to(socket: PathBuf) -> io::Result<u16> {
 fn connect(mut client: TcpStream, socket: &Path) -> io::Result<()> {
     client.set_nodelay(true)?;
     let mut server = UnixStream::connect(socket)?;
-    let (mut to_client, mut from_server) = (client.try_clone()?, server.try_clone()?);
+    let mut to_client = client.try_clone()?;
+    let mut from_server = server.try_clone()?;
     thread::spawn(move || {
         let _ = io::copy(&mut client, &mut server);
         server.shutdown(Shutdown::Both)

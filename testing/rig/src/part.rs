@@ -100,7 +100,8 @@ impl Part {
         if let Ok(prefix) = self.locate() {
             return Ok(prefix);
         }
-        let (prefix, packages) = (self.prefix(), self.packages());
+        let prefix = self.prefix();
+        let packages = self.packages();
         if prefix.exists() {
             std::fs::remove_dir_all(&prefix)?;
         }

@@ -50,7 +50,8 @@ pub fn sweep_bridge(formwork: &Path, sweep: BridgeSweep, report: &dyn Fn(&str)) 
     variables.push(("AWS_ENDPOINT_URL", delay.url()));
     let project = Project::new(formwork, &["aws"], &variables)?;
     let mut most_in_flight = 0;
-    let (mut killed, mut round) = (0, 0);
+    let mut killed = 0;
+    let mut round = 0;
     while killed < kills {
         round += 1;
         if round > kills * 3 {

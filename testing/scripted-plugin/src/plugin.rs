@@ -344,7 +344,8 @@ impl ResourcePlugin for ScriptedPlugin {
         request: UpdateRequest,
     ) -> Result<ProgressResult, PluginError> {
         let properties = request.desired_properties.expose().clone();
-        let (sent, id) = (properties.clone(), request.native_id);
+        let sent = properties.clone();
+        let id = request.native_id;
         let patch = request.patch_document.expose().clone();
         self.write(Operation::Update, context, properties, patch, &request.target_config, |_| {
             self.cloud().objects.insert(id.clone(), sent.clone());

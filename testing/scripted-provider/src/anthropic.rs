@@ -13,7 +13,8 @@ pub(crate) fn check(seen: &Seen) -> Result<(), String> {
     }
     let mut open: Vec<&Value> = Vec::new();
     for message in seen.messages() {
-        let (content, blocks) = (&message["content"], items(&message["content"]));
+        let content = &message["content"];
+        let blocks = items(&message["content"]);
         let is_empty =
             *content == "" || *content == json!([]) || blocks.iter().any(|block| block["text"] == "");
         if is_empty || !matches!(message["role"].as_str(), Some("user" | "assistant")) {

@@ -74,7 +74,8 @@ pub(crate) fn frames(seen: &Seen, reply: &Reply, number: usize) -> Vec<String> {
         deltas.extend(fragments(&arguments(args)).into_iter().map(piece));
     }
     let frame = |choices: Value, usage: Value| {
-        let (id, model) = (format!("chatcmpl-{number}"), &seen.body["model"]);
+        let id = format!("chatcmpl-{number}");
+        let model = &seen.body["model"];
         let chunk = json!({ "id": id, "object": "chat.completion.chunk", "model": model, "choices": choices, "usage": usage });
         format!("data: {chunk}\n\n")
     };

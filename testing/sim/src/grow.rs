@@ -99,8 +99,10 @@ impl Grower {
 
     fn touch(&mut self, declaration: &mut Declaration) {
         let at = self.chance.index(declaration.resources.len());
-        let (what, number) = (self.chance.below(6), self.number());
-        let (secret, forget) = (self.secret(), self.chance.happens(500));
+        let what = self.chance.below(6);
+        let number = self.number();
+        let secret = self.secret();
+        let forget = self.chance.happens(500);
         let Some(resource) = declaration.resources.get_mut(at) else { return };
         let movable = resource.backend.zone_may_change() && resource.policy == DeletionPolicy::Delete;
         match what {

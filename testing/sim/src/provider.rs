@@ -342,7 +342,8 @@ impl Provider {
     /// Deletes an object out of band.
     pub fn lose(&mut self, now: Timestamp, id: &NativeId) -> bool {
         let Some(object) = self.objects.remove(id) else { return false };
-        let (backend, native_id) = (object.backend, id.clone());
+        let backend = object.backend;
+        let native_id = id.clone();
         self.log.push(Effect {
             at: now,
             call: None,

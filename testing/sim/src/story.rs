@@ -155,7 +155,8 @@ impl Story {
     /// People and others who do not wait.
     fn interfere(&mut self, id: &OperationId) {
         if self.chance.happens(120) {
-            let (after, force) = (self.chance.below(400), self.chance.happens(300));
+            let after = self.chance.below(400);
+            let force = self.chance.happens(300);
             self.world.cancel_after(after, id, force);
             if !force && self.chance.happens(200) {
                 self.world.cancel_after(after + self.chance.below(2000), id, true);

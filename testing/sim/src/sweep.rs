@@ -204,7 +204,9 @@ impl Swept {
             _ => Vec::new(),
         };
         for violation in violations {
-            let (scenario, faults, trace) = (scenario.name, faults.to_vec(), trace.clone());
+            let scenario = scenario.name;
+            let faults = faults.to_vec();
+            let trace = trace.clone();
             self.findings.push(Finding { scenario, faults, violation, trace });
         }
     }
@@ -240,7 +242,8 @@ fn run(scenario: &Scenario, faults: &[Fault], protections: Protections, keep_tra
             break;
         }
     }
-    let (commits, writes) = (world.commits, world.writes);
+    let commits = world.commits;
+    let writes = world.writes;
     let mut state = BTreeMap::new();
     if let Some(last) = scenario.last().filter(|_| world.violations.is_empty()) {
         world.turn_weather(Weather::calm());

@@ -18,7 +18,9 @@ pub(crate) fn listing(directory: &Path) -> io::Result<BTreeMap<String, String>> 
         } else if about.is_symlink() {
             format!("a link to {}", fs::read_link(&path)?.display())
         } else {
-            let (mode, inode, changed) = (about.mode(), about.ino(), (about.ctime(), about.ctime_nsec()));
+            let mode = about.mode();
+            let inode = about.ino();
+            let changed = (about.ctime(), about.ctime_nsec());
             format!("{mode:o} {inode} {changed:?} {}", String::from_utf8_lossy(&fs::read(&path)?))
         };
         found.insert(path.display().to_string(), description);

@@ -26,7 +26,8 @@ impl Listener {
     pub(crate) fn forwarding_to(socket: &Path) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let made = Self { port: listener.local_addr()?.port(), shared: Arc::default() };
-        let (shared, socket) = (Arc::clone(&made.shared), socket.to_owned());
+        let shared = Arc::clone(&made.shared);
+        let socket = socket.to_owned();
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 if shared.is_dropped.load(Ordering::SeqCst) {
@@ -69,7 +70,8 @@ impl Shared {
     fn forward(&self, mut client: TcpStream, socket: &Path) -> io::Result<()> {
         client.set_nodelay(true)?;
         let mut server = UnixStream::connect(socket)?;
-        let (mut to_client, mut from_server) = (client.try_clone()?, server.try_clone()?);
+        let mut to_client = client.try_clone()?;
+        let mut from_server = server.try_clone()?;
         self.forwarded.lock().unwrap_or_else(PoisonError::into_inner).push(client.try_clone()?);
         thread::spawn(move || {
             let _ = io::copy(&mut client, &mut server);

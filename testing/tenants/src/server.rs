@@ -54,7 +54,8 @@ impl Server {
             .stdout(Stdio::null())
             .stderr(File::create(&log)?)
             .spawn()?;
-        let (mut server, started) = (Self { child, address: String::new() }, Instant::now());
+        let mut server = Self { child, address: String::new() };
+        let started = Instant::now();
         loop {
             let printed = fs::read_to_string(&log)?;
             if let Some((address, _)) =

@@ -87,7 +87,8 @@ impl Turn<'_> {
         }
 
         if let Some(kind) = kinds::story(self.report.seed) {
-            (self.name, self.caller) = ("story".to_owned(), Caller::DevKey);
+            self.name = "story".to_owned();
+            self.caller = Caller::DevKey;
             self.tell(format!("\n# {}", kind.name));
             (kind.play)(self)?;
         }
@@ -216,7 +217,8 @@ impl Turn<'_> {
         call: &Call,
         prediction: Prediction,
     ) -> Result<Reply, Error> {
-        let (world, body) = (self.world, call.body.as_ref().map(summary).unwrap_or_default());
+        let world = self.world;
+        let body = call.body.as_ref().map(summary).unwrap_or_default();
         self.tell(format!("{}: {} {body}", caller.name(), world.api.line(call)?));
         let reply = world.api.send(world.token(caller), call)?;
         self.tell_outcome(prediction, &reply);
@@ -238,7 +240,8 @@ impl Turn<'_> {
 
     /// Runs the command line as the caller, in the project's directory, and judges it like a request.
     pub(crate) fn run(&mut self, line: &str, prediction: Prediction) -> Result<Reply, Error> {
-        let (world, caller) = (self.world, self.caller);
+        let world = self.world;
+        let caller = self.caller;
         self.count(prediction);
         self.tell(format!("{}: formwork {line}", caller.name()));
         let mut command = world.installation.project.command(line);

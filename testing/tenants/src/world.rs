@@ -59,7 +59,8 @@ impl<'a> World<'a> {
     pub(crate) fn new(installation: &'a Installation<'a>) -> Result<Self, Error> {
         let home = tempfile::tempdir()?;
         let path = home.path().canonicalize()?;
-        let (sites, off_limits) = (path.join("sites"), [path.join("data"), path.join("outside")]);
+        let sites = path.join("sites");
+        let off_limits = [path.join("data"), path.join("outside")];
         let production = Estate::production(&sites);
         production.make_directories()?;
         fs::create_dir(sites.join(BASE))?;

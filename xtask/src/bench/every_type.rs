@@ -32,12 +32,14 @@ pub(super) fn measure(report: &mut String, binary: &str) -> Result<(), TaskError
 }
 
 fn once(binary: &str, home: &Path) -> Result<[Duration; 3], TaskError> {
-    let (first, second) = (home.join("first.json"), home.join("second.json"));
+    let first = home.join("first.json");
+    let second = home.join("second.json");
     for (path, release) in [(&first, "1"), (&second, "2")] {
         std::fs::write(path, template(release).to_string())
             .map_err(|source| TaskError::File { path: path.display().to_string(), source })?;
     }
-    let (first, second) = (first.display().to_string(), second.display().to_string());
+    let first = first.display().to_string();
+    let second = second.display().to_string();
     let quiet = ["--progress", "none"];
     let create = ["create-formation", "--name", "all", "--template-file", &first];
     let (made, created) = run_in(Path::new(binary), &[&create[..], &quiet].concat(), &root(), home)?;

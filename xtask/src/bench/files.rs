@@ -60,7 +60,8 @@ struct Site(tempfile::TempDir);
 impl Site {
     fn new(file: &str, source: &str, count: usize) -> Result<Self, TaskError> {
         let site = Self(tempfile::tempdir().map_err(file_error(&std::env::temp_dir()))?);
-        let (root, path) = (site.0.path().join("root"), site.0.path().join(file));
+        let root = site.0.path().join("root");
+        let path = site.0.path().join(file);
         let source = source.replace("COUNT", &count.to_string()).replace("ROOT", &root.to_string_lossy());
         std::fs::create_dir(&root).and_then(|()| std::fs::write(&path, source)).map_err(file_error(&path))?;
         Ok(site)
@@ -104,11 +105,12 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let count = file_count(&options)?;
     let binary = options.formwork()?;
     let terraform = Terraform::locate()?;
-    let (mut pairs, mut larger) = (WORK.map(|_| Pair::default()), WORK.map(|_| Vec::new()));
+    let mut pairs = WORK.map(|_| Pair::default());
+    let mut larger = WORK.map(|_| Vec::new());
     for run in 1..=RUNS {
         eprintln!("xtask: run {run} of {RUNS}");
-        let (ours, theirs) =
-            (Site::of_formwork(&binary, count)?, Site::new("main.tf", CONFIGURATION, count)?);
+        let ours = Site::of_formwork(&binary, count)?;
+        let theirs = Site::new("main.tf", CONFIGURATION, count)?;
         expect(0, &mut theirs.tofu(&terraform, "init")?)?;
         for (pair, (title, our_line, their_line, exist)) in pairs.iter_mut().zip(WORK) {
             pair.run([ours.formwork(&binary, our_line), theirs.tofu(&terraform, their_line)?])?;
@@ -129,7 +131,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     for ((pair, mut times), (title, ..)) in pairs.into_iter().zip(larger).zip(WORK) {
         times.sort_unstable();
         let ([ours, theirs], large) = (pair.medians(), times[RUNS / 2]);
-        let (ratio, growth) = (theirs.div_duration_f64(ours), large.div_duration_f64(ours));
+        let ratio = theirs.div_duration_f64(ours);
+        let growth = large.div_duration_f64(ours);
         let [ours, theirs, large] = [ours, theirs, large].map(seconds);
         let _ = writeln!(report, "| {title} | {ours} | {theirs} | {ratio:.1} | {large} | {growth:.1} |");
     }

@@ -81,7 +81,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 /// Each apply changes one more file, and the changed files are spread over the stack.
 fn small_changes(report: &mut String, binary: &Path, files: usize, changes: usize) -> Result<(), TaskError> {
     eprintln!("xtask: {changes} changes of one of {files} files");
-    let (project, apart) = (Project::new(binary)?, (files / changes).max(1));
+    let project = Project::new(binary)?;
+    let apart = (files / changes).max(1);
     let apply = |changed: usize| {
         let last = changed * apart;
         project

@@ -49,7 +49,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let project = Project::new(options.bin, "dist")?;
     project.declare(&["core/ConfigMap"], &FORMA.replace("COUNT", &count.to_string()))?;
     let directory = tempfile::tempdir().map_err(|source| file_error(&std::env::temp_dir(), source))?;
-    let (file, kubeconfig) = (directory.path().join("main.tf"), project.cluster.kubeconfig());
+    let file = directory.path().join("main.tf");
+    let kubeconfig = project.cluster.kubeconfig();
     let configuration = CONFIGURATION
         .replace("COUNT", &count.to_string())
         .replace("KUBECONFIG", &kubeconfig.to_string_lossy());

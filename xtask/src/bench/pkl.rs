@@ -251,7 +251,8 @@ pub(crate) fn against(before: &Path, after: &Path) -> Result<(), TaskError> {
         }
     }
     // Each keeps its own syntax trees.
-    let (homes, mut slower) = ([super::home()?, super::home()?], Vec::new());
+    let homes = [super::home()?, super::home()?];
+    let mut slower = Vec::new();
     for (title, place, name, is_uncached) in rows {
         let mut arguments = vec!["pkl", "eval", "-f", "json", &name];
         arguments.extend(is_uncached.then_some("--no-cache"));
@@ -276,8 +277,10 @@ pub(crate) fn against(before: &Path, after: &Path) -> Result<(), TaskError> {
 /// A row of the table.
 pub(super) fn line(report: &mut String, title: &str, mine: &Cost, official: &Cost, bar: &str) {
     let ratio = official.time.as_secs_f64() / mine.time.as_secs_f64();
-    let (time, other) = (millis(mine.time), millis(official.time));
-    let (memory, others) = (megabytes(mine.memory), megabytes(official.memory));
+    let time = millis(mine.time);
+    let other = millis(official.time);
+    let memory = megabytes(mine.memory);
+    let others = megabytes(official.memory);
     let _ = writeln!(report, "| {title} | {time} | {other} | {ratio:.1}× | {memory}, {others} | {bar} |");
 }
 
@@ -347,7 +350,8 @@ pub(super) fn compare(
         return Err(TaskError::Failed { command: format!("formwork {}", mine.join(" ")), stderr });
     }
     let runs = if first < Duration::from_millis(100) { RUNS } else { RUNS_OF_LONG_PROGRAMS };
-    let (mut left, mut right) = (Vec::new(), Vec::new());
+    let mut left = Vec::new();
+    let mut right = Vec::new();
     for _ in 0..runs {
         left.push(run_in(ours, &mine, directory, directory)?.1);
         right.push(run_in(official, &arguments, directory, directory)?.1);

@@ -87,7 +87,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let count = file_count(&options)?;
     let binary = options.formwork()?;
     // Each tool has an account of its own, since the application's names are fixed.
-    let (ours, theirs) = (World::new(&binary)?, World::new(&binary)?);
+    let ours = World::new(&binary)?;
+    let theirs = World::new(&binary)?;
     eprintln!("xtask: creating the web application twice");
     std::thread::scope(|scope| {
         let hcl = scope.spawn(|| theirs.apply_hcl());
@@ -121,7 +122,8 @@ fn files(world: &World, count: usize) -> Result<String, TaskError> {
     expect(0, &mut world.tofu("files", "init")?)?;
     let both =
         |ours, theirs| Ok::<_, TaskError>([world.formwork("files", ours), world.tofu("files", theirs)?]);
-    let (mut applies, mut plans) = (Pair::default(), Pair::default());
+    let mut applies = Pair::default();
+    let mut plans = Pair::default();
     for _ in 0..RUNS {
         applies.run(both("apply --yes", "apply -auto-approve")?)?;
         world.read(&format!("files/pkl/{}.txt", count - 1))?;
@@ -156,7 +158,8 @@ fn unused_provider(with: &World, without: &World) -> Result<String, TaskError> {
 pub(super) fn peak_memory(mut command: Command) -> Result<[u64; 2], TaskError> {
     let failed = |source| TaskError::Run { command: "formwork plan".to_owned(), source };
     let mut child = Process::start_quietly(&mut command).map_err(failed)?;
-    let (pid, mut peaks) = (child.id().to_string(), std::collections::BTreeMap::new());
+    let pid = child.id().to_string();
+    let mut peaks = std::collections::BTreeMap::new();
     while child.is_running().map_err(failed)? {
         let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
         let children: String =

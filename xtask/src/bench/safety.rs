@@ -18,7 +18,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let project = Project::new(&binary)?;
     project.declare(FILES, r#""file \(n)""#)?;
     project.run(&["apply", "main.pkl", "--yes"])?;
-    let (mut plans, mut checks) = (Vec::new(), Vec::new());
+    let mut plans = Vec::new();
+    let mut checks = Vec::new();
     for _ in 0..RUNS {
         // The log would add to the time of the plan, so each has its own run.
         let started = Instant::now();

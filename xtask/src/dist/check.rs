@@ -32,7 +32,8 @@ fn install(source: &str, prefix: &str) -> Result<&'static str, TaskError> {
     }
     let package = absolute(source)?;
     if package.extension().is_some_and(|it| it == "deb") {
-        let (root, log) = (format!("--root={prefix}"), format!("--log={prefix}/dpkg.log"));
+        let root = format!("--root={prefix}");
+        let log = format!("--log={prefix}/dpkg.log");
         output(
             "dpkg",
             &[&root, &log, "--force-not-root", "--force-bad-path", "--install", &package.to_string_lossy()],

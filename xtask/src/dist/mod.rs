@@ -22,7 +22,9 @@ type File = (&'static str, u32, Vec<u8>);
 
 /// Builds the binary unless `--bin` names one, packs it, and prints the paths of the packages.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut binary, mut directory, mut target) = (None, None, None);
+    let mut binary = None;
+    let mut directory = None;
+    let mut target = None;
     for option in arguments.chunks(2) {
         match option {
             ["--bin", path] => binary = Some(absolute(path)?),

@@ -98,7 +98,8 @@ fn notice_files(directory: &Path, all: bool) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        let (name, path) = (entry.file_name().to_string_lossy().to_lowercase(), entry.path());
+        let name = entry.file_name().to_string_lossy().to_lowercase();
+        let path = entry.path();
         let is_notice = all || NOTICES.iter().any(|start| name.starts_with(start));
         if entry.file_type()?.is_dir() {
             if !NOT_BUILT.contains(&name.as_str()) {

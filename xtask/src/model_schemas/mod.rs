@@ -7,7 +7,8 @@ use std::path::PathBuf;
 use std::process::Command;
 
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut bin, mut python) = (None, None);
+    let mut bin = None;
+    let mut python = None;
     for pair in arguments.chunks(2) {
         match *pair {
             ["--bin", directory] => bin = Some(directory),

@@ -47,7 +47,9 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
 
 impl World {
     fn new(formwork: &Path, checkouts: &Path) -> Result<Self, RigError> {
-        let (moto, terraform, started) = (Moto::start()?, Terraform::locate()?, Instant::now());
+        let moto = Moto::start()?;
+        let terraform = Terraform::locate()?;
+        let started = Instant::now();
         let mut variables = moto.variables().to_vec();
         variables.push(("FORMWORK_TERRAFORM", terraform.program().display().to_string()));
         let project = Project::new(formwork, &[], &variables)?;

@@ -28,13 +28,15 @@ const DISPENSABLE: [&str; 7] = [
 
 /// Plays the sequences, which the sets share evenly. Without `--bin` it builds the binary.
 pub(crate) fn run(checkouts: &str, arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut choice, mut sequences) = (Choice::new(checkouts), 8_u64);
+    let mut choice = Choice::new(checkouts);
+    let mut sequences = 8_u64;
     let options = CampaignOptions::parse(arguments, &[], |flag, value| match flag {
         "--sequences" => value.parse().ok().map(|count| sequences = count),
         _ => choice.take(flag, value),
     });
     let options = options.ok_or(TaskError::Usage)?;
-    let (formwork, sets) = (options.formwork()?, choice.sets());
+    let formwork = options.formwork()?;
+    let sets = choice.sets();
     let mut failures = Vec::new();
     for (position, set) in (0..sequences).zip(&sets) {
         let references = choice.references(set).map_err(|error| failed(set, &error))?;

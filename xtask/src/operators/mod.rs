@@ -25,7 +25,8 @@ type Error = formwork_edits::Error;
 /// Runs the life cycle of each set. Without `--bin` it builds the binary.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let [checkouts, flags @ ..] = arguments else { return Err(TaskError::Usage) };
-    let (mut choice, mut bin) = (Choice::new(checkouts), None);
+    let mut choice = Choice::new(checkouts);
+    let mut bin = None;
     for pair in flags.chunks(2) {
         match *pair {
             ["--bin", directory] => bin = Some(directory),

@@ -100,10 +100,8 @@ impl<'a> Choice<'a> {
 
     /// Copies a release to a new folder with its name, in a directory.
     pub(super) fn copy(&self, set: &Set, release: &str, directory: &Path) -> Result<PathBuf, Error> {
-        let (from, to) = (
-            Path::new(self.checkouts).join(set.name).join(release).join(set.folder),
-            directory.join(release),
-        );
+        let from = Path::new(self.checkouts).join(set.name).join(release).join(set.folder);
+        let to = directory.join(release);
         output_of(Command::new("cp").arg("-R").arg(from).arg(&to))?;
         // cert-manager's release process writes this file.
         if let Ok(template) = fs::read_to_string(to.join("Chart.template.yaml")) {

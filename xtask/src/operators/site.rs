@@ -37,7 +37,8 @@ impl Site {
         let mut path = Part::Kubernetes(MINOR).locate()?.join("bin:").into_os_string();
         path.push(Part::Helm(3).locate()?.join("bin:/usr/bin:/bin"));
         let kubelet = Kubelet::start(&cluster, None)?;
-        let (home, initial) = (tempfile::tempdir()?, Objects::new());
+        let home = tempfile::tempdir()?;
+        let initial = Objects::new();
         let mut site = Self { _kubelet: kubelet, cluster, webhook, authority, home, path, initial };
         site.initial = site.objects()?;
         Ok(site)

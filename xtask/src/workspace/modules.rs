@@ -73,7 +73,8 @@ fn cycles(sources: &[Source], parent: &[&str]) -> Vec<String> {
 }
 
 fn reaches(graph: &Graph<'_>, from: &str, to: &str) -> bool {
-    let (mut pending, mut seen) = (vec![from], BTreeSet::new());
+    let mut pending = vec![from];
+    let mut seen = BTreeSet::new();
     while let Some(module) = pending.pop() {
         if seen.insert(module) {
             pending.extend(graph.get(module).into_iter().flatten());

@@ -66,7 +66,8 @@ impl Decision {
         let Approval { subject, proposed_action: Some(proposed), .. } = self.approval.properties()? else {
             return Ok(());
         };
-        let (project, mut tool) = (&self.approval.project, None);
+        let project = &self.approval.project;
+        let mut tool = None;
         if let Some(id) = &proposed.tool_id
             && let Some(record) = runtime.find(project, "tool", id).await?
         {
@@ -113,7 +114,8 @@ impl Decision {
                 "nobody approved it in time.".to_owned()
             }
         };
-        let (tool, id) = (proposed.tool_name.unwrap_or_default(), &self.approval.id);
+        let tool = proposed.tool_name.unwrap_or_default();
+        let id = &self.approval.id;
         Ok(Some(Decided::Tell(format!(
             "The call of `{tool}` that waited for approval {id} did not run: {why}"
         ))))

@@ -67,7 +67,8 @@ pub fn sign(
             matches!(name.as_str(), "host" | "content-type") || name.as_str().starts_with("x-amz-");
         Some((name.as_str(), value.to_str().ok().filter(|_| is_signed)?))
     });
-    let (method, body) = (request.method.as_str(), SignableBody::Bytes(&request.body));
+    let method = request.method.as_str();
+    let body = SignableBody::Bytes(&request.body);
     let signable = SignableRequest::new(method, request.url.as_str(), headers, body);
     let signed = signable.and_then(|signable| aws_sigv4::http_request::sign(signable, &params));
     let (instructions, _) = signed.map_err(|error| cannot(&error))?.into_parts();
@@ -87,7 +88,8 @@ mod tests {
         let keys = AwsKeys::deserialize(&keys).expect("keys");
         let url = Url::parse("https://example.amazonaws.com/?Param2=value2&Param1=value1").expect("a URL");
         let request = Outbound::new(Method::GET, url).header("authorization", "stale").expect("a header");
-        let (now, mut secrets) = (Timestamp(1_440_938_160_000), Redactor::new());
+        let now = Timestamp(1_440_938_160_000);
+        let mut secrets = Redactor::new();
         let signed = sign(request, &keys, "us-east-1", "service", now, &mut secrets).expect("signed");
         assert_eq!(
             signed.headers["authorization"],

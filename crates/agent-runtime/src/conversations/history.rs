@@ -65,7 +65,8 @@ pub(super) async fn read(
 
 /// Lets the generation after an approval start from its session or conversation as that is now.
 pub(crate) async fn catch_up(runtime: &Runtime, follow_up: &mut FollowUp) -> Result<()> {
-    let (attribution, conversation) = (&follow_up.settings.attribution, &follow_up.settings.conversation_id);
+    let attribution = &follow_up.settings.attribution;
+    let conversation = &follow_up.settings.conversation_id;
     let project = &attribution.caller.project;
     for (noun, id) in [("session", &attribution.session_id), ("conversation", conversation)] {
         if let Some(id) = id
@@ -86,8 +87,8 @@ pub(crate) async fn catch_up(runtime: &Runtime, follow_up: &mut FollowUp) -> Res
         None => (conversation.clone(), Speakers::Named),
     };
     let (Some(conversation), Some(agent)) = (conversation, &attribution.agent_id) else { return Ok(()) };
-    let (caller, agent) =
-        (runtime.restore(&attribution.caller).await?, runtime.get(project, "agent", agent).await?);
+    let caller = runtime.restore(&attribution.caller).await?;
+    let agent = runtime.get(project, "agent", agent).await?;
     let turns = turns(runtime, &caller, &agent, &conversation, speakers).await?;
     if !turns.is_empty() {
         follow_up.history = turns;
@@ -114,7 +115,8 @@ async fn turns(
         query.offset = page.total - query.limit;
         page = runtime.reader.objects(&query).await?;
     }
-    let (mut turns, mut names) = (Vec::new(), HashMap::new());
+    let mut turns = Vec::new();
+    let mut names = HashMap::new();
     let mut messages = Vec::new();
     for message in page.items.into_iter().filter_map(Record::of) {
         messages.push((message.system_part::<Said>()?, message));

@@ -211,7 +211,8 @@ async fn reply_by_itself(runtime: &Runtime, caller: Caller, session: Record, del
     if delay == 0 {
         return reply_now(runtime, &caller, &session).await;
     }
-    let (handle, signal) = (runtime.handle(), supersede(runtime, &session.id).0);
+    let handle = runtime.handle();
+    let signal = supersede(runtime, &session.id).0;
     runtime.spawn(async move {
         tokio::select! {
             () = signal.triggered() => return,

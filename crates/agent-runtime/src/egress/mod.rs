@@ -48,7 +48,9 @@ pub struct Outbound {
 impl Outbound {
     /// A request without headers or a body, which may take 30 s and be answered with 4 MiB.
     pub fn new(method: Method, url: Url) -> Self {
-        let (headers, body, timeout) = (HeaderMap::new(), Bytes::new(), Duration::from_secs(30));
+        let headers = HeaderMap::new();
+        let body = Bytes::new();
+        let timeout = Duration::from_secs(30);
         Self {
             method,
             url,
@@ -191,7 +193,8 @@ impl Egress {
                 "The instance key was rotated, so the request was not sent.",
             ));
         }
-        let (timeout, deadline) = (request.timeout, tokio::time::Instant::now() + request.timeout);
+        let timeout = request.timeout;
+        let deadline = tokio::time::Instant::now() + request.timeout;
         let followed = Box::pin(self.follow(request, deadline));
         tokio::time::timeout_at(deadline, followed).await.map_err(|_| timed_out(timeout))?
     }
@@ -213,7 +216,8 @@ impl Egress {
                 request.follows_redirects && matches!(head.status.as_u16(), 301..=303 | 307 | 308);
             let Some(to) = location.filter(|_| is_redirect).and_then(|to| request.url.join(to).ok()) else {
                 let Outbound { timeout, max_body, .. } = request;
-                let (status, headers) = (head.status, head.headers);
+                let status = head.status;
+                let headers = head.headers;
                 return Ok(Arriving { status, headers, body, deadline, timeout, read: 0, max_body });
             };
             request.redirect(head.status, to);

@@ -114,11 +114,14 @@ pub(super) async fn of_callees(
 pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[String]) -> Result<Afterwards> {
     use super::store::Status::{Completed, Failed, InProgress, RequiresAction};
     let mut open: VecDeque<String> = ids.iter().cloned().collect();
-    let (mut undecided, mut refused, mut last) = (Vec::new(), None, None::<Record>);
+    let mut undecided = Vec::new();
+    let mut refused = None;
+    let mut last = None::<Record>;
     let mut failed = None;
     while let Some(approval_id) = open.pop_front() {
         let approval: Approval = runtime.get(project, APPROVAL, &approval_id).await?.properties()?;
-        let (status, follow_up) = (approval.status, approval.follow_up_generation_id.clone());
+        let status = approval.status;
+        let follow_up = approval.follow_up_generation_id.clone();
         match status {
             Status::Pending => undecided.push(approval_id),
             Status::Approved => {}

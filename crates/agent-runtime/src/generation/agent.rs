@@ -239,7 +239,8 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         assert_eq!((canaries(0.0).len(), canaries(100.0).len()), (0, 1000));
-        let (few, more) = (canaries(20.0), canaries(50.0));
+        let few = canaries(20.0);
+        let more = canaries(50.0);
         assert!((150..250).contains(&few.len()), "{}", few.len());
         assert!(few.iter().all(|actor| more.contains(actor)));
     }

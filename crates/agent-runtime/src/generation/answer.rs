@@ -31,7 +31,8 @@ pub(super) fn read_schema(schema: &Json) -> Result<JsonSchema> {
 
 /// The object in an answer, if it follows the schema.
 pub(super) fn object(schema: &Json, text: &str) -> Result<Json> {
-    let (schema, object) = (read_schema(schema)?, json_in(text));
+    let schema = read_schema(schema)?;
+    let object = json_in(text);
     let problem = if object.is_object() {
         crate::schema::faults(&schema, &object)
     } else {

@@ -54,8 +54,11 @@ fn returned(result: Result<Json>) -> Returned {
 impl Run {
     /// Everything that the model can call at some step, and a warning for each tool that it must do without.
     pub(super) async fn offers(&self) -> Result<(Vec<Offer>, Vec<String>)> {
-        let (runtime, project) = (&*self.runtime, self.project());
-        let (gate, mut offers, mut warnings) = (Gate::default(), Vec::new(), Vec::new());
+        let runtime = &*self.runtime;
+        let project = self.project();
+        let gate = Gate::default();
+        let mut offers = Vec::new();
+        let mut warnings = Vec::new();
         let scope = Scope::new(runtime, &self.caller, project, &gate);
         let gone =
             |what: &str, id: &str| format!("The {what} '{id}' was deleted, so the agent ran without it.");
@@ -249,7 +252,8 @@ impl Run {
             ));
         };
         offer.check(&call.args)?;
-        let (tool, action) = (offer.tool.as_deref(), offer.action.as_deref());
+        let tool = offer.tool.as_deref();
+        let action = offer.action.as_deref();
         if let (Some(tool), Some(held)) = (tool, approved) {
             tool.demand_destination(scope.runtime, scope.project, held.destination.as_deref()).await?;
         }
@@ -274,9 +278,10 @@ impl Run {
             (Decision::Execute, None) => {
                 let content = call.args["content"].as_str();
                 let content = content.ok_or_else(|| Error::invalid("The argument `content` is missing"))?;
-                let (caller, memory) =
-                    (scope.caller.bounded(scope.boundary), self.agent.memory_id().unwrap_or_default());
-                let (attribution, agent) = (&self.state.settings.attribution, self.agent.opened.expose());
+                let caller = scope.caller.bounded(scope.boundary);
+                let memory = self.agent.memory_id().unwrap_or_default();
+                let attribution = &self.state.settings.attribution;
+                let agent = self.agent.opened.expose();
                 let written =
                     knowledge::write_memory(&self.runtime, &caller, attribution, agent, &memory, content);
                 Box::pin(written).await.map(Handled::Done)

@@ -140,7 +140,8 @@ struct Reader<'a> {
 impl Reader<'_> {
     /// The images of each message.
     async fn images(&self, messages: &[(Role, Vec<Part>)]) -> Result<Vec<Vec<Image>>> {
-        let (mut all, mut bytes) = (Vec::new(), 0);
+        let mut all = Vec::new();
+        let mut bytes = 0;
         for (index, (_, parts)) in messages.iter().enumerate() {
             let mut images = Vec::new();
             for part in parts {
@@ -189,8 +190,8 @@ impl Reader<'_> {
                 let permit = runtime.authorise(caller, "tools:CallTool", &tool).await?;
                 runtime.write(move |tx| tx.audit(permit)).await?;
                 let call = Invocation { action, input, ..Invocation::default() };
-                let (output, path) =
-                    (tools::call(runtime, caller, &tool, call).await?, output_path.unwrap_or_default());
+                let output = tools::call(runtime, caller, &tool, call).await?;
+                let path = output_path.unwrap_or_default();
                 as_text(select(&output, &path).ok_or_else(|| {
                     Error::invalid(format!(
                         "The result of the tool '{tool_id}' has nothing at the `output_path` `{path}`. A path has only \

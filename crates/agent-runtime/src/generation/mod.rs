@@ -80,7 +80,8 @@ pub struct Started {
 
 impl Started {
     fn of(run: Run) -> Self {
-        let (generation_id, trace_id) = (run.state.generation_id.clone(), run.state.trace_id.clone());
+        let generation_id = run.state.generation_id.clone();
+        let trace_id = run.state.trace_id.clone();
         Self { generation_id, trace_id, run: Box::new(run) }
     }
 
@@ -183,7 +184,8 @@ async fn prepare(
             return Err(Error::new(Code::OutputSchemaStreamingUnsupported, message));
         }
     }
-    let (generation_id, trace_id) = (new_id("gen"), request.trace_id.unwrap_or_else(|| new_id("trace")));
+    let generation_id = new_id("gen");
+    let trace_id = request.trace_id.unwrap_or_else(|| new_id("trace"));
     let attribution = Attribution {
         agent_id: Some(record.id.clone()),
         generation_id: Some(generation_id.clone()),
@@ -311,7 +313,8 @@ pub async fn resume(
     let models = models_of(runtime, &agent, &state.settings).await?;
     usage::admit(runtime, &state.settings.attribution).await?;
     let run = Run { submitted, ..run_of(runtime, caller, agent, models, state)? };
-    let (generation, unfinished) = (generation.clone(), run.unfinished());
+    let generation = generation.clone();
+    let unfinished = run.unfinished();
     let reopened = runtime.write(move |tx| {
         store::reopen(tx, &generation)?;
         unfinished.map_or(Ok(()), |it| it.write(tx))
@@ -347,7 +350,8 @@ pub(crate) async fn follow_up(
     let told = match decided {
         Decided::Tell(text) => Some(text),
         Decided::Run(args) => {
-            let (tool_name, approval) = (held.call.tool_name.clone(), &held.approval_id);
+            let tool_name = held.call.tool_name.clone();
+            let approval = &held.approval_id;
             let note = format!("The call of `{tool_name}` that waited for approval {approval} was approved.");
             steps.push(Step {
                 approved: true,

@@ -120,7 +120,8 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     context::refuse_reserved(&body.tool_context)?;
     caller.add_tool_context(&body.tool_context)?;
     descend(&runtime, &body, &agent, &mut caller).await?;
-    let (wait, stream) = (call.flag("wait")?, body.stream);
+    let wait = call.flag("wait")?;
+    let stream = body.stream;
     let mut request = Request {
         knowledge_config: json!(body.knowledge_config),
         guardrail_context: json!(body.guardrail_context),

@@ -68,8 +68,10 @@ impl Run {
 
     /// Runs to the end or to a pause, and stores that.
     pub(super) async fn finish(mut self) -> Result<Outcome> {
-        let (runtime, project) = (self.runtime.clone(), self.project().clone());
-        let (id, trace_id) = (self.state.generation_id.clone(), self.state.trace_id.clone());
+        let runtime = self.runtime.clone();
+        let project = self.project().clone();
+        let id = self.state.generation_id.clone();
+        let trace_id = self.state.trace_id.clone();
         let cancel = self.cancel.take().unwrap_or_default();
         let stopped = async {
             runtime.stopping.triggered().await;
@@ -138,8 +140,8 @@ impl Run {
 
     /// Searches the knowledge for the last user message, before the first step.
     async fn look_up(&mut self) -> Result<()> {
-        let (config, more) =
-            (&self.agent.properties().knowledge_config, &self.state.settings.knowledge_config);
+        let config = &self.agent.properties().knowledge_config;
+        let more = &self.state.settings.knowledge_config;
         let is_new = self.state.steps.iter().all(|step| step.approved) && self.state.knowledge.is_none();
         let query =
             self.state.input.iter().rev().skip(self.state.told.iter().len()).find_map(
@@ -264,7 +266,8 @@ impl Run {
         if !first.calls.is_empty() {
             return Ok(first);
         }
-        let (about, schema) = (&offer.spec.description, &offer.spec.parameters);
+        let about = &offer.spec.description;
+        let schema = &offer.spec.parameters;
         let mut prompt = Prompt { schema: Some(schema.clone()), ..self.prompt() };
         prompt.messages.push(Message::user(format!(
             "Reply with the arguments for the tool `{name}` and nothing else, as one JSON object. {about}\n\
@@ -341,10 +344,12 @@ impl Run {
 
     /// Stores the steps, the usage, the end, the approvals, the reply and the event in one transaction.
     async fn close(&mut self, outcome: &Result<Outcome>) -> Result<Added> {
-        let (id, routing) = (self.state.generation_id.clone(), self.state.routing.clone());
+        let id = self.state.generation_id.clone();
+        let routing = self.state.routing.clone();
         let mut left =
             Left { warnings: self.warnings.clone(), unfulfilled: self.unfulfilled.take(), ..Left::default() };
-        let (mut filings, mut answer) = (Vec::new(), None);
+        let mut filings = Vec::new();
+        let mut answer = None;
         let closing = match outcome {
             Err(error) => Closing::failed(error),
             Ok(outcome) if outcome.pending.is_empty() => {
@@ -367,9 +372,10 @@ impl Run {
         };
         let reply = thread::Reply::new(&self.state, answer, outcome.is_err());
         let steps = Steps::new(&self.state, std::mem::take(&mut self.unsaved));
-        let (project, actor) = (self.project().clone(), self.caller.actor().clone());
-        let (runtime, waiting) =
-            (self.runtime.clone(), closing.paused.as_ref().and_then(|_| self.unfinished()));
+        let project = self.project().clone();
+        let actor = self.caller.actor().clone();
+        let runtime = self.runtime.clone();
+        let waiting = closing.paused.as_ref().and_then(|_| self.unfinished());
         let closed = self.runtime.write(move |tx| {
             steps.write(tx)?;
             // Its agent may have been deleted by force meanwhile.

@@ -72,7 +72,8 @@ impl Step {
     fn messages(&self) -> impl Iterator<Item = Message> {
         let tool_calls = self.calls.iter().map(|(call, _)| call.clone()).collect();
         let results = self.calls.iter().filter_map(|(call, returned)| {
-            let (tool_call_id, tool_name) = (call.id.clone(), call.tool_name.clone());
+            let tool_call_id = call.id.clone();
+            let tool_name = call.tool_name.clone();
             Some(Message::Tool { tool_call_id, tool_name, content: returned.as_ref()?.told() })
         });
         std::iter::once(Message::Assistant {
@@ -140,7 +141,8 @@ pub(crate) struct FollowUp {
 impl FollowUp {
     /// The approval that it waits for.
     pub(super) fn filing(&self, runtime: &Runtime) -> Filing {
-        let (held, attribution) = (&self.held, &self.settings.attribution);
+        let held = &self.held;
+        let attribution = &self.settings.attribution;
         let subject = Subject::ToolCall {
             agent_id: attribution.agent_id.clone().unwrap_or_default(),
             generation_id: attribution.generation_id.clone(),

@@ -157,7 +157,8 @@ pub(super) struct Steps {
 
 impl Steps {
     pub(super) fn new(state: &State, used: Vec<ModelUse>) -> Self {
-        let (attribution, trace_id) = (state.settings.attribution.clone(), state.trace_id.clone());
+        let attribution = state.settings.attribution.clone();
+        let trace_id = state.trace_id.clone();
         Self { attribution, trace_id, shown: state.shown_steps(), used }
     }
 
@@ -243,7 +244,8 @@ impl Closing {
             members.shift_remove("input");
         }
         let name = format!("agents.generation.{}", as_text(&json!(self.status)));
-        let (project, resource_id) = (&closed.project, closed.id.as_str());
+        let project = &closed.project;
+        let resource_id = closed.id.as_str();
         events::emit(tx, &Event { project, name: &name, resource_type: GENERATION, resource_id, data })
     }
 }
@@ -276,7 +278,8 @@ pub(super) fn not_paused(generation: &Record) -> Error {
 pub(super) async fn keep_alive(runtime: &Runtime, project: &ProjectId, id: &str) {
     loop {
         tokio::time::sleep(HEARTBEAT).await;
-        let (project, id) = (project.clone(), id.to_owned());
+        let project = project.clone();
+        let id = id.to_owned();
         let touched = runtime.write(move |tx| {
             let generation = tx.get(&project, GENERATION, &id)?;
             tx.rewrite(&generation, |_, _| {})

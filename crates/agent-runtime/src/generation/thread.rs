@@ -48,7 +48,8 @@ pub(super) fn expect(
 ) -> Result<()> {
     let Some(session) = tx.find(project, "session", session)? else { return Ok(()) };
     if is_new || session.system_part::<SessionState>()?.generation_id.as_deref() == Some(generation) {
-        let (generation_id, generating_at) = (Some(generation.to_owned()), Some(iso(tx.now()?)));
+        let generation_id = Some(generation.to_owned());
+        let generating_at = Some(iso(tx.now()?));
         let waiting = SessionState { generation_id, generating_at, ..SessionState::default() };
         tx.rewrite(&session, |_, system| merge(system, &waiting))?;
     }
@@ -120,7 +121,8 @@ impl Reply {
                     return Ok(Added::Superseded);
                 }
                 // The answer is not wanted any more, but the calls have had their effects.
-                (self.content, self.said.reasoning) = (Some(String::new()), None);
+                self.content = Some(String::new());
+                self.said.reasoning = None;
             }
             let active = SessionState { last_activity_at: Some(iso(tx.now()?)), ..SessionState::default() };
             tx.rewrite(&session, |_, system| merge(system, &active))?;

@@ -51,7 +51,8 @@ async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         rest_routes().iter().filter(|route| route.type_name == "trace").flat_map(|route| route.actions);
     let listing = actions.find_map(|action| Some((action, action.lists.as_ref()?)));
     let listing = listing.ok_or_else(|| Error::internal("traces have no tree"))?;
-    let (principal, id) = (&caller.principal, call.id(0));
+    let principal = &caller.principal;
+    let id = call.id(0);
     let page = runtime
         .control
         .resources()
@@ -81,7 +82,8 @@ async fn nested(runtime: &Runtime, caller: &Caller, root: Record) -> Result<Json
     let mut nodes = vec![(node(&root)?, 0, 0)];
     let mut next = 0;
     while next < nodes.len() && nodes[next].2 < DEEPEST {
-        let (id, depth) = (nodes[next].0["id"].as_str().unwrap_or_default().to_owned(), nodes[next].2);
+        let id = nodes[next].0["id"].as_str().unwrap_or_default().to_owned();
+        let depth = nodes[next].2;
         let room = MOST_TRACES - nodes.len();
         for child in runtime.list(&root.project, "trace", Some(("parent_trace_id", &id)), room).await? {
             if caller.may("traces:GetTrace", &child) {

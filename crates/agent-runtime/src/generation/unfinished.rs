@@ -34,7 +34,8 @@ impl Unfinished {
 
     /// For a generation that has just paused. One that is replaced already cannot go on, so it adds its calls now.
     pub(super) fn write_paused(self, tx: &mut Tx<'_>, runtime: &Runtime, added: &Added) -> Result<()> {
-        let (project, id) = (self.project.clone(), self.generation_id.clone());
+        let project = self.project.clone();
+        let id = self.generation_id.clone();
         self.write(tx)?;
         if *added == Added::Superseded { hand_over(tx, runtime, &project, &id) } else { Ok(()) }
     }
@@ -90,7 +91,9 @@ pub(crate) async fn add_calls_of_replaced(runtime: &Runtime, project: &ProjectId
     if seen.is_none_or(|it| it.doc["system"].get(UNFINISHED).is_none()) {
         return Ok(());
     }
-    let (handle, project, id) = (runtime.handle(), project.clone(), id.to_owned());
+    let handle = runtime.handle();
+    let project = project.clone();
+    let id = id.to_owned();
     runtime.write(move |tx| hand_over(tx, &handle, &project, &id)).await
 }
 

@@ -247,7 +247,9 @@ pub fn withdraw(tx: &mut Tx<'_>, project: &ProjectId, id: &str, reason: &str) ->
 }
 
 fn announce(tx: &mut Tx<'_>, approval: &Record, what: &str) -> Result<()> {
-    let (name, data) = (format!("approvals.{what}"), json!({ "approval": approval.shown()? }));
-    let (project, resource_id) = (&approval.project, approval.id.as_str());
+    let name = format!("approvals.{what}");
+    let data = json!({ "approval": approval.shown()? });
+    let project = &approval.project;
+    let resource_id = approval.id.as_str();
     events::emit(tx, &Event { project, name: &name, resource_type: APPROVAL, resource_id, data })
 }

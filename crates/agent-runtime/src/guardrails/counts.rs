@@ -50,7 +50,8 @@ impl Tally {
 
 /// Adds calls (1, 0 or -1) at a time, and returns the counts before them.
 pub(super) async fn add(scope: &Scope<'_>, at: Timestamp, calls: i64) -> Result<Counts> {
-    let (project, run) = (scope.project.clone(), scope.caller.lineage.orchestration_run_id.clone());
+    let project = scope.project.clone();
+    let run = scope.caller.lineage.orchestration_run_id.clone();
     let added = scope.runtime.write(move |tx| {
         let counts = change(tx, &project, None, at, calls)?;
         let of_run = run.map(|run| change(tx, &project, Some(run), at, calls)).transpose()?;
@@ -70,7 +71,8 @@ fn change(
     let (tally, original) = Tally::load_in(tx.raw, &id)?.map(|stored| (stored.doc, stored.original)).unzip();
     let mut tally = tally.unwrap_or_default();
     tally.forget_before(at);
-    let (last_hour, last_day) = (tally.minutes.values().sum(), tally.quarters.values().sum());
+    let last_hour = tally.minutes.values().sum();
+    let last_day = tally.quarters.values().sum();
     let before = Counts { last_hour, last_day, of_run: Some(tally.total) };
     if calls == 0 {
         return Ok(before);

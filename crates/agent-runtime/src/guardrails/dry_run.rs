@@ -13,7 +13,8 @@ use std::sync::Arc;
 const EVALUATE: &str = "guardrails:EvaluateGuardrail";
 
 pub(crate) fn routes() -> Vec<Route> {
-    let (path, summary) = ("/guardrails/{guardrail_id}/evaluate", "Show what a guardrail would decide");
+    let path = "/guardrails/{guardrail_id}/evaluate";
+    let summary = "Show what a guardrail would decide";
     let route =
         Route::new(Method::POST, path, "evaluateGuardrail", summary, evaluate).permission(EVALUATE).body(&[
             ("args", "object", "The arguments of the call."),
@@ -34,7 +35,8 @@ struct Body {
 /// The answer shows what the guardrail reads, so the caller must be allowed to get that. Returns the permit for the call
 /// of the context tool.
 async fn demand_sources(runtime: &Runtime, caller: &Caller, record: &Record) -> Result<Option<Permit>> {
-    let (opened, project) = (super::open(runtime, record)?, &record.project);
+    let opened = super::open(runtime, record)?;
+    let project = &record.project;
     if opened.expose().variables().iter().any(|path| path.starts_with("runtime.usage")) {
         drop(runtime.authorise_any(caller, "usage:GetUsage", project, "usage").await?);
     }

@@ -116,7 +116,8 @@ pub(crate) async fn judge(
     }
     let now = scope.runtime.now();
     let counts = counts::add(scope, now, is_counted.into()).await?;
-    let (name, tool_id) = (tool.map(Tool::name).or(action), tool.and_then(|tool| tool.id.as_deref()));
+    let name = tool.map(Tool::name).or(action);
+    let tool_id = tool.and_then(|tool| tool.id.as_deref());
     let question = Question { tool_id, name, action, arguments, counts };
     let strictest = Box::pin(question.strictest(scope, &ids)).await;
     if is_counted && !strictest.as_ref().is_ok_and(|verdict| verdict.decision == Decision::Execute) {
@@ -157,11 +158,14 @@ pub(crate) async fn judge(
                 "guardrailVersion": strictest.policy_version(),
             })
         });
-        let (project, subject) = (scope.project.clone(), tool_id.or(name).unwrap_or_default().to_owned());
+        let project = scope.project.clone();
+        let subject = tool_id.or(name).unwrap_or_default().to_owned();
         let stopped = scope.runtime.write(move |tx| {
             tx.raw.audit(record)?;
             let Some(data) = tripped else { return Ok(()) };
-            let (project, name, resource_id) = (&project, "guardrail.tripwire", &*subject);
+            let project = &project;
+            let name = "guardrail.tripwire";
+            let resource_id = &*subject;
             crate::events::emit(
                 tx,
                 &crate::events::Event { project, name, resource_type: "guardrail", resource_id, data },

@@ -82,11 +82,12 @@ async fn attempt(
     call: Invocation,
     approval_id: Option<&str>,
 ) -> Result<Judged> {
-    let (gate, tool) = (Gate::of_project(runtime, &record.project).await?, Tool::of(runtime, record)?);
+    let gate = Gate::of_project(runtime, &record.project).await?;
+    let tool = Tool::of(runtime, record)?;
     let scope = Scope::new(runtime, caller, &record.project, &gate);
     let scope = Scope { idempotency_key: call.idempotency_key, approved: approval_id.is_none(), ..scope };
-    let (action, arguments) =
-        (tool.action(call.action.as_deref())?, tool.arguments(caller, call.input.clone())?);
+    let action = tool.action(call.action.as_deref())?;
+    let arguments = tool.arguments(caller, call.input.clone())?;
     let verdict = judge(&scope, Some(&tool), action, &arguments, approval_id).await?;
     Ok(match verdict.decision {
         Decision::Execute => Judged::Allowed(tool.execute(&scope, action, arguments).await?),

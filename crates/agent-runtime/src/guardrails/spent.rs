@@ -57,8 +57,11 @@ async fn sum(scope: &Scope<'_>, millis: u64, run: Option<&str>) -> Result<Option
         limit: 1,
         offset: 0,
     };
-    let (now, total) = (scope.runtime.now(), scope.runtime.reader.objects(&query).await?.total);
-    let (mut end, mut tokens, mut cost) = (total, 0_u64, Some(0.0));
+    let now = scope.runtime.now();
+    let total = scope.runtime.reader.objects(&query).await?.total;
+    let mut end = total;
+    let mut tokens = 0_u64;
+    let mut cost = Some(0.0);
     while end > 0 {
         if total - end >= MOST_EVENTS {
             return Ok(None);

@@ -109,7 +109,8 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
                            `reingest-document`.";
             return Err(Error::new(Code::FileParseFailed, message));
         }
-        let (total_pages, skipped_pages) = (Some(pages.count()), pages.skipped());
+        let total_pages = Some(pages.count());
+        let skipped_pages = pages.skipped();
         let state = Ingestion { total_pages, skipped_pages, ..before.clone().ended(None) };
         Ok(ingested::finish(tx.raw, tx.key, document, (pages.joined(), chunking.properties()), &state)?)
     });
@@ -129,7 +130,8 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
         members.shift_remove("content");
     }
     data["chunk_count"] = json!(tx.raw.list(&chunks_of(document))?.total);
-    let (project, resource_id) = (&document.project, document.id.as_str());
+    let project = &document.project;
+    let resource_id = document.id.as_str();
     for name in names {
         emit(tx, &Event { project, name, resource_type: "document", resource_id, data: data.clone() })?;
     }
@@ -145,8 +147,8 @@ fn chunks_of(document: &Record) -> ListQuery {
 pub(crate) async fn status(runtime: &Runtime, document: &Record) -> Result<Json> {
     let Ingestion { status, error, error_message, total_pages, skipped_pages, .. } =
         Ingestion::of(document)?.unwrap_or_default();
-    let (chunks, is_ready) =
-        (runtime.reader.objects(&chunks_of(document)).await?.total, status == Status::Ready);
+    let chunks = runtime.reader.objects(&chunks_of(document)).await?.total;
+    let is_ready = status == Status::Ready;
     let progress = (status != Status::Failed).then_some(if is_ready { 100 } else { 0 });
     Ok(json!({
         "id": document.id, "status": status, "chunk_count": chunks, "total_chunks": is_ready.then_some(chunks),

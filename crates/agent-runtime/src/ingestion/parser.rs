@@ -44,7 +44,9 @@ pub fn extract_text_if_asked() -> Option<ExitCode> {
 
 /// Reads a line with the format and the content type, then the file, and writes the result.
 fn serve() -> io::Result<()> {
-    let (mut input, mut line, mut bytes) = (io::stdin().lock(), String::new(), Vec::new());
+    let mut input = io::stdin().lock();
+    let mut line = String::new();
+    let mut bytes = Vec::new();
     input.read_line(&mut line)?;
     input.read_to_end(&mut bytes)?;
     let (format, content_type): (Format, String) = serde_json::from_str(&line)?;

@@ -28,7 +28,9 @@ const fn shift(x: f32, y: f32) -> Matrix {
 /// The first transformation, and then the second.
 fn times(first: Matrix, second: Matrix) -> Matrix {
     let row = |x: f32, y: f32| (x * second[0] + y * second[2], x * second[1] + y * second[3]);
-    let (across, up, origin) = (row(first[0], first[1]), row(first[2], first[3]), row(first[4], first[5]));
+    let across = row(first[0], first[1]);
+    let up = row(first[2], first[3]);
+    let origin = row(first[4], first[5]);
     [across.0, across.1, up.0, up.1, origin.0 + second[4], origin.1 + second[5]]
 }
 
@@ -110,7 +112,8 @@ fn content(stream: &Stream) -> Result<Vec<u8>> {
 impl<'d> Reader<'d> {
     /// The text of a page; empty if most of its glyphs have no known character.
     fn read_page(&mut self, id: ObjectId) -> Result<String> {
-        let (document, mut all) = (self.document, Vec::new());
+        let document = self.document;
+        let mut all = Vec::new();
         for part in document.get_page_contents(id) {
             let stream = document.get_object(part).and_then(Object::as_stream);
             all.extend(content(stream.map_err(|_| failed("the content of a page is missing"))?)?);
@@ -183,7 +186,8 @@ impl<'d> Reader<'d> {
                 ("Tf", &[size]) => (pen.font, pen.size) = (self.font(resources, name), size),
                 ("T*" | "'" | "\"", numbers) => {
                     if let &[word, letter] = numbers {
-                        (pen.word_spacing, pen.letter_spacing) = (word, letter);
+                        pen.word_spacing = word;
+                        pen.letter_spacing = letter;
                     }
                     pen.next_line(0.0, -pen.leading);
                     self.page.text.push('\n');
@@ -201,7 +205,8 @@ impl<'d> Reader<'d> {
     }
 
     fn font(&mut self, resources: &[&'d Dictionary], name: &[u8]) -> Option<Rc<Font<'d>>> {
-        let (document, font) = (self.document, self.resource(resources, b"Font", name)?.as_dict().ok()?);
+        let document = self.document;
+        let font = self.resource(resources, b"Font", name)?.as_dict().ok()?;
         Some(
             self.fonts
                 .entry(std::ptr::from_ref(font))
@@ -240,9 +245,11 @@ impl<'d> Reader<'d> {
             };
             let ((text, unknown), at) = (font.text(bytes), times(pen.text, pen.transform));
             // How far the pen has jumped along the line and across it, in heights of a line.
-            let (x, y) = (at[4] - self.page.end.0, at[5] - self.page.end.1);
+            let x = at[4] - self.page.end.0;
+            let y = at[5] - self.page.end.1;
             let unit = (at[0] * at[0] + at[1] * at[1]) * pen.size.abs() * font.em;
-            let (along, across) = ((x * at[0] + y * at[1]) / unit, (y * at[0] - x * at[1]) / unit);
+            let along = (x * at[0] + y * at[1]) / unit;
+            let across = (y * at[0] - x * at[1]) / unit;
             let page = &mut self.page;
             if across.abs() > 0.6 && !page.text.ends_with('\n') {
                 page.text.push('\n');

@@ -72,7 +72,8 @@ fn glyph_names(document: &Document, font: &Dictionary) -> BTreeMap<u8, Vec<u8>> 
 
 /// The character of a glyph's name. The library shows its list of names only through a font.
 fn character(document: &Document, name: Vec<u8>) -> Option<String> {
-    let (mut encoding, mut font) = (Dictionary::new(), Dictionary::new());
+    let mut encoding = Dictionary::new();
+    let mut font = Dictionary::new();
     encoding.set("Differences", vec![Object::Integer(1), Object::Name(name)]);
     font.set("Type", Object::Name(b"Font".to_vec()));
     font.set("Encoding", encoding);
@@ -99,7 +100,8 @@ impl<'d> Font<'d> {
                 .collect();
             return Self { encoding, named, code_length: 1, widths, default_width: 0.5, em };
         };
-        let (listed, mut widths) = (array(document, descendant, b"W"), Vec::new());
+        let listed = array(document, descendant, b"W");
+        let mut widths = Vec::new();
         let mut rest = listed.as_slice();
         // No font has more codes, but a file can list the same array again and again.
         while widths.len() <= 0xffff {

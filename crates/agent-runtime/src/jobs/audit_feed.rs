@@ -20,7 +20,8 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease, webhook: Record) -
         Some(cursor) => unsent(runtime, &webhook.project, &cursor).await?,
         None => Vec::new(),
     };
-    let (actor, project) = (audit_feed::subscriber(&webhook), webhook.project);
+    let actor = audit_feed::subscriber(&webhook);
+    let project = webhook.project;
     let subscriber = StoredCaller { actor, project, lineage: Lineage::default() };
     let may_read = !records.is_empty()
         && match runtime.restore(&subscriber).await {
@@ -40,13 +41,16 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease, webhook: Record) -
 
 /// The first entries after a cursor, oldest first. The log can be read only from its newest entry.
 async fn unsent(runtime: &Runtime, project: &ProjectId, cursor: &Cursor) -> Result<Vec<AuditRecord>> {
-    let (mut oldest, mut read, mut first_total) = (VecDeque::new(), 0, None);
+    let mut oldest = VecDeque::new();
+    let mut read = 0;
+    let mut first_total = None;
     // Entries that are written meanwhile move the others back by as many places.
     let mut moved = 0;
     loop {
         let page = runtime.reader.audit_log(Some(project), PAGE, read + moved).await?;
         let grown = page.total.saturating_sub(*first_total.get_or_insert(page.total));
-        let (repeated, is_last) = (grown.saturating_sub(moved), page.items.len() < PAGE);
+        let repeated = grown.saturating_sub(moved);
+        let is_last = page.items.len() < PAGE;
         moved = grown;
         for record in page.items.into_iter().skip(repeated) {
             if cursor.is_reached(&record) {

@@ -114,7 +114,8 @@ pub(super) async fn attempt(
     lease
         .write(runtime, move |tx, delivery| {
             records::seal_credentials(tx.raw, tx.key, &properties.webhook_id)?;
-            let (now, made) = (tx.now()?, delivery.system_part::<Attempts>()?.count);
+            let now = tx.now()?;
+            let made = delivery.system_part::<Attempts>()?.count;
             let succeeded = status_code.is_some_and(|status| (200..300).contains(&status));
             let next = PAUSES
                 .get(made)

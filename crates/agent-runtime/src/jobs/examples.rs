@@ -67,8 +67,8 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 }
 
 pub(super) fn routes() -> Vec<Route> {
-    let (path, summary) =
-        ("/datasets/{dataset_id}/items/from-generation", "Add a generation's input to a dataset");
+    let path = "/datasets/{dataset_id}/items/from-generation";
+    let summary = "Add a generation's input to a dataset";
     let route = Route::new(Method::POST, path, "createDatasetItemFromGeneration", summary, create).body(&[
         ("generation_id*", "string", "The generation."),
         ("expected_output", "string", "The expected answer; by default the generation's."),

@@ -41,7 +41,8 @@ pub(super) struct Lease {
 impl Lease {
     /// Claims a record that is due. `None` if it is not, if it is paused, or if its project has no room for another run.
     pub(super) async fn claim(runtime: &Runtime, id: &str) -> Result<Option<(Self, Record)>> {
-        let (id, claim) = (id.to_owned(), format!("{} {}", runtime.owner, records::new_id("claim")));
+        let id = id.to_owned();
+        let claim = format!("{} {}", runtime.owner, records::new_id("claim"));
         runtime
             .write(move |tx| {
                 let now = tx.now()?;
@@ -60,7 +61,8 @@ impl Lease {
                     queue::put(tx.raw, kind, &id, after(now, CROWDED))?;
                     return Ok(None);
                 }
-                let (due, counts_in) = (after(now, LEASE), counts.then(|| record.project.clone()));
+                let due = after(now, LEASE);
+                let counts_in = counts.then(|| record.project.clone());
                 let entry = Entry {
                     kind,
                     record: id.clone(),
@@ -107,7 +109,8 @@ impl Lease {
         let mut deadline = tokio::time::Instant::now() + LEASE;
         loop {
             tokio::time::sleep(RENEWAL).await;
-            let (asked, lease) = (tokio::time::Instant::now(), self.clone());
+            let asked = tokio::time::Instant::now();
+            let lease = self.clone();
             let renewal = runtime.write(move |tx| {
                 let entry = Entry { due: after(tx.now()?, LEASE), ..lease.entry(tx)? };
                 Ok(queue::write(tx.raw, &entry)?)

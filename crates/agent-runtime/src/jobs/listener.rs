@@ -25,7 +25,8 @@ impl Listener {
     /// The status to answer with, and what to report.
     fn receive(&self, headers: &HeaderMap, body: &[u8]) -> (StatusCode, Option<Json>) {
         let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-        let (event, now) = (header("x-soat-event").unwrap_or("unknown"), SystemClock.now());
+        let event = header("x-soat-event").unwrap_or("unknown");
+        let now = SystemClock.now();
         let is_signed = self.secret.as_ref().map(|secret| match header(signature::TIMED) {
             Some(given) => signature::is_timed(secret, given, now.0 / 1000, body),
             None => header(signature::PLAIN).is_some_and(|given| signature::is_plain(secret, given, body)),

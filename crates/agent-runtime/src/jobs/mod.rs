@@ -53,7 +53,9 @@ pub(crate) fn routes() -> Vec<Route> {
 
 /// An event about a record.
 fn emit_about(tx: &mut Tx<'_>, record: &Record, name: &str, data: Json) -> Result<()> {
-    let (project, resource_type, resource_id) = (&record.project, &*record.type_name, &*record.id);
+    let project = &record.project;
+    let resource_type = &*record.type_name;
+    let resource_id = &*record.id;
     emit(tx, &Event { project, name, resource_type, resource_id, data })
 }
 

@@ -91,7 +91,8 @@ fn is_paused_by_upgrade(object: &StoredObject) -> bool {
 async fn all_paused(runtime: &Runtime) -> Result<Vec<(Record, &'static RestRoute)>> {
     let mut paused = Vec::new();
     for route in work::pausable().collect::<Vec<_>>() {
-        let (type_name, projects) = (route.type_name.to_owned(), Vec::new());
+        let type_name = route.type_name.to_owned();
+        let projects = Vec::new();
         let mut query = ListQuery { type_name, projects, linked: None, limit: PAGE, offset: 0 };
         loop {
             let page = runtime.reader.objects(&query).await?.items;

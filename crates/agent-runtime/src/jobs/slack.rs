@@ -9,7 +9,8 @@ const MOST_CHARS: usize = 2000;
 /// anything. `site` is the server's public URL.
 pub(super) fn message(payload: &Json, is_about_stacks: bool, site: Option<&str>) -> Json {
     let field = |name: &str| payload[name].as_str().unwrap_or_default();
-    let (kind, id) = (field("resource_type"), field("resource_id"));
+    let kind = field("resource_type");
+    let id = field("resource_id");
     let mut text = match payload["data"]["summary"].as_str().filter(|_| is_about_stacks) {
         Some(summary) => format!("{summary} [{id}]"),
         None => format!("{}: {kind} {id}", field("event")),

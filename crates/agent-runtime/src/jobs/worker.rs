@@ -30,7 +30,8 @@ pub(crate) async fn serve(runtime: &Runtime) {
     let lanes = Kind::ALL.map(|kind| (kind, Arc::new(Semaphore::new(AT_ONCE))));
     let mut was_failing = false;
     while !runtime.stopping.is_triggered() {
-        let (mut pause, mut failure) = (POLL, None);
+        let mut pause = POLL;
+        let mut failure = None;
         for (kind, places) in &lanes {
             match take_due(runtime, *kind, places).await {
                 Ok(next) => pause = pause.min(next),
@@ -79,7 +80,8 @@ fn work(runtime: Arc<Runtime>, lease: Lease, record: Record) -> BoxFuture<'stati
         }
     };
     Box::pin(crate::causes::scope(causes, async move {
-        let (runtime, lease) = (&*runtime, &lease);
+        let runtime = &*runtime;
+        let lease = &lease;
         let working: BoxFuture<'_, Result<()>> = match lease.kind {
             Kind::Schedule => Box::pin(triggers::fire_scheduled(runtime, lease)),
             Kind::Firing => Box::pin(triggers::carry_out(runtime, lease)),

@@ -123,7 +123,9 @@ impl Embedder {
             body["dimensions"] = json!(self.dimensions);
         }
         let mut request = Outbound::new(Method::POST, self.url.clone()).json(&body);
-        (request.trusted, request.timeout, request.max_body) = (true, Duration::from_secs(120), 16 << 20);
+        request.trusted = true;
+        request.timeout = Duration::from_secs(120);
+        request.max_body = 16 << 20;
         if let Some(key) = &self.key {
             request = request.header("authorization", &format!("Bearer {}", key.expose()))?;
         }

@@ -123,8 +123,8 @@ impl Passage {
     fn of(part: Record, read: Part, whole: &Arc<Whole>) -> Option<Self> {
         let Part { content, index, page, source_type, .. } = read;
         let key = index.map_or_else(|| part.id.clone(), |index| format!("{}:{index}", whole.record.id));
-        let (text, is_manual) =
-            (content.filter(|text| !text.trim().is_empty())?, source_type.as_deref() == Some("manual"));
+        let text = content.filter(|text| !text.trim().is_empty())?;
+        let is_manual = source_type.as_deref() == Some("manual");
         Some(Self {
             key,
             text,

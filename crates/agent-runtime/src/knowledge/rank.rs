@@ -38,7 +38,8 @@ pub(super) fn by_words(query: &str, texts: &[&str]) -> Vec<f64> {
     for (length, counts) in &counted {
         let damping = SATURATION * (1.0 - LENGTH_WEIGHT + LENGTH_WEIGHT * length / average);
         scores.push(counts.iter().fold(0.0, |score, (term, count)| {
-            let (holding, count) = (holders[term] as f64, *count as f64);
+            let holding = holders[term] as f64;
+            let count = *count as f64;
             let rarity = ((total - holding + 0.5) / (holding + 0.5)).ln_1p();
             score + rarity * count * (SATURATION + 1.0) / (count + damping)
         }));

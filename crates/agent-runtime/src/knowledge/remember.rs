@@ -217,7 +217,8 @@ pub async fn after_turn(runtime: &Runtime, turn: Turn) {
     };
     let summary = extract(runtime, &turn, &agent.boundary_policy, settings, &memory_id).await;
     let summary = summary.unwrap_or_else(|error| json!({ "error": error.to_json() }));
-    let (project, id) = (turn.attribution.caller.project, turn.attribution.generation_id.unwrap_or_default());
+    let project = turn.attribution.caller.project;
+    let id = turn.attribution.generation_id.unwrap_or_default();
     let saved = runtime.write(move |tx| {
         let Some(generation) = tx.find(&project, "generation", &id)? else { return Ok(()) };
         tx.rewrite(&generation, |_, system| drop(system.insert("extraction".to_owned(), summary))).map(drop)

@@ -201,7 +201,8 @@ pub(super) fn url(
     api: Api,
     stream: bool,
 ) -> Result<Url> {
-    let (mut url, path) = (base.clone(), base.path().trim_end_matches('/'));
+    let mut url = base.clone();
+    let path = base.path().trim_end_matches('/');
     let is_dated_path = takes_dated_path(settings, base);
     let version = match settings.kind {
         Kind::Ollama | Kind::Anthropic if !path.ends_with("/v1") => "/v1",

@@ -183,7 +183,8 @@ pub struct Completion {
 impl Completion {
     /// Fails if the answer is cut off, filtered or empty. None of its calls may run then, but its tokens are spent.
     pub fn check(&self) -> Result<()> {
-        let (model, written) = (&self.model, self.tokens.output_tokens);
+        let model = &self.model;
+        let written = self.tokens.output_tokens;
         let error = match self.finish_reason {
             Finish::Length => Error::new(
                 Code::ModelAnswerCutOff,

@@ -24,7 +24,8 @@ pub(super) fn of(draft: Draft, request: &Request<'_>, earlier: &[Message], secre
         _ => &[],
     });
     let mut used: HashSet<String> = calls.map(|call| call.id.clone()).collect();
-    let (mut content, mut tool_calls) = (String::new(), Vec::new());
+    let mut content = String::new();
+    let mut tool_calls = Vec::new();
     for block in &mut blocks {
         let opaque = match block {
             Block::Thought(data) => data,
@@ -56,7 +57,8 @@ pub(super) fn of(draft: Draft, request: &Request<'_>, earlier: &[Message], secre
     if request.answers_by_tool
         && let Some(answer) = std::mem::take(&mut tool_calls).first()
     {
-        (content, is_needed) = (as_text(&answer.args), false);
+        content = as_text(&answer.args);
+        is_needed = false;
     }
     // llama-server calls every response completed, and some servers give any answer with calls the reason `tool_calls`.
     let may_hide_limit =

@@ -62,7 +62,8 @@ impl Exchange<'_> {
 
     /// The decoder gets each event as `{type: payload}`.
     async fn read_frames(&mut self, mut arriving: Arriving) -> Result<()> {
-        let (mut frames, mut buffer) = (MessageFrameDecoder::new(), BytesMut::new());
+        let mut frames = MessageFrameDecoder::new();
+        let mut buffer = BytesMut::new();
         while let Some(piece) = arriving.next().await? {
             buffer.extend_from_slice(&piece);
             loop {

@@ -147,7 +147,8 @@ impl Endpoint {
         let mut conceded = self.conceded.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let mut before_switch = None;
         loop {
-            let (api, stream) = (self.api(call.prompt, &conceded), call.on_text.is_some());
+            let api = self.api(call.prompt, &conceded);
+            let stream = call.on_text.is_some();
             let request = Request::new((&self.settings, &host), api, call.prompt, stream, &conceded);
             let error = match self.attempt(call, &request).await {
                 Ok(completion) => {

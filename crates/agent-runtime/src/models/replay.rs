@@ -14,7 +14,8 @@ fn called(call: &ToolCall, extra: Json) -> Block {
 pub(super) fn blocks(mut text: &str, calls: &[ToolCall], reasoning: Option<&Reasoning>) -> Vec<Block> {
     let parts = reasoning.map_or(&[][..], |reasoning| &reasoning.parts);
     let last_text = parts.iter().rposition(|part| matches!(part, Part::Text { .. }));
-    let (mut blocks, mut calls) = (Vec::new(), calls.iter().collect::<Vec<_>>());
+    let mut blocks = Vec::new();
+    let mut calls = calls.iter().collect::<Vec<_>>();
     for (index, part) in parts.iter().enumerate() {
         match part {
             Part::Thought(data) => blocks.push(Block::Thought(data.clone())),
@@ -53,7 +54,8 @@ mod tests {
     #[test]
     fn a_stored_answer_gets_its_order_back_and_survives_changes() {
         let call = ToolCall { id: "c".into(), tool_name: "look".into(), args: json!({ "q": 1 }) };
-        let (first, second) = (Block::Thought(json!(1)), Block::Thought(json!(2)));
+        let first = Block::Thought(json!(1));
+        let second = Block::Thought(json!(2));
         let signed = called(&call, json!("signed"));
         let given =
             vec![first.clone(), Block::text("Één. "), second.clone(), Block::text("Two."), signed.clone()];

@@ -140,7 +140,8 @@ impl<'a> Request<'a> {
     fn fit_sampling(&mut self, is_refused: bool) {
         let effort = self.options.reasoning_effort.as_deref().or_else(|| self.passed("/reasoning/effort"));
         if is_refused || !self.facts.takes_sampling(effort) || self.thinking().is_some() {
-            (self.temperature, self.options.top_p) = (None, None);
+            self.temperature = None;
+            self.options.top_p = None;
         }
         if self.facts.is_claude() || self.api == Api::Converse {
             self.temperature = self.temperature.map(|it| it.clamp(0.0, 1.0));
@@ -176,9 +177,11 @@ impl<'a> Request<'a> {
         let has_tools = self.api == Api::Messages || (self.api == Api::Converse && self.facts.is_claude());
         let is_object = schema.get("type").is_none_or(|kind| kind == "object");
         if has_tools && may_force && is_object && self.tools.is_empty() {
-            let (name, description) = (ANSWER.to_owned(), "Gives the answer.".to_owned());
+            let name = ANSWER.to_owned();
+            let description = "Gives the answer.".to_owned();
             self.tools.push(ToolSpec { name, description, parameters: schemas::of_tool(schema) });
-            (self.tool_choice, self.answers_by_tool) = (ToolChoice::Named(ANSWER.to_owned()), true);
+            self.tool_choice = ToolChoice::Named(ANSWER.to_owned());
+            self.answers_by_tool = true;
         } else {
             self.instruct(&format!(
                 "Answer with only JSON, without a code fence, in this JSON Schema:\n{schema}"

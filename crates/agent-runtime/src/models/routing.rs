@@ -170,7 +170,8 @@ impl Models {
         } else {
             let mut failures = state.lock();
             let (count, last) = failures.entry(target.key()).or_insert((0, Instant::now()));
-            (*count, *last) = (*count + 1, Instant::now());
+            *count = *count + 1;
+            *last = Instant::now();
         }
         class.is_some_and(|class| route.retry_on.contains(&class))
     }
@@ -207,8 +208,8 @@ impl Models {
                 }));
                 match answered {
                     Ok(completion) => {
-                        let (provider, tokens) =
-                            (target.endpoint.settings.kind.as_str().to_owned(), completion.tokens);
+                        let provider = target.endpoint.settings.kind.as_str().to_owned();
+                        let tokens = completion.tokens;
                         let used = ModelUse { ai_provider_id, provider, model, tokens };
                         let routing = self.routing(Some(index), fallbacks, &attempts);
                         return Ok(Answered { completion, used, routing });

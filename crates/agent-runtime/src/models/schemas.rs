@@ -76,7 +76,9 @@ pub(super) fn of_tool(schema: &Json) -> Json {
 /// The schema for Claude's `output_config`, whose objects are closed. `None` if that would lose answers, or if it has
 /// references, which may be circular.
 pub(super) fn for_claude(schema: &Json) -> Option<Json> {
-    let (mut schema, mut fits, mut optional) = (schema.clone(), true, 0);
+    let mut schema = schema.clone();
+    let mut fits = true;
+    let mut optional = 0;
     walk(&mut schema, &mut |schema| {
         if let Some(branches) = schema.shift_remove("oneOf") {
             fits &= schema.insert("anyOf".to_owned(), branches).is_none();

@@ -114,7 +114,8 @@ impl Settings {
     pub(super) fn read(record: &Record, opened: &Secret<Json>, model: Option<&str>) -> Result<Self> {
         let Properties { provider, default_model, secret_id, base_url, config } =
             record.parse(opened.expose())?;
-        let (id, config) = (record.id.clone(), Secret::new(crate::records::present(&config)));
+        let id = record.id.clone();
+        let config = Secret::new(crate::records::present(&config));
         if let Some(name) = RESERVED_CONFIG.iter().find(|name| config.expose().get(**name).is_some()) {
             return Err(misconfigured(
                 &id,

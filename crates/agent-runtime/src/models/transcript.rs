@@ -66,7 +66,8 @@ fn fit_name(name: &str) -> String {
 }
 
 pub(super) fn turns(messages: &[Message], style: Style<'_>) -> Vec<Turn> {
-    let (mut sent_as, mut used) = (HashMap::<String, String>::new(), HashSet::new());
+    let mut sent_as = HashMap::<String, String>::new();
+    let mut used = HashSet::new();
     let turns = messages.iter().map(|message| match message {
         Message::User { content, images } => Turn::User { text: content.clone(), images: images.clone() },
         Message::Assistant { content, tool_calls, .. } if style.calls_as_text && !tool_calls.is_empty() => {
@@ -111,7 +112,8 @@ mod tests {
 
     fn step(id: &str, reasoning: Option<Reasoning>) -> [Message; 2] {
         let call = ToolCall { id: id.into(), tool_name: "functions.look".into(), args: json!({}) };
-        let (tool_call_id, tool_name) = (call.id.clone(), call.tool_name.clone());
+        let tool_call_id = call.id.clone();
+        let tool_name = call.tool_name.clone();
         [
             Message::Assistant { content: String::new(), tool_calls: vec![call], reasoning },
             Message::Tool { tool_call_id, tool_name, content: json!(1) },

@@ -11,14 +11,17 @@ impl Tool {
     /// A keyed digest of where a call goes and what is sent beside its arguments, through all steps of a pipeline.
     /// Headers are left out, so that a credential can be rotated.
     pub(crate) async fn destination(&self, runtime: &Runtime, project: &ProjectId) -> Result<String> {
-        let (mut digest, mut open, mut seen) = ([0; 32], Vec::<Self>::new(), BTreeSet::new());
+        let mut digest = [0; 32];
+        let mut open = Vec::<Self>::new();
+        let mut seen = BTreeSet::new();
         let mut next: Option<Self> = None;
         loop {
             let tool = next.as_ref().unwrap_or(self).definition();
             let steps = &tool.pipeline.steps;
             let calls: Json =
                 steps.iter().map(|step| json!([step.tool_id, step.action, step.input])).collect();
-            let (execute, kind) = (&tool.execute, format!("{:?}", tool.kind));
+            let execute = &tool.execute;
+            let kind = format!("{:?}", tool.kind);
             let facts =
                 json!([kind, execute.url, execute.method, tool.mcp.url, tool.preset_parameters, calls]);
             let facts = Secret::new(facts.to_string());

@@ -116,8 +116,8 @@ impl Operation {
     fn of(document: &Json, name: &str, (method, path): (&str, &str), operation: Documented) -> Self {
         let body = inlined(document, &operation.request_body["content"]["application/json"]["schema"], 3);
         let mut properties = body["properties"].as_object().cloned().unwrap_or_default();
-        let (mut required, mut query) =
-            (Vec::<String>::deserialize(&body["required"]).unwrap_or_default(), Vec::new());
+        let mut required = Vec::<String>::deserialize(&body["required"]).unwrap_or_default();
+        let mut query = Vec::new();
         for Parameter { name, place, mut schema, description } in operation.parameters {
             if let Some(description) = description {
                 schema["description"] = description.into();
@@ -163,7 +163,8 @@ impl Operation {
             .into_iter()
             .partition(|(name, _)| !self.has_body || self.query.contains(name));
         *arguments = body;
-        let (path, query) = (segments.join("/"), template::query(&query));
+        let path = segments.join("/");
+        let query = template::query(&query);
         Ok(if query.is_empty() { path } else { format!("{path}?{query}") })
     }
 }

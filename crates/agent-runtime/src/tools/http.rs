@@ -27,7 +27,8 @@ pub(super) async fn request(
     let (part, target) = if tool.kind == Kind::Mcp { ("mcp", &tool.mcp) } else { ("execute", &tool.execute) };
     let url = target.url.as_deref();
     let url = url.ok_or_else(|| Error::invalid(format!("The tool `{name}` has no `{part}.url`")))?;
-    let (headers, has_auth) = (target.headers().collect::<Vec<_>>(), !target.auth.is_null());
+    let headers = target.headers().collect::<Vec<_>>();
+    let has_auth = !target.auth.is_null();
     let mut ids = template::secret_ids(url);
     ids.extend(headers.iter().flat_map(|(_, value)| template::secret_ids(value)));
     for_each_text(&target.auth, &mut |text| ids.extend(template::secret_ids(text)));
@@ -74,7 +75,8 @@ pub(super) async fn call(
     mut arguments: Arguments,
     secrets: &mut Redactor,
 ) -> Result<Json> {
-    let (name, execute) = (&tool.name, &tool.execute);
+    let name = &tool.name;
+    let execute = &tool.execute;
     let method = execute.method.as_deref().unwrap_or("POST").to_ascii_uppercase();
     if !["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"].contains(&method.as_str()) {
         return Err(Error::invalid(format!("The tool `{name}` has the unknown method `{method}`")));

@@ -61,7 +61,8 @@ impl Link {
     fn error(&self, problem: &dyn std::fmt::Display) -> Error {
         locked(&self.failure).take().unwrap_or_else(|| {
             let problem = self.secrets.redact(&problem.to_string()).into_owned();
-            let (name, problem) = (&self.name, egress::excerpt(&problem, 4096));
+            let name = &self.name;
+            let problem = egress::excerpt(&problem, 4096);
             Error::new(Code::McpToolError, format!("The MCP server of the tool `{name}` failed: {problem}"))
         })
     }
@@ -189,7 +190,8 @@ impl Transport<RoleClient> for Http {
     type Error = Error;
 
     fn send(&mut self, item: ClientJsonRpcMessage) -> impl Future<Output = Result<()>> + Send + 'static {
-        let (link, inbox) = (self.link.clone(), self.inbox.clone());
+        let link = self.link.clone();
+        let inbox = self.inbox.clone();
         let message = serde_json::to_value(item).unwrap_or_default();
         async move {
             let posted = link.post(&message, &inbox).await.map_err(|error| error.redacted(&link.secrets));

@@ -60,7 +60,8 @@ impl Part {
 impl Answer {
     /// The plain texts, and the other parts in words.
     fn split(&self) -> (Vec<String>, Vec<String>) {
-        let (mut texts, mut others) = (Vec::new(), Vec::new());
+        let mut texts = Vec::new();
+        let mut others = Vec::new();
         for part in self.content.iter().map(|part| Part::deserialize(part).unwrap_or_default()) {
             match part.kind.as_deref() {
                 Some("text") => texts.extend(part.text),

@@ -121,8 +121,8 @@ pub(crate) struct Tool {
 impl Tool {
     pub(crate) fn of(runtime: &Runtime, record: &Record) -> Result<Self> {
         let opened = runtime.open(record)?;
-        let (definition, secrets) =
-            (Definition::read(opened.expose())?, sealed_values(record, opened.expose()));
+        let definition = Definition::read(opened.expose())?;
+        let secrets = sealed_values(record, opened.expose());
         Ok(Self { id: Some(record.id.clone()), definition, secrets })
     }
 
@@ -207,7 +207,8 @@ impl Tool {
 
     /// Asks the guardrails and calls the tool. Nobody can wait for an approval here, so needing one is an error.
     pub(crate) async fn call(&self, scope: &Scope<'_>, action: Option<&str>, input: Json) -> Result<Json> {
-        let (action, arguments) = (self.action(action)?, self.arguments(scope.caller, input)?);
+        let action = self.action(action)?;
+        let arguments = self.arguments(scope.caller, input)?;
         guardrails::judge(scope, Some(self), action, &arguments, None).await?.demand(self.name())?;
         self.execute(scope, action, arguments).await
     }
@@ -250,7 +251,8 @@ impl Tool {
         arguments: Arguments,
         secrets: &mut Redactor,
     ) -> Result<Json> {
-        let (tool, action) = (self.definition(), self.action(action)?.unwrap_or_default());
+        let tool = self.definition();
+        let action = self.action(action)?.unwrap_or_default();
         match self.kind() {
             Kind::Http => http::call(scope, tool, arguments, secrets).await,
             Kind::Builtin => builtin::call(scope, tool, action, arguments).await,

@@ -47,7 +47,8 @@ impl File {
         let or = |text: Option<String>, default: &str| {
             text.filter(|it| !it.is_empty()).unwrap_or(default.to_owned())
         };
-        let (filename, kind) = (or(self.filename, "file"), or(self.content_type, "application/octet-stream"));
+        let filename = or(self.filename, "file");
+        let kind = or(self.content_type, "application/octet-stream");
         if !kind.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()) {
             return Err(Error::invalid(format!("`{name}.content_type` must be a media type")));
         }

@@ -17,7 +17,8 @@ pub(super) async fn call(scope: &Scope<'_>, tool: &Tool, arguments: Arguments) -
         ));
     }
     let pipeline = &tool.definition().pipeline;
-    let (mut data, mut last) = (json!({ "input": arguments, "steps": {} }), Json::Null);
+    let mut data = json!({ "input": arguments, "steps": {} });
+    let mut last = Json::Null;
     for step in &pipeline.steps {
         let id = step.id.as_str();
         let idempotency_key = scope.idempotency_key.as_ref().map(|key| format!("{key}:{id}"));

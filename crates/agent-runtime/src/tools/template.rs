@@ -38,7 +38,8 @@ fn special(text: &str) -> Option<(Part<'_>, usize)> {
 }
 
 fn parts(text: &str) -> Vec<Part<'_>> {
-    let (mut parts, mut plain_from) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut plain_from = 0;
     for (at, _) in text.match_indices(['{', '$']) {
         if at >= plain_from
             && let Some((part, length)) = special(&text[at..])
@@ -122,7 +123,9 @@ impl Values<'_> {
         arguments: &mut Map<String, Json>,
         guarded: bool,
     ) -> Result<Secret<String>> {
-        let (parts, mut filled, mut used) = (parts(text), String::new(), Vec::new());
+        let parts = parts(text);
+        let mut filled = String::new();
+        let mut used = Vec::new();
         for (index, part) in parts.iter().enumerate() {
             let Part::Argument(name, _) = *part else {
                 self.push(*part, &mut filled)?;

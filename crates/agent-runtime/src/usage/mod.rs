@@ -143,7 +143,8 @@ pub fn record(tx: &mut Tx<'_>, attribution: &Attribution, used: &ModelUse) -> Re
         unpriced: u64::from(components.iter().any(|it| it.quantity > 0 && it.cost_usd.is_none())),
         ..totals::Total::default()
     };
-    let (agent, actor) = (attribution.agent_id.as_deref(), attribution.actor_id.as_deref());
+    let agent = attribution.agent_id.as_deref();
+    let actor = attribution.actor_id.as_deref();
     for subject in [Some(project.as_str()), agent, actor].into_iter().flatten() {
         totals::add(tx, project, subject, now, &added)?;
     }
@@ -170,7 +171,9 @@ pub fn record(tx: &mut Tx<'_>, attribution: &Attribution, used: &ModelUse) -> Re
     let link =
         |field: &&str| Some(Link { field: (*field).to_owned(), to: event[*field].as_str()?.to_owned() });
     let links = INDEXED.iter().filter_map(link).collect();
-    let (id, type_name, project) = (new_id("usage"), EVENT.to_owned(), Some(project.clone()));
+    let id = new_id("usage");
+    let type_name = EVENT.to_owned();
+    let project = Some(project.clone());
     tx.raw.insert(NewObject { id, type_name, project, doc: event, keys: Vec::new(), links })?;
     Ok(())
 }

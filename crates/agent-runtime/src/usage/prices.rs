@@ -49,7 +49,8 @@ impl Book {
             query("project_price", vec![project.clone()], None),
             query(OF_SERVER, Vec::new(), Some((MODEL, &used.model))),
         ];
-        let (now, mut book) = (iso(now), Vec::new());
+        let now = iso(now);
+        let mut book = Vec::new();
         for tier in tiers {
             let mut prices = Vec::new();
             for StoredObject { id, doc, .. } in all(tx, tier)? {
@@ -73,9 +74,10 @@ impl Book {
         let find = |name: &str| self.0.iter().find(|(_, price)| price.component == name);
         let price = find(name).or_else(|| find(INPUT).filter(|_| name == CACHED));
         let unit_price = price.and_then(|(_, price)| price.each.as_f64());
-        let (cost_usd, price_id) =
-            (unit_price.map(|each| each * quantity as f64), price.map(|(id, _)| id.clone()));
-        let (name, unit) = (name.to_owned(), "token".to_owned());
+        let cost_usd = unit_price.map(|each| each * quantity as f64);
+        let price_id = price.map(|(id, _)| id.clone());
+        let name = name.to_owned();
+        let unit = "token".to_owned();
         Component { name, quantity, unit, billable: true, unit_price, cost_usd, price_id }
     }
 }
@@ -141,7 +143,8 @@ fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp
     };
     let value =
         json!([link.to, price.provider, price.model, price.component, price.effective_from]).to_string();
-    let (key, project) = (UniqueKey { key: "price".to_owned(), value }, owner.map(|it| it.project.clone()));
+    let key = UniqueKey { key: "price".to_owned(), value };
+    let project = owner.map(|it| it.project.clone());
     let doc = json!({ "properties": price, PROVIDER_ID: owner.map(|it| &it.id) });
     if let Some(old) = tx.raw.find(project.as_ref(), type_name, &key)? {
         if old.doc == doc {
@@ -154,7 +157,8 @@ fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp
         }
         tx.raw.delete(&old.id)?;
     }
-    let (id, type_name) = (new_id("price"), type_name.to_owned());
+    let id = new_id("price");
+    let type_name = type_name.to_owned();
     Ok(shown(&tx.raw.insert(NewObject {
         id,
         type_name,
@@ -229,7 +233,8 @@ async fn set_book(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 }
 
 pub(super) fn routes() -> Vec<Route> {
-    let (own, global) = ("/ai-providers/{ai_provider_id}/prices", "/usage/prices");
+    let own = "/ai-providers/{ai_provider_id}/prices";
+    let global = "/usage/prices";
     let setting = |route: Route, doc| route.body(&[("prices*", "array", doc)]).answers(200).refuses(&[409]);
     vec![
         Route::new(Method::GET, own, "getAiProviderPrices", "Show an AI provider's own prices", of_provider)

@@ -134,7 +134,8 @@ impl Budget {
         tx.rewrite(&record, |_, system| {
             drop(system.insert("announced_window".to_owned(), json!(window.key(now))));
         })?;
-        let (project, resource_id) = (&record.project, record.id.as_str());
+        let project = &record.project;
+        let resource_id = record.id.as_str();
         if !self.enforces() {
             let mut detail = data.clone();
             detail["kind"] = json!("quota_monitor_breach");
@@ -175,8 +176,10 @@ impl Budget {
 
 /// Checks the quotas before a generation or a plain model call.
 pub async fn admit(runtime: &Runtime, attribution: &Attribution) -> Result<()> {
-    let (project, now) = (&attribution.caller.project, runtime.now());
-    let (agent, actor) = (attribution.agent_id.as_deref(), attribution.actor_id.as_deref());
+    let project = &attribution.caller.project;
+    let now = runtime.now();
+    let agent = attribution.agent_id.as_deref();
+    let actor = attribution.actor_id.as_deref();
     let mut refusal = None;
     for budget in
         budgets(runtime, project, false, |scope| if scope == Scope::Actor { actor } else { agent }).await?
@@ -211,7 +214,8 @@ pub(crate) async fn count_request(runtime: &Runtime, project: ProjectId, key: Ac
         return Ok(());
     }
     let count = move |tx: &mut Tx<'_>| {
-        let (now, mut refusal) = (tx.now()?, None);
+        let now = tx.now()?;
+        let mut refusal = None;
         for budget in &budgets {
             let total = totals::get(tx, &project, &budget.subject, budget.quota.window, now)?;
             if budget.is_spent(&total) {

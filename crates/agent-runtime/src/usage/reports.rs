@@ -124,8 +124,11 @@ async fn sum(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         let names = DIMENSIONS.map(|(name, _)| name).join(", ");
         return Err(Error::invalid(format!("`group_by` must be one of: {names}")));
     };
-    let (from, to, meter) = (moment(&call, "from")?, moment(&call, "to")?, call.query("meter_type"));
-    let (mut groups, mut totals) = (BTreeMap::<Option<String>, Sum>::new(), Sum::default());
+    let from = moment(&call, "from")?;
+    let to = moment(&call, "to")?;
+    let meter = call.query("meter_type");
+    let mut groups = BTreeMap::<Option<String>, Sum>::new();
+    let mut totals = Sum::default();
     let add = |StoredObject { created_at: at, .. }: StoredObject, mut event: UsageEvent| {
         let is_within = from.is_none_or(|from| from <= at) && to.is_none_or(|to| at <= to);
         if is_within && meter.is_none_or(|meter| event.meter_type == meter) {
@@ -158,7 +161,9 @@ async fn receipt(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     if !caller.may_any(RECEIPT, &project, SRN_TYPE) {
         return Err(Error::not_found(type_name, id));
     }
-    let (field, mut lines, mut sum) = (format!("{type_name}_id"), Vec::new(), Sum::default());
+    let field = format!("{type_name}_id");
+    let mut lines = Vec::new();
+    let mut sum = Sum::default();
     let add = |object: StoredObject, event: UsageEvent| {
         sum.add(&event.components);
         lines.push(json!({

@@ -48,7 +48,8 @@ pub(super) fn check(tx: &mut Tx<'_>, project: &ProjectId, now: Timestamp) -> Res
         });
         let fired = Threshold { last_fired_at: Some(iso(now)), fired_window_key: key, ..threshold };
         let doc = encode_over(&fired, &record.doc);
-        let (id, expected_version) = (record.id.clone(), Some(record.version));
+        let id = record.id.clone();
+        let expected_version = Some(record.version);
         tx.raw.update(ObjectChange { id, expected_version, doc, keys: Vec::new(), links: Vec::new() })?;
         let name = "usage.threshold_crossed";
         events::emit(tx, &Event { project, name, resource_type: TYPE, resource_id: &record.id, data })?;
@@ -76,7 +77,9 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
             )));
         }
         tx.audit(permit)?;
-        let (id, type_name, project) = (new_id("uthr"), TYPE.to_owned(), Some(project));
+        let id = new_id("uthr");
+        let type_name = TYPE.to_owned();
+        let project = Some(project);
         let doc = json!(threshold);
         Ok(tx.raw.insert(NewObject { id, type_name, project, doc, keys: Vec::new(), links: Vec::new() })?)
     });
@@ -99,7 +102,8 @@ async fn delete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 }
 
 pub(super) fn routes() -> Vec<Route> {
-    let (all, one) = ("/usage/thresholds", "/usage/thresholds/{threshold_id}");
+    let all = "/usage/thresholds";
+    let one = "/usage/thresholds/{threshold_id}";
     vec![
         Route::new(Method::POST, all, "createUsageThreshold", "Ask for an event at a level of usage", create)
             .permission(MANAGE)

@@ -6,7 +6,8 @@ use serde_json::json;
 #[tokio::test]
 async fn each_action_that_deploys_without_a_warning_can_be_offered_to_a_model() {
     let world = World::new().await;
-    let (provider, mut unusable) = (world.ai_provider().await, Vec::new());
+    let provider = world.ai_provider().await;
+    let mut unusable = Vec::new();
     for action in formwork_platform::builtin_actions() {
         let tool =
             world.create("/tools", json!({ "name": "t", "type": "builtin", "actions": [action] })).await;
@@ -18,7 +19,8 @@ async fn each_action_that_deploys_without_a_warning_can_be_offered_to_a_model() 
         }
     }
     for call in world.provider.model_calls() {
-        let (name, input) = (call.tool_names().concat(), &call.body["tools"][0]["function"]["parameters"]);
+        let name = call.tool_names().concat();
+        let input = &call.body["tools"][0]["function"]["parameters"];
         assert!(!input.to_string().contains("#/components"), "{name}");
         let hidden = ["tool_context", "guardrail_context", "stream"];
         assert!(hidden.iter().all(|field| input["properties"].get(field).is_none()), "{name}");

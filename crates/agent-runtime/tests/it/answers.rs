@@ -77,7 +77,8 @@ async fn images_reach_the_model_within_limits_and_the_callers_permissions() {
     let world = World::new().await;
     let path = format!("/agents/{}/generate?wait=true", world.agent(json!({})).await);
     let file = world.create("/files/upload/base64", json!({ "filename": "a.png", "content": PNG })).await;
-    let (data, url) = (format!("data:image/png;base64,{PNG}"), format!("{}/a.png", world.provider.origin()));
+    let data = format!("data:image/png;base64,{PNG}");
+    let url = format!("{}/a.png", world.provider.origin());
     let body = |content: Json| json!({ "messages": [{ "role": "user", "content": content }] });
     let stored = json!({ "type": "image", "file_id": file });
     let parts = json!([
@@ -110,7 +111,8 @@ async fn images_reach_the_model_within_limits_and_the_callers_permissions() {
 #[tokio::test]
 async fn an_output_path_selects_a_part_of_a_tools_result() {
     let world = World::new().await;
-    let (agent, tool) = (world.agent(json!({})).await, echo_tool(&world, "find", json!({})).await);
+    let agent = world.agent(json!({})).await;
+    let tool = echo_tool(&world, "find", json!({})).await;
     for (path, expected) in
         [(".body.q[1]", Some("You said: b")), ("body.q.0", Some("You said: a")), (".body.x", None)]
     {

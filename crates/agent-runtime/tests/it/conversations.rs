@@ -144,7 +144,8 @@ async fn a_session_remembers_the_calls_of_a_paused_reply_that_is_replaced() {
 #[tokio::test]
 async fn in_a_conversation_others_speak_under_their_names() {
     let world = World::new().await;
-    let (poet, critic) = (world.agent(json!({ "name": "Poet" })).await, world.agent(json!({})).await);
+    let poet = world.agent(json!({ "name": "Poet" })).await;
+    let critic = world.agent(json!({})).await;
     let actor = world.create("/actors", json!({ "name": "Ada" })).await;
     let path = format!("/conversations/{}", world.create("/conversations", json!({})).await);
     world
@@ -228,7 +229,8 @@ async fn until_result_is_stored(world: &World, generation: &str) {
 
 #[tokio::test]
 async fn a_session_remembers_the_calls_of_a_reply_whose_process_died() {
-    let (never, seen) = (Duration::from_secs(600), json!({ "seen": "the sight" }));
+    let never = Duration::from_secs(600);
+    let seen = json!({ "seen": "the sight" });
     for (is_in_call, is_swept) in [(false, false), (false, true), (true, false), (true, true)] {
         // It never gets further, which is all that another process sees of a dead one.
         let stuck = World::new().await;

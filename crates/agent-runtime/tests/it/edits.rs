@@ -15,8 +15,8 @@ async fn delete(world: &World, collection: &str, id: &str) -> Answer {
 #[tokio::test]
 async fn an_agent_goes_on_without_what_was_deleted_and_says_so() {
     let world = World::new().await;
-    let (gone, kept) =
-        (echo_tool(&world, "gone", json!({})).await, echo_tool(&world, "kept", json!({})).await);
+    let gone = echo_tool(&world, "gone", json!({})).await;
+    let kept = echo_tool(&world, "kept", json!({})).await;
     let secret = world.create("/secrets", json!({ "name": "s", "value": "long-enough" })).await;
     let mcp =
         json!({ "url": world.provider.origin(), "headers": { "X-Key": format!("{{{{secret:{secret}}}}}") } });
@@ -41,7 +41,8 @@ async fn an_agent_goes_on_without_what_was_deleted_and_says_so() {
 #[tokio::test]
 async fn a_tool_that_an_agent_must_call_and_a_provider_in_its_release_cannot_be_deleted() {
     let world = World::new().await;
-    let (tool, old) = (echo_tool(&world, "find", json!({})).await, world.ai_provider().await);
+    let tool = echo_tool(&world, "find", json!({})).await;
+    let old = world.ai_provider().await;
     let rules = json!([{ "step": 1, "tool_choice": { "type": "tool", "tool_name": "find" } }]);
     let agent = json!({ "ai_provider_id": old, "tool_bindings": bound(&[&tool]), "step_rules": rules });
     let agent = world.agent(agent).await;
@@ -49,7 +50,8 @@ async fn a_tool_that_an_agent_must_call_and_a_provider_in_its_release_cannot_be_
         delete(&world, "/tools", &tool).await.refused(409, "TOOL_HAS_DEPENDENTS")["meta"]["agent_id"],
         agent
     );
-    let (path, new) = (format!("/agents/{agent}"), world.ai_provider().await);
+    let path = format!("/agents/{agent}");
+    let new = world.ai_provider().await;
     world.send("PATCH", &path, json!({ "ai_provider_id": new, "step_rules": null })).await.ok();
     let release = json!({ "stable_version": 1, "canary_version": 2, "canary_percent": 10 });
     world.send("PUT", &format!("{path}/release"), release).await.ok();

@@ -122,8 +122,8 @@ async fn the_loop_says_whether_it_ran_out_of_steps_or_met_its_stop_condition() {
 #[tokio::test]
 async fn step_rules_hold_with_a_server_that_ignores_tool_choice() {
     let world = World::new().await;
-    let (find, save) =
-        (echo_tool(&world, "find", json!({})).await, echo_tool(&world, "save", json!({})).await);
+    let find = echo_tool(&world, "find", json!({})).await;
+    let save = echo_tool(&world, "save", json!({})).await;
     let rules = json!([
         { "step": 1, "tool_choice": { "type": "tool", "tool_name": "save" }, "active_tool_ids": [find, save] },
     ]);
@@ -255,7 +255,8 @@ async fn an_agent_that_keeps_no_content_stores_none() {
 #[tokio::test]
 async fn a_document_or_a_tools_output_can_be_a_message() {
     let world = World::new().await;
-    let (agent, tool) = (world.agent(json!({})).await, echo_tool(&world, "find", json!({})).await);
+    let agent = world.agent(json!({})).await;
+    let tool = echo_tool(&world, "find", json!({})).await;
     let document = world.create("/documents", json!({ "content": "The minutes." })).await;
     let messages = json!([
         { "role": "user", "content": { "type": "document", "document_id": document } },

@@ -227,7 +227,9 @@ async fn a_sessions_model_sees_what_came_of_each_approval() {
         world.provider.script([refund(amount)]);
         format!("/approvals/{}", say("Refund").await["approval_ids"][0].as_str().expect("an id"))
     };
-    let (approved, failing, rejected) = (held(101).await, held(102).await, held(103).await);
+    let approved = held(101).await;
+    let failing = held(102).await;
+    let rejected = held(103).await;
     held(104).await;
     say("Meanwhile").await;
     follow_up(&world, &world.post(&format!("{approved}/approve"), json!({})).await.ok()).await;

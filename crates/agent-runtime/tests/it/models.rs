@@ -234,7 +234,8 @@ async fn a_plan_warns_of_settings_that_do_not_reach_the_model() {
     let world = World::new().await;
     let config = json!({ "stream": true, "region": "eu", "apiKey": "unused-key", "top_k": 5 });
     let resource = |kind: &str, properties: Json| json!({ "type": kind, "properties": properties });
-    let (provider, route) = (json!({ "ref": "P" }), json!({ "ref": "R" }));
+    let provider = json!({ "ref": "P" });
+    let route = json!({ "ref": "R" });
     let resources = json!({
         "P": resource("ai_provider", json!({ "name": "p", "provider": "anthropic", "default_model": "claude-opus-4-7", "config": config })),
         "R": resource("model_route", json!({ "name": "r", "targets": [{ "ai_provider_id": provider, "model": "claude-sonnet-5" }] })),

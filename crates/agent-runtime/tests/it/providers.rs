@@ -33,7 +33,8 @@ async fn both_protocols_carry_text_calls_usage_and_the_key_whole_and_streamed() 
         [("groq", "authorization", format!("Bearer {KEY}")), ("anthropic", "x-api-key", KEY.into())]
     {
         let world = World::new().await;
-        let (tool, provider) = (echo_tool(&world, "find", json!({})).await, provider(&world, kind).await);
+        let tool = echo_tool(&world, "find", json!({})).await;
+        let provider = provider(&world, kind).await;
         let agent = json!({ "ai_provider_id": provider, "instructions": "Sé breve.", "tool_bindings": bound(&[&tool]) });
         let agent = world.agent(agent).await;
         let args = json!({ "q": "crème brûlée 🍮" });
@@ -156,7 +157,8 @@ async fn a_private_address_is_reached_only_if_the_operator_named_it() {
 #[tokio::test]
 async fn a_route_falls_over_for_each_model_call_and_rests_a_target_that_keeps_failing() {
     let world = World::new().await;
-    let (provider, tool) = (world.ai_provider().await, echo_tool(&world, "find", json!({})).await);
+    let provider = world.ai_provider().await;
+    let tool = echo_tool(&world, "find", json!({})).await;
     let targets = json!([
         { "ai_provider_id": provider, "model": "limited", "max_retries": 1 },
         { "ai_provider_id": provider, "model": "slow", "timeout_seconds": 1 },

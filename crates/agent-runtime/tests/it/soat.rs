@@ -192,7 +192,8 @@ async fn a_purge_names_who_made_it_and_takes_a_traces_error_too() {
         world.ask(&agent, "Hi").await.refused(502, "AI_PROVIDER_ERROR");
     }
     let traces = world.get("/traces").await;
-    let (kept, withheld) = (&traces["data"][0], &traces["data"][1]);
+    let kept = &traces["data"][0];
+    let withheld = &traces["data"][1];
     assert_eq!(json!([kept["error"]["code"], withheld["error"]]), json!(["AI_PROVIDER_ERROR", null]));
     assert_eq!(purger(withheld), json!(["system", "zero_retention"]));
     let key = world.post("/api-keys", json!({ "name": "k" })).await.ok();

@@ -83,7 +83,9 @@ async fn an_http_tool_has_limits_and_its_errors_say_what_came_back() {
 
 #[tokio::test]
 async fn egress_is_checked_on_the_resolved_address_and_on_each_redirect() {
-    let (first, second, forbidden) = (Provider::start(), Provider::start(), Provider::start());
+    let first = Provider::start();
+    let second = Provider::start();
+    let forbidden = Provider::start();
     for (path, to) in [("/same", &first), ("/other", &second), ("/out", &forbidden)] {
         let location = format!("{}/end", to.origin());
         first.serve(path, move |_| Reply::raw(307, "").header("location", &location));
@@ -221,7 +223,8 @@ fn mcp_server(seen: &Seen) -> Reply {
 async fn an_mcp_tool_lists_and_calls_within_a_session_and_a_server_that_is_down_fails_the_generation() {
     let world = World::new().await;
     world.provider.serve("/mcp", mcp_server);
-    let (url, token) = (format!("{}/mcp", world.provider.origin()), secret(&world).await);
+    let url = format!("{}/mcp", world.provider.origin());
+    let token = secret(&world).await;
     let mcp = json!({ "url": url, "headers": { "Authorization": format!("Bearer {token}") } });
     let tool = json!({ "name": "calc", "type": "mcp", "mcp": mcp, "denied_actions": ["wipe"] });
     let tool = world.create("/tools", tool).await;

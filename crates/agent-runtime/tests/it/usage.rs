@@ -162,10 +162,8 @@ async fn a_threshold_and_a_monitored_quota_report_once_and_refuse_nothing() {
     }
     let breaches = world.get("/audit-log?action=quotas:MonitorBreach").await;
     assert_eq!(json!([breaches["total"], breaches["data"][0]["resource_public_id"]]), json!([1, monitored]));
-    let (key, path) = (
-        key_with(&world, json!([{ "effect": "Allow", "action": ["usage:ListThresholds"] }])).await,
-        format!("/usage/thresholds/{id}"),
-    );
+    let key = key_with(&world, json!([{ "effect": "Allow", "action": ["usage:ListThresholds"] }])).await;
+    let path = format!("/usage/thresholds/{id}");
     assert_eq!(key.get("/usage/thresholds").await["total"], 1);
     key.send("DELETE", &path, Json::Null).await.refused(403, "FORBIDDEN");
     world.send("DELETE", &path, Json::Null).await.ok();

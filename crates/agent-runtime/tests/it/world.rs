@@ -104,7 +104,8 @@ impl World {
         let marked = self.runtime.write(|tx| {
             let now = tx.now()?;
             let doc = json!(RestoreRecord { taken_at: now, restored_at: now, stage: RestoreStage::Unpaused });
-            let (id, type_name) = (RestoreRecord::ID.to_owned(), RestoreRecord::ID.to_owned());
+            let id = RestoreRecord::ID.to_owned();
+            let type_name = RestoreRecord::ID.to_owned();
             Ok(tx.raw.insert(NewObject {
                 id,
                 type_name,

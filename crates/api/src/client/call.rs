@@ -162,7 +162,8 @@ impl Call<'_> {
     /// Sends it and reads the whole answer. What only reads is sent once more if the connection
     /// breaks: a server that goes down or a proxy that closes in between must not fail a look.
     pub(super) async fn answer(self) -> Result<Answer, ClientError> {
-        let (timeout, again) = (self.timeout, self.again());
+        let timeout = self.timeout;
+        let again = self.again();
         let exchange = async {
             match (self.exchange().await, again) {
                 (Err(ClientError::Transport(TransportError::Broken { .. })), Some(again)) => {
@@ -189,7 +190,8 @@ impl Call<'_> {
     }
 
     async fn exchange(mut self) -> Result<Answer, ClientError> {
-        let (limit, endpoint) = (self.client.max_answer, self.client.authority.clone());
+        let limit = self.client.max_answer;
+        let endpoint = self.client.authority.clone();
         let mut observed = self.client.observer.as_ref().and_then(|observer| observer.begin());
         if let Some(observed) = &observed {
             self.headers.push((HeaderName::from_static(PROGRESS_HEADER), observed.id().to_owned()));

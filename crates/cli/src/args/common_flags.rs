@@ -80,7 +80,9 @@ fn below(command: Command, path: &str, prints_json: bool) -> Command {
         });
     }
     let has = |long: &str| command.get_arguments().any(|it| it.get_long() == Some(long));
-    let (has_json, has_consumer, has_stack) = (has(JSON), has("output-consumer"), has(STACK));
+    let has_json = has(JSON);
+    let has_consumer = has("output-consumer");
+    let has_stack = has(STACK);
     let has_property = has("property");
     let json = Arg::new(JSON).long(JSON).action(ArgAction::SetTrue);
     let json = json.help("Print the result, or the error, as one JSON document");
@@ -174,7 +176,8 @@ mod tests {
 
     #[test]
     fn every_command_has_the_four_flags_where_they_apply_and_shows_no_older_spelling() {
-        let (mut tree, mut all) = (command_tree(), Vec::new());
+        let mut tree = command_tree();
+        let mut all = Vec::new();
         tree.build();
         leaves(&tree, "", &mut all);
         assert!(all.len() > 300);

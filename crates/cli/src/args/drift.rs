@@ -97,7 +97,10 @@ impl Drift {
 
     /// Makes it a command on the formation with this id.
     pub(crate) fn set_formation(&mut self, id: String) {
-        (self.formation_id, self.name, self.stack, self.project_id) = (Some(id), None, None, None);
+        self.formation_id = Some(id);
+        self.name = None;
+        self.stack = None;
+        self.project_id = None;
     }
 
     /// The formation, if one is named.

@@ -360,7 +360,8 @@ mod tests {
             let global = args::parse(words, |_| vec![property]).expect(line).global;
             (global.environment.unwrap_or_default(), global.is_environment_hidden)
         };
-        let (selected, hidden) = (("a".to_owned(), false), (String::new(), true));
+        let selected = ("a".to_owned(), false);
+        let hidden = (String::new(), true);
         assert_eq!(parsed("f plan --environment a", "env"), selected);
         assert_eq!(parsed("f plan --environment a", "environment"), hidden);
         assert_eq!(parsed("f plan --formwork-environment a", "environment"), selected);

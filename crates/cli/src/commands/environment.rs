@@ -45,7 +45,8 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
     let Some(project) = context.project()? else { return Ok(()) };
     hint::set_environment(project.environment());
     if global.is_environment_hidden && !project.environments().is_empty() {
-        let (program, verb) = (crate::args::program(), &global.command);
+        let program = crate::args::program();
+        let verb = &global.command;
         return Err(CommandError::Argument(format!(
             "`--environment` is ambiguous: the forma has a property of that name, and the project has the environments \
              `{}`. To select an environment, put the flag first: `{program} --environment NAME {verb}`. To set the \

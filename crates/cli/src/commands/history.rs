@@ -61,7 +61,8 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
     if list.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }
-    let (commands, about) = (as_typed(&found)?, provenances(&found)?);
+    let commands = as_typed(&found)?;
+    let about = provenances(&found)?;
     if let Some(name) = arguments.stack().filter(|_| commands.commands.is_empty()) {
         super::stacks::note_unknown(session, name, list.project_id.as_deref()).await;
     }
@@ -90,7 +91,8 @@ async fn show(session: &Session, arguments: &History, id: &str) -> Result<Exit, 
         answer => Some(answer?),
     };
     let planned = answer.as_ref().map(decode::<FormaResult>).transpose()?;
-    let (command, about) = (single_command(&found)?, provenances(&found)?.pop().unwrap_or_default());
+    let command = single_command(&found)?;
+    let about = provenances(&found)?.pop().unwrap_or_default();
     if let Some(mut answer) = answer {
         found["Commands"][0]["Plan"] = answer["plan"].take();
     }

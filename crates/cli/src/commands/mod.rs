@@ -262,7 +262,7 @@ fn need(command: &Command) -> Need {
     }
 }
 
-#[expect(clippy::too_many_lines, reason = "one line for each command")]
+#[allow(clippy::too_many_lines, reason = "one line for each command")]
 async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandError> {
     let mut command = match command {
         Command::Resource(call) => return resource::run(session, call).await,

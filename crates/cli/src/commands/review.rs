@@ -232,7 +232,8 @@ pub(super) async fn submit(
 ) -> Result<(), CommandError> {
     let response = send(session, body, query, drawn).await?;
     let review: Review = decode(&response)?;
-    let (id, url) = (lines(&review.id), review.url.as_deref().map(lines));
+    let id = lines(&review.id);
+    let url = review.url.as_deref().map(lines);
     print_output(output, &response, || {
         json::print_text(&match (output.plan_format, url) {
             (Some(PlanFormat::Markdown), Some(url)) => {
@@ -370,7 +371,8 @@ fn show(output: &FormaOutput, response: &Value, all_properties: bool) -> Result<
 
 async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), CommandError> {
     demand_environment(session, &verdict.review, verb).await?;
-    let (path, body) = (path(&verdict.review, &format!("/{verb}")), json!({ "comment": verdict.comment }));
+    let path = path(&verdict.review, &format!("/{verb}"));
+    let body = json!({ "comment": verdict.comment });
     let response = send_request(session, HttpMethod::Post, &path, &[], Some(&body), &Arc::default()).await?;
     print_decoded(&verdict.review.output, &response, |review| json::print_text(&shown::heading(&review)))
 }

@@ -46,7 +46,8 @@ fn revision(formation: &FormationId, number: u64) -> String {
 
 fn unified((from, old): (u64, &Value), (to, new): (u64, &Value)) -> String {
     let lines = |template: &Value| format!("{}\n", json::pretty(template));
-    let (old, new) = (lines(old), lines(new));
+    let old = lines(old);
+    let new = lines(new);
     let diff = TextDiff::configure().timeout(PATIENCE).diff_lines(&old, &new);
     diff.unified_diff().header(&format!("revision {from}"), &format!("revision {to}")).to_string()
 }

@@ -102,7 +102,8 @@ pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, Comm
 }
 
 async fn list(session: &Session, scope: &StateScope) -> Result<(), CommandError> {
-    let (stored, own) = (stored(session, scope).await?, of_project(None)?);
+    let stored = stored(session, scope).await?;
+    let own = of_project(None)?;
     let row = |rule: &Rule| {
         let place = match own.get(&rule.name) {
             Some(source) if *source == rule.source => "server and project",
@@ -139,7 +140,8 @@ async fn test(
             "there is no rule to test. Pass a rule's file, or put it into the project's `rules` folder";
         return Err(CommandError::Argument(message.to_owned()));
     }
-    let (mut responses, mut text) = (Vec::new(), String::new());
+    let mut responses = Vec::new();
+    let mut text = String::new();
     for (name, source) in rules {
         let body = json!({ "project_id": scope.project_id, "name": name, "source": source, "limit": limit });
         let response = post(session, "/rule-tests", &body).await?;

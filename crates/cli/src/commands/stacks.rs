@@ -67,7 +67,8 @@ pub(super) async fn formations(
     let project = project.as_deref();
     let mut all = Vec::new();
     loop {
-        let (limit, offset) = (PAGE.to_string(), all.len().to_string());
+        let limit = PAGE.to_string();
+        let offset = all.len().to_string();
         let page = listed(session, "/formations", project, &[("limit", &limit), ("offset", &offset)]).await?;
         let page = page.map(|page: Page<StoredFormation>| page.data).unwrap_or_default();
         let is_last = page.len() < PAGE;
@@ -151,7 +152,8 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
             let is_formation =
                 it.forma.file.is_some() || formation_name::id_of(session, &name, project).await?.is_some();
             if is_formation && it.forma.file.is_none() && exists(session, &name, project).await? {
-                let (program, name) = (hint::program(), crate::ui::text::shell_word(&name));
+                let program = hint::program();
+                let name = crate::ui::text::shell_word(&name);
                 return Err(CommandError::Argument(format!(
                     "a stack and a formation are both named {name}. Run `{program} destroy --query stack:{name}` for \
                      the stack, or `{program} destroy TEMPLATE_FILE --stack {name}` for the formation"
@@ -218,7 +220,8 @@ pub(super) async fn check_property(
         crate::ui::notice::warn(cause);
         return Ok(());
     }
-    let (program, name) = (hint::program(), crate::ui::text::shell_word(name));
+    let program = hint::program();
+    let name = crate::ui::text::shell_word(name);
     Err(CommandError::Argument(format!(
         "{cause}, so nothing was destroyed. Run `{program} destroy --formwork-stack {name}` to destroy {name}, or \
          `{program} destroy main.pkl --stack {name}` to set the property"

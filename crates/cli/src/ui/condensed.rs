@@ -50,7 +50,8 @@ impl Field {
 pub(super) fn fields(properties: &[PropertyChange], indent: usize) -> Vec<Field> {
     let mut found = Vec::new();
     for property in properties {
-        let (before, after) = (property.before.as_ref(), property.after.as_ref());
+        let before = property.before.as_ref();
+        let after = property.after.as_ref();
         let name = literal::name(&property.name);
         collect(Entry { name: &name, before, after, unordered: property.unordered }, indent, &mut found);
     }
@@ -120,7 +121,8 @@ impl Shared {
         if updates.len() < MIN_UPDATES || lines + updates.len() * FRAME_LINES <= MAX_PLAIN_LINES {
             return None;
         }
-        let (mut counts, mut shared) = (HashMap::<&str, usize>::new(), Vec::new());
+        let mut counts = HashMap::<&str, usize>::new();
+        let mut shared = Vec::new();
         for text in all().filter_map(Field::one_line) {
             let count = counts.entry(text).or_default();
             *count += 1;
@@ -133,7 +135,8 @@ impl Shared {
 
     /// The marks of an object's shared differences, and the lines of its own.
     pub(super) fn split(&self, fields: &[Field], indent: usize) -> (String, Vec<Line>) {
-        let (mut marks, mut own) = (Vec::new(), Vec::new());
+        let mut marks = Vec::new();
+        let mut own = Vec::new();
         for field in fields {
             match field.one_line().and_then(|text| self.0.iter().position(|it| it == text)) {
                 Some(at) => marks.push(format!("({})", at + 1)),

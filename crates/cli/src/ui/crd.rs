@@ -21,7 +21,8 @@ pub(super) fn summarise(resource_type: &str, properties: &mut Vec<PropertyChange
     let mut spec = properties[at].clone();
     let [old, new] =
         [&mut spec.before, &mut spec.after].map(|it| it.as_mut().map(take_fields).unwrap_or_default());
-    let (added, removed) = (only_in(&new, &old), only_in(&old, &new));
+    let added = only_in(&new, &old);
+    let removed = only_in(&old, &new);
     let changed = new.iter().filter(|(path, is)| old.get(*path).is_some_and(|was| !same(was, is))).count();
     if added.len() + removed.len() + changed <= FEW_FIELDS {
         return None;
@@ -118,7 +119,8 @@ mod tests {
 
     #[test]
     fn a_large_change_of_a_schema_is_one_line_unless_all_is_asked_for() {
-        let (old, new) = (spec(0..300, "Old.", true), spec(2..310, "New.", true));
+        let old = spec(0..300, "Old.", true);
+        let new = spec(2..310, "New.", true);
         let text = shown(&old, &new, false);
         let line = "      schema fields: 10 added, 298 changed, 2 removed (v1.rules.f0, v1.rules.f1)   ‹details left out";
         assert!(text.lines().nth(3).is_some_and(|it| it.starts_with(line)), "{text}");

@@ -82,8 +82,8 @@ pub(super) fn listed(resources: &[DriftedResource], values: Values, style: Style
             "gone" => ("-", style.error),
             _ => ("?", style.quiet),
         };
-        let (kind, label) =
-            (padded(&clean(&resource.resource_type), types), padded(&clean(&resource.logical_id), labels));
+        let kind = padded(&clean(&resource.resource_type), types);
+        let label = padded(&clean(&resource.logical_id), labels);
         let id =
             clean(&super::object_id::short(&resource.physical_resource_id)) + &place(resource.place.as_ref());
         let _ = writeln!(text, "  {} {kind}  {label}   {}", symbol.style(tone), id.style(style.quiet));
@@ -129,7 +129,8 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
     let name = |change: &DriftedProperty| clean(change.path.strip_prefix('/').unwrap_or(&change.path));
     let width = widest(changes.iter().map(name));
     for change in changes {
-        let (name, place) = (name(change), place(change.place.as_ref()));
+        let name = name(change);
+        let place = place(change.place.as_ref());
         let place = place.style(style.quiet);
         let both = [change.was.as_ref(), change.is.as_ref()];
         // A secret has no lines to compare.

@@ -234,9 +234,10 @@ fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) 
 
 /// The location of a detail. Without an end, it is one character long.
 fn location(detail: &Detail) -> Option<SourcePlace> {
-    let (line, column) = (detail.line?, detail.column?);
-    let (end_line, end_column) =
-        (detail.end_line.unwrap_or(line), detail.end_column.unwrap_or(column.saturating_add(1)));
+    let line = detail.line?;
+    let column = detail.column?;
+    let end_line = detail.end_line.unwrap_or(line);
+    let end_column = detail.end_column.unwrap_or(column.saturating_add(1));
     Some(SourcePlace { file: detail.file.clone(), line, column, end_line, end_column })
 }
 

@@ -43,9 +43,11 @@ pub(super) fn shortened(line: Line) -> Line {
     if length <= most {
         return line;
     }
-    let (head, tail) = (most / 2, most / 4);
+    let head = most / 2;
+    let tail = most / 4;
     let offset = |index| line.text.char_indices().nth(index).map_or(line.text.len(), |(at, _)| at);
-    let (from, to) = (offset(head), offset(length - tail));
+    let from = offset(head);
+    let to = offset(length - tail);
     let count = length - head - tail;
     let note = match line.tone {
         Tone::Unchanged => format!("‹{count} unchanged characters›"),

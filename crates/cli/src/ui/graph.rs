@@ -36,7 +36,8 @@ fn mermaid(graph: &Graph) -> String {
         let _ = writeln!(text, "  n{index}[\"{label}<br/><small>{kind}</small>\"]");
     }
     for edge in &graph.edges {
-        let (from, to) = (number(graph, &edge.from), number(graph, &edge.to));
+        let from = number(graph, &edge.from);
+        let to = number(graph, &edge.to);
         let arrow = kind(edge).map_or_else(|| "-->".to_owned(), |kind| format!("-->|{}|", escaped(kind)));
         let _ = writeln!(text, "  n{from} {arrow} n{to}");
     }

@@ -56,7 +56,8 @@ impl<'t> Characters<'t> {
 
 /// Splits two lines into their differences and the equal parts between them.
 pub(super) fn stretches<'t>(old: &'t str, new: &'t str) -> Vec<Stretch<'t>> {
-    let (old, new) = (Characters::of(old), Characters::of(new));
+    let old = Characters::of(old);
+    let new = Characters::of(new);
     let mut stretches = Vec::new();
     let mut shown = 0;
     for [from, to] in differences(&old, &new) {
@@ -101,9 +102,11 @@ fn next_anchor(
     at: (usize, usize),
     end: (usize, usize),
 ) -> Option<(usize, usize)> {
-    let (mut in_old, mut in_new) = (HashMap::new(), HashMap::new());
+    let mut in_old = HashMap::new();
+    let mut in_new = HashMap::new();
     for distance in 0..REACH.min((end.0 - at.0).max(end.1 - at.1)) {
-        let (left, right) = (at.0 + distance, at.1 + distance);
+        let left = at.0 + distance;
+        let right = at.1 + distance;
         if left + ANCHOR <= end.0 {
             let anchor = old.part(left, left + ANCHOR);
             if let Some(right) = in_new.get(anchor) {
@@ -132,8 +135,11 @@ pub(super) fn json_lines(text: &str) -> Option<String> {
         Marked::pieces(text).map(|(is_marker, piece)| if is_marker { "0" } else { piece }).collect();
     serde_json::from_str::<serde::de::IgnoredAny>(&filled).ok()?;
     let mut lines = String::with_capacity(text.len() * 2);
-    let (mut depth, mut previous) = (0, ' ');
-    let (mut is_in_marker, mut is_in_string, mut is_escaped) = (false, false, false);
+    let mut depth = 0;
+    let mut previous = ' ';
+    let mut is_in_marker = false;
+    let mut is_in_string = false;
+    let mut is_escaped = false;
     for letter in text.chars() {
         let is_syntax = !is_in_marker && !is_in_string;
         let closes = is_syntax && matches!(letter, '}' | ']');

@@ -11,7 +11,8 @@ const MAX_VALUES: usize = 12;
 
 /// A block for each lookup. Unless `is_whole`, long values are cut and only the first ones are shown.
 pub(super) fn render(lookups: &[Lookup], is_whole: bool) -> String {
-    let (mut text, mut is_cut) = (String::new(), false);
+    let mut text = String::new();
+    let mut is_cut = false;
     let mut line = |text: &mut String, line: String| {
         let shown = if is_whole { line.clone() } else { fitted(&line, literal::WIDTH) };
         is_cut |= shown != line;

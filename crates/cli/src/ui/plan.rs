@@ -720,7 +720,8 @@ mod tests {
 
     #[test]
     fn a_partly_known_string_has_a_marker_for_each_other_part() {
-        let (arn, secret) = (json!({ "unknown": "s/bucket.arn" }), json!({ "secret": "s/db.password" }));
+        let arn = json!({ "unknown": "s/bucket.arn" });
+        let secret = json!({ "secret": "s/db.password" });
         let unknown = json!({ "$unknown": ["s/bucket.arn"] });
         let policy = json!([
             { "text": r#"{"Statement":[{"Action":["s3:GetObject"],"Effect":"Allow","Resource":""# }, arn,

@@ -117,7 +117,8 @@ fn runs<T: std::hash::Hash + Ord>(old: &[T], new: &[T]) -> Vec<(bool, Range<usiz
         let is_equal = tag == DiffTag::Equal;
         let old = from..from + removed.len();
         let new = to..to + added.len();
-        (from, to) = (old.end, new.end);
+        from = old.end;
+        to = new.end;
         match runs.last_mut() {
             Some(last) if last.0 == is_equal => (last.1.end, last.2.end) = (old.end, new.end),
             _ => runs.push((is_equal, old, new)),
@@ -278,7 +279,8 @@ impl Lines {
     }
 
     fn object(&mut self, old: &Map<String, Value>, new: &Map<String, Value>, indent: usize) {
-        let (room, extent) = (WIDTH.saturating_sub(indent + 2), self.extent);
+        let room = WIDTH.saturating_sub(indent + 2);
+        let extent = self.extent;
         let only = |own: &Map<String, Value>, other: &Map<String, Value>| -> Vec<String> {
             let alone = own.iter().filter(|(key, _)| !other.contains_key(*key));
             alone
@@ -315,7 +317,8 @@ impl Lines {
     }
 
     fn set(&mut self, old: &[Value], new: &[Value], indent: usize) {
-        let (removed, added) = (unmatched(old, new), unmatched(new, old));
+        let removed = unmatched(old, new);
+        let added = unmatched(new, old);
         // Only the order differs, so that is shown.
         if removed.is_empty() && added.is_empty() {
             return self.list(old, new, indent);
@@ -326,7 +329,8 @@ impl Lines {
 
     /// Elements that take the place of others. Large ones that correspond to each other are compared part by part.
     fn elements(&mut self, mut removed: &[&Value], mut added: &[(usize, &Value)], indent: usize) {
-        let (room, extent) = (WIDTH.saturating_sub(indent + 2), self.extent);
+        let room = WIDTH.saturating_sub(indent + 2);
+        let extent = self.extent;
         while let ([old, other_old @ ..], [(at, new), other_new @ ..]) = (removed, added)
             && self.is_nested(old, new)
             && !same(old, new)
@@ -340,7 +344,8 @@ impl Lines {
                 &format!("[{at}]  {}", identity(old, new).unwrap_or_default()),
             );
             self.nested(old, new, false, indent + 4);
-            (removed, added) = (other_old, other_new);
+            removed = other_old;
+            added = other_new;
         }
         // A value that has become a secret must not be shown beside it.
         let hides = added.iter().any(|(_, new)| holds_secret(new));
@@ -362,9 +367,11 @@ impl Lines {
         let runs = runs(&old, &new);
         let last = runs.len().saturating_sub(1);
         for (at, (is_equal, removed, added)) in runs.into_iter().enumerate() {
-            let (removed, added) = (&old[removed], &new[added]);
+            let removed = &old[removed];
+            let added = &new[added];
             if is_equal {
-                let (head, tail) = (usize::from(at > 0), usize::from(at < last));
+                let head = usize::from(at > 0);
+                let tail = usize::from(at < last);
                 // A single hidden line would take as much space as the note that replaces it.
                 let head = if removed.len() <= head + tail + 1 { removed.len() } else { head };
                 let tail = (removed.len() - tail).max(head);

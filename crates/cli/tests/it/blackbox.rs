@@ -42,7 +42,9 @@ fn no_sequence_of_commands_kills_and_failures_breaks_an_invariant() {
     let first = number("FORMWORK_SEED").unwrap_or(1);
     let usual = first..first + number("FORMWORK_SEQUENCES").unwrap_or(USUAL);
     let seeds: Vec<u64> = kept_seeds().into_iter().chain(usual).collect();
-    let (stage, next, broken) = (stage(), AtomicUsize::new(0), Mutex::new(Vec::<Report>::new()));
+    let stage = stage();
+    let next = AtomicUsize::new(0);
+    let broken = Mutex::new(Vec::<Report>::new());
     std::thread::scope(|scope| {
         for _ in 0..JOBS {
             scope.spawn(|| {
@@ -73,7 +75,9 @@ fn three_servers_lose_and_double_nothing_under_kills_and_restarts() {
 
 #[test]
 fn no_failed_create_leaves_a_forma_without_a_way_out() {
-    let (stage, cases, next) = (stage(), FormaCase::all(), AtomicUsize::new(0));
+    let stage = stage();
+    let cases = FormaCase::all();
+    let next = AtomicUsize::new(0);
     let play = || {
         let taken = std::iter::from_fn(|| cases.get(next.fetch_add(1, Ordering::Relaxed)));
         taken.filter_map(|case| case.run(&stage).err()).collect::<Vec<_>>()

@@ -11,7 +11,8 @@ use std::path::Path;
 use std::sync::Mutex;
 
 fn assert_passes(servers: Servers<'_>, seeds: &[u64]) {
-    let (plugins, reports) = (tempfile::tempdir().expect("a directory"), Mutex::new(Vec::new()));
+    let plugins = tempfile::tempdir().expect("a directory");
+    let reports = Mutex::new(Vec::new());
     let formwork = Path::new(env!("CARGO_BIN_EXE_formwork"));
     let campaign = Campaign {
         formwork,

@@ -18,7 +18,8 @@ fn limited_callers_neither_affect_nor_see_production() {
         jobs: 1,
     };
     // Number 0 uses the command line, and numbers 3 and 7 end with the stories.
-    let (seeds, reports) = ((0..=12).chain([50]).collect::<Vec<_>>(), Mutex::new(Vec::new()));
+    let seeds = (0..=12).chain([50]).collect::<Vec<_>>();
+    let reports = Mutex::new(Vec::new());
     let keep = |report: Report| {
         let passed = report.fault.is_none();
         reports.lock().expect("no job panics").push(report);

@@ -45,7 +45,8 @@ impl Sources<'_> {
 
     fn invalid(self, finding: &Finding) -> Diagnostic {
         let Finding { flag, mistake, .. } = finding;
-        let (within, given) = (mistake.path(), self.given(flag));
+        let within = mistake.path();
+        let given = self.given(flag);
         // A value from a file or the environment may be a secret that is not marked as one.
         let found = mistake.found.as_ref().filter(|_| given.is_none());
         let found = found.map(|it| format!(", but its value is `{it}`")).unwrap_or_default();

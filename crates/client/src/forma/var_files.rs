@@ -50,7 +50,8 @@ impl Given<'_> {
             Value::String(text) => Some(text.clone()),
             Value::Bool(_) | Value::Number(_) => Some(self.value.to_string()),
             value => {
-                let (number, written) = (value.get(NUMBER)?, value[SPELLING].as_str()?);
+                let number = value.get(NUMBER)?;
+                let written = value[SPELLING].as_str()?;
                 Some(if is_string || written.parse::<f64>().is_ok() {
                     written.to_owned()
                 } else {

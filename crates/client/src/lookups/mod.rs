@@ -143,9 +143,11 @@ impl Server {
     fn ask(&self, question: &LookupRequest, recorded: bool) -> Result<LookupAnswer, ClientError> {
         let mut request = question.clone();
         request.project_id.clone_from(&self.options.project_id);
-        (request.take_over, request.recorded) = (self.options.take_over, recorded);
+        request.take_over = self.options.take_over;
+        request.recorded = recorded;
         let left = pkl_core::host::deadline().map(|end| end.saturating_duration_since(Instant::now()));
-        let (client, body) = (self.client.clone().with_timeout(left), serde_json::json!(request));
+        let client = self.client.clone().with_timeout(left);
+        let body = serde_json::json!(request);
         let answer = self.runtime.block_on(client.request(HttpMethod::Post, "/lookups", &[], Some(&body)))?;
         Ok(decode(&answer.body.unwrap_or_default())?)
     }

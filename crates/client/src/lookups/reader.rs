@@ -85,7 +85,8 @@ impl LookupReader {
     /// Forgets the lookups of earlier evaluations.
     pub(crate) fn begin(&self) {
         let mut log = self.log();
-        (log.made, log.failure) = (Vec::new(), None);
+        log.made = Vec::new();
+        log.failure = None;
     }
 
     /// Gives a forma the distinct lookups since [`begin`](Self::begin), with their questions.

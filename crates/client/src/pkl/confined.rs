@@ -74,8 +74,8 @@ pub(crate) fn rooted(context: &Context, directory: &Path) -> Context {
 
 /// Rejects a project's lockfile that is a link to a device or out of the root. It is not read through the evaluator.
 pub(super) fn demand_plain_lockfile(context: &Context, project: &Path) -> Result<(), EvalError> {
-    let (root, file) =
-        (context.confinement.as_ref().and_then(|it| it.root.as_deref()), project.join(LOCKFILE));
+    let root = context.confinement.as_ref().and_then(|it| it.root.as_deref());
+    let file = project.join(LOCKFILE);
     if root.is_none_or(|root| !file.exists() || file.is_file() && is_inside(&file, root)) {
         return Ok(());
     }
@@ -94,7 +94,9 @@ fn real(path: &Path) -> PathBuf {
 
 /// Whether a path, and all that can be reached through it if it is a directory, is below `root`.
 fn is_inside(path: &Path, root: &Path) -> bool {
-    let (root, mut open, mut seen) = (real(root), vec![path.to_owned()], BTreeSet::new());
+    let root = real(root);
+    let mut open = vec![path.to_owned()];
+    let mut seen = BTreeSet::new();
     while let Some(path) = open.pop() {
         // A link to an open pipe, such as the standard input, exists and has no real path.
         let is_unnamed = path.exists() && path.canonicalize().is_err();

@@ -6,7 +6,8 @@ fn rule(body: &str) -> String {
 }
 
 fn change(index: usize, after: Value) -> RuleChange {
-    let (stack, before) = (Some("prod".to_owned()), json!({ "p": {} }));
+    let stack = Some("prod".to_owned());
+    let before = json!({ "p": {} });
     RuleChange { index, action: "create", stack, after, before, ..RuleChange::default() }
 }
 

@@ -128,7 +128,8 @@ pub(super) fn entries<'de, D: Deserializer<'de>>(
 /// Fails unless every module of the project in `root` is ready, so that no command runs an outdated copy.
 pub(super) fn check(root: &Path, lock: &Lock) -> Result<(), SchemaError> {
     for (name, module) in lock.modules() {
-        let (name, address) = (name.clone(), module.source.clone());
+        let name = name.clone();
+        let address = module.source.clone();
         match module.state(root, &store()?) {
             State::Ready => {}
             State::NotInstalled => return Err(SchemaError::ModuleNotInstalled { name, address }),
@@ -155,6 +156,7 @@ pub(super) fn package(lock: &Lock) -> Result<InstalledSchema, SchemaError> {
             fs::copy(&class, directory.join(format!("{name}.pkl"))).map_err(SchemaError::reading(&class))?;
         }
     }
-    let (name, version) = (PACKAGE.to_owned(), VERSION.to_owned());
+    let name = PACKAGE.to_owned();
+    let version = VERSION.to_owned();
     Ok(InstalledSchema { name, version, directory, scratch: vec![scratch], index: None })
 }

@@ -253,7 +253,8 @@ fn files_of(schema: &InstalledSchema) -> Result<Files, SchemaError> {
 fn read_tree(from: &Path, to: &Path, files: &mut Files) -> Result<(), SchemaError> {
     for entry in fs::read_dir(from).map_err(SchemaError::reading(from))? {
         let entry = entry.map_err(SchemaError::reading(from))?;
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        let from = entry.path();
+        let to = to.join(entry.file_name());
         if entry.file_type().map_err(SchemaError::reading(&from))?.is_dir() {
             read_tree(&from, &to, files)?;
         } else if from.is_file() {
@@ -268,7 +269,8 @@ fn prune(directory: &Path, within: &Path, files: &Files, kept: &[&Path]) -> Resu
     let listed = directory.join(within);
     for entry in fs::read_dir(&listed).map_err(SchemaError::reading(&listed))? {
         let entry = entry.map_err(SchemaError::reading(&listed))?;
-        let (name, path) = (entry.file_name(), entry.path());
+        let name = entry.file_name();
+        let path = entry.path();
         // Another command may be writing it.
         if name.as_encoded_bytes().starts_with(DRAFT_PREFIX.as_bytes()) && within.as_os_str().is_empty() {
             continue;
@@ -359,7 +361,8 @@ mod tests {
     fn changed_missing_and_extra_files_are_corrected_and_no_other_is_written() {
         let (root, schema) = setup();
         copy(root.path(), &[&schema], Trees::new()).expect("copied");
-        let (expected, directory) = (copies(root.path()), root.path().join(DIRECTORY));
+        let expected = copies(root.path());
+        let directory = root.path().join(DIRECTORY);
         let inode = || directory.join("a/v1/a.pkl").metadata().expect("it exists").ino();
         let before = inode();
         for path in ["a/v1.pkl", "a/v1/extra.pkl", "a/v2/a.pkl", "removed/PklProject"] {
@@ -374,7 +377,8 @@ mod tests {
     #[test]
     fn links_are_never_followed() {
         let (root, schema) = setup();
-        let (data, directory) = (root.path().join(".formwork"), root.path().join(DIRECTORY));
+        let data = root.path().join(".formwork");
+        let directory = root.path().join(DIRECTORY);
         put(&data.join("key"), "cannot be restored");
         symlink(&data, &directory).expect("linked");
         assert!(matches!(

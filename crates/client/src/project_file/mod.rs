@@ -76,7 +76,8 @@ impl Project {
 
     fn with_environment(mut self, name: &str) -> Result<Self, ProjectError> {
         let Some(environment) = self.file.environments.get(name) else {
-            let (name, known) = (name.to_owned(), self.environments());
+            let name = name.to_owned();
+            let known = self.environments();
             return Err(ProjectError::UnknownEnvironment { name, path: self.path, known });
         };
         let root = self.path.parent().unwrap_or(&self.path);
@@ -249,7 +250,8 @@ mod tests {
 
     #[test]
     fn no_link_leads_to_variables_outside_the_project() {
-        let (root, outside) = (tree(&[(FILE, TWO_STATES)]), tree(&[("dev.yaml", "")]));
+        let root = tree(&[(FILE, TWO_STATES)]);
+        let outside = tree(&[("dev.yaml", "")]);
         std::os::unix::fs::symlink(outside.path(), root.path().join("vars")).expect("linked");
         let error = Project::select(Some(root.path()), Some("dev")).expect_err("a link");
         assert!(error.to_string().contains("is a link out of the project"), "{error}");

@@ -67,7 +67,8 @@ pub(super) fn load_on_host<'a>(
             fixed(context.provider_versions())
         };
         if context.is_preview() {
-            (options.is_inert, options.packages) = (true, packages::cached_for_schemas());
+            options.is_inert = true;
+            options.packages = packages::cached_for_schemas();
         }
         Ok(Plugins::load(options).await)
     })

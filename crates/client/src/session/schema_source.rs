@@ -37,7 +37,8 @@ impl SchemaSource for InstalledSchemas {
             return Ok(None);
         }
         let mut schema = PluginSchema::default();
-        (schema.version, schema.namespace) = (plugin.version.clone(), plugin.namespace.clone());
+        schema.version = plugin.version.clone();
+        schema.namespace = plugin.namespace.clone();
         schema.target_configs = plugin.target_configs().iter().map(|config| json!(config)).collect();
         let index = PluginIndex::read(&directory).map_err(|error| io::Error::other(error.to_string()))?;
         // A client that sends the current digest has the files already.

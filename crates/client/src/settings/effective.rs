@@ -204,7 +204,8 @@ fn unless_empty<T, U>(given: &[T], made: impl FnOnce(&[T]) -> U) -> Option<U> {
 /// Readers by their schemes; the last one wins.
 fn readers(given: &[ExternalReader]) -> BTreeMap<String, Command> {
     let command = |reader: &ExternalReader| {
-        let (executable, arguments) = (reader.executable.clone(), reader.arguments.clone());
+        let executable = reader.executable.clone();
+        let arguments = reader.arguments.clone();
         (reader.scheme.clone(), Command { executable, arguments, directory: None })
     };
     given.iter().map(command).collect()

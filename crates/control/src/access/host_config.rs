@@ -121,7 +121,8 @@ fn parts_match(after: &Value, before: &Value, rotates: bool, key: &InstanceKey) 
     } else {
         let items =
             |value: &Value| (0..).map_while(|at| value.child(&Segment::Index(at))).collect::<Vec<_>>();
-        let (now, was) = (items(after), items(before));
+        let now = items(after);
+        let was = items(before);
         results.push(Some(!now.is_empty() && now.len() == was.len()));
         results.extend(now.iter().zip(&was).map(|(after, before)| matches(after, before, rotates, key)));
     }

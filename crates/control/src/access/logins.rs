@@ -98,14 +98,16 @@ impl Logins {
         + Send
         + 'static,
     ) -> Result<IssuedLogin, ControlError> {
-        let (id, at) = (ids::mint("login"), self.clock.now());
+        let id = ids::mint("login");
+        let at = self.clock.now();
         let (pending, token) = self.authenticator.new_login(id.clone(), source, at);
         detail["source"] = source.into();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let (actor, proof) = holder(tx, at)?;
             let login = pending.store(tx, actor, proof)?;
-            let (actor, subject, action) =
-                (login.actor.to_string(), login.id.clone(), "logins:SignIn".to_owned());
+            let actor = login.actor.to_string();
+            let subject = login.id.clone();
+            let action = "logins:SignIn".to_owned();
             tx.audit(AuditRecord { at, actor, project: None, action, subject, allowed: true, detail })?;
             Ok(serde_json::json!(login))
         });
@@ -129,7 +131,8 @@ impl Logins {
         Box::pin(async move {
             let sees_all = may(p, &AccessRequest::global("logins:ListLogins", Srn::any_global(TYPE)));
             let holder = holder.or((!sees_all).then_some(&p.actor));
-            let (now, mut found) = (self.clock.now(), Page { items: Vec::new(), total: 0 });
+            let now = self.clock.now();
+            let mut found = Page { items: Vec::new(), total: 0 };
             for start in (0..).step_by(BATCH) {
                 let page =
                     LoginRecord::list(&*self.reader, &logins::query(holder, BATCH, start)).await?.items;
@@ -189,7 +192,8 @@ impl Logins {
 
     /// Logs out a signed login of an earlier release. Those have no records, so all of the user's end together.
     async fn end_signed_logins(&self, p: &Principal) -> Result<(), ControlError> {
-        let (id, record) = (p.actor.clone(), own_decision(p, self.clock.now(), DELETE, CURRENT));
+        let id = p.actor.clone();
+        let record = own_decision(p, self.clock.now(), DELETE, CURRENT);
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let Some(mut user) = UserRecord::decode_found(tx.get(id.as_str())?)? else {
                 let message = "The credential is not a login. Revoke it with `formwork delete-token` or `formwork delete-api-key`.";
@@ -230,7 +234,8 @@ impl Logins {
     /// The store fails.
     pub fn prune(&self) -> BoxFuture<'_, Result<(), ControlError>> {
         Box::pin(async move {
-            let (now, mut offset) = (self.clock.now(), 0);
+            let now = self.clock.now();
+            let mut offset = 0;
             while self.reader.objects(&logins::query(None, 1, offset)).await?.total > offset {
                 let job =
                     Box::new(move |tx: &mut dyn DomainTx| Ok(logins::prune(tx, now, BATCH, offset)?.into()));
@@ -252,7 +257,9 @@ fn is_own(p: &Principal, login: &LoginRecord) -> bool {
 pub(super) fn own_decision(p: &Principal, at: Timestamp, action: &str, subject: &str) -> AuditRecord {
     let mut detail = serde_json::json!({ "by": "the caller's own credential" });
     p.via.annotate(&mut detail);
-    let (actor, action, subject) = (p.actor.to_string(), action.to_owned(), subject.to_owned());
+    let actor = p.actor.to_string();
+    let action = action.to_owned();
+    let subject = subject.to_owned();
     AuditRecord { at, actor, project: None, action, subject, allowed: true, detail }
 }
 

@@ -68,7 +68,8 @@ impl Tokens {
     ) -> BoxFuture<'a, Result<Option<Registration>, ControlError>> {
         Box::pin(async move {
             let Some(pending) = self.authenticator.admin_token(token, home).await? else { return Ok(None) };
-            let (is_known, at) = (pending.is_known, self.clock.now());
+            let is_known = pending.is_known;
+            let at = self.clock.now();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 let registration = pending.register(tx)?;
                 if let Registration::Accepted { id, replaced } = &registration {
@@ -146,7 +147,8 @@ impl Tokens {
             }
             let token =
                 Secret::new(format!("fw_{}", formwork_secret::hex(&formwork_secret::random_bytes::<32>())));
-            let (id, now) = (ids::mint("token"), self.clock.now());
+            let id = ids::mint("token");
+            let now = self.clock.now();
             let made = TokenRecord {
                 id: id.clone(),
                 name: new.name,

@@ -213,7 +213,9 @@ impl Users {
         record: AuditRecord,
     ) -> Result<Vec<String>, ControlError> {
         let CheckedChange { seen, role, password, ci_accounts } = change;
-        let (id, now, caller) = (seen.id().clone(), self.clock.now(), Caller::of(p));
+        let id = seen.id().clone();
+        let now = self.clock.now();
+        let caller = Caller::of(p);
         let sets_password = password.is_some();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             if let Some(accounts) = ci_accounts {

@@ -140,7 +140,8 @@ impl RestoredWork {
             };
             let request = AccessRequest::global(action, Srn::any_global("automation"));
             let permit = self.authoriser.permit(p, &request, "").await?;
-            let (key, actor) = (self.key.clone(), p.actor.clone());
+            let key = self.key.clone();
+            let actor = p.actor.clone();
             let now = self.clock.now();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 let chosen = chosen(paused(tx)?, ids.as_ref())?;

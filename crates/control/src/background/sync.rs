@@ -351,7 +351,8 @@ impl Syncer {
             request.rows.into_iter().partition(|row| confirmed.contains_key(&row.id));
         let mut report = self.store_seen(sync, &group, &listed, confirmed).await?;
         one_of_each_type_first(&mut rows);
-        let (mut rest, mut size) = (&rows[..], PROBE);
+        let mut rest = &rows[..];
+        let mut size = PROBE;
         while !rest.is_empty() {
             if let Some(why) = sync.outage(&group.site) {
                 report.failed += rest.len();
@@ -370,7 +371,8 @@ impl Syncer {
                 outages.insert(group.site.clone(), first.reason.clone());
             }
             report.add(seen);
-            (rest, size) = (others, CHUNK);
+            rest = others;
+            size = CHUNK;
         }
         Ok(report)
     }
@@ -403,7 +405,8 @@ impl Syncer {
         rows: &[Row],
         mut observed: BTreeMap<RowId, Observation>,
     ) -> Result<Synchronized, ControlError> {
-        let (mut report, stack) = (Synchronized::default(), group.stack);
+        let mut report = Synchronized::default();
+        let stack = group.stack;
         let Some(reachability) = observed.values().map(Reachability::from).max() else { return Ok(report) };
         if is_forma_stack(&stack.id) {
             let (_, target, _) = &group.site;

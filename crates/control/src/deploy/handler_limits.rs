@@ -125,7 +125,8 @@ mod tests {
     /// The peak concurrency when each of these callers makes `calls` calls.
     async fn at_once(callers: &[&str], calls: usize) -> usize {
         let handler_limits = Arc::new(HandlerLimits::default());
-        let (running, most) = (AtomicUsize::new(0), AtomicUsize::new(0));
+        let running = AtomicUsize::new(0);
+        let most = AtomicUsize::new(0);
         let slots: Vec<_> =
             callers.iter().map(|who| handler_limits.enter(&(*who).into()).expect("there is room")).collect();
         let call = || async {

@@ -89,7 +89,8 @@ impl HostChecker {
         self.demand_host_for_modules(p, project, asked.collect()).await?;
         let mut seen = BTreeSet::new();
         let refused = questions.iter().find_map(|question| {
-            let (label, declared) = (question.target.name.as_str(), question.target.declared.as_ref()?);
+            let label = question.target.name.as_str();
+            let declared = question.target.declared.as_ref()?;
             seen.insert((&question.stack, label)).then_some(())?;
             let is_visible = |row: &&Row| row.stack == question.stack || is_target_stack(&row.stack);
             let before =
@@ -134,7 +135,8 @@ impl HostChecker {
     ) -> Result<(), ControlError> {
         let Some(host) = &self.host else { return Ok(()) };
         let refused = targets.iter().find_map(|row| {
-            let (label, properties) = (row.label.as_str(), sent(row)?);
+            let label = row.label.as_str();
+            let properties = sent(row)?;
             let change = is_stand_in(row).then(|| self.target_change(Config::stored(properties), None));
             let refusal = change.and_then(|change| refusal_to_connect(host, &change, is_limited(p)));
             let namespace = properties.at(&Path::of(["namespace"])).and_then(Stored::into_plain);
@@ -163,10 +165,12 @@ impl HostChecker {
             effects.map(|it| (&it.type_name, &it.target.name)).collect(),
         )
         .await?;
-        let (mut unchecked, mut refused) = (BTreeMap::new(), None);
+        let mut unchecked = BTreeMap::new();
+        let mut refused = None;
         for step in plan.steps.iter().filter(|step| stores_target(step)) {
             let row = rows.iter().find(|row| matches!(&step.row, RowRef::Existing(id) if *id == row.id));
-            let (label, before) = (step.label.as_str(), row.and_then(sent));
+            let label = step.label.as_str();
+            let before = row.and_then(sent);
             let after = step.after.as_ref().map_or_else(|| Config::sent(Json::Null), Config::planned);
             let change = self.target_change(after, before);
             match host

@@ -86,7 +86,8 @@ impl LockChecker {
         let mut details = String::new();
         if let Some(record) = &record {
             let what = if record.kind == OperationKind::Delete { "a destroy" } else { "an apply" };
-            let (who, since) = (self.name_of(&record.actor).await, iso(record.started_at));
+            let who = self.name_of(&record.actor).await;
+            let since = iso(record.started_at);
             details = format!(": {what} that {who} started at {since} on {server}");
             meta["actor"] = json!(record.actor);
         }

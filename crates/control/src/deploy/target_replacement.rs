@@ -108,7 +108,8 @@ fn differs(now: &Expr, before: &Stored, key: &InstanceKey) -> bool {
             _,
         ) => false,
         (Expr::Array(_) | Expr::Object(_) | Expr::Plain(Json::Object(_) | Json::Array(_)), _) => {
-            let (now, before) = (parts(now), parts_of(before));
+            let now = parts(now);
+            let before = parts_of(before);
             now.len() != before.len()
                 || now
                     .iter()

@@ -65,7 +65,8 @@ pub(crate) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize
         }
         several => {
             let names: Vec<String> = several.iter().take(MAX_LISTED).map(|at| all[*at].full()).collect();
-            let (count, names) = (several.len(), names.join("`, `"));
+            let count = several.len();
+            let names = names.join("`, `");
             Err(ControlError::validation(format!(
                 "`{name}` matches {count} resources {among}. Use one of `{names}`."
             )))

@@ -27,8 +27,10 @@ impl FormaPlanner {
         p: &Clearance,
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
-        let (mut doubtful, mut probes) = (Vec::new(), Vec::new());
-        let (mut managed, mut may_move) = (None, false);
+        let mut doubtful = Vec::new();
+        let mut probes = Vec::new();
+        let mut managed = None;
+        let mut may_move = false;
         let declared = input.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
         let names: BTreeMap<StackId, _> =
             declared.chain(&input.known).map(|(key, id)| (id.clone(), key.name.clone())).collect();

@@ -18,7 +18,8 @@ impl FormaPlanner {
         targets: &[Row],
     ) -> Result<(), ControlError> {
         let Some(schemas) = self.schemas.clone() else { return Ok(()) };
-        let (forma, existing) = (Arc::clone(forma), targets.iter().filter_map(of_row).collect());
+        let forma = Arc::clone(forma);
+        let existing = targets.iter().filter_map(of_row).collect();
         let checked = blocking::spawn(move || check(&forma, existing, &*schemas)).await?;
         let found = checked.map_err(ControlError::validation)?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }

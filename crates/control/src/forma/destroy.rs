@@ -349,7 +349,8 @@ impl Formae {
         (all, doomed): (&[(String, Vec<Row>)], &BTreeSet<RowId>),
         places: &mut Places,
     ) -> Result<SecretSlots, ControlError> {
-        let (mode, on_failure) = (Mode::Reconcile, OnFailure::Continue);
+        let mode = Mode::Reconcile;
+        let on_failure = OnFailure::Continue;
         let mut declared =
             desired(forma, &DesireRequest { project, mode, on_failure, catalog: &*self.catalog });
         declared.stacks.retain(|stack| is_target_stack(&stack.id));
@@ -405,7 +406,8 @@ impl Formae {
         [asked, doomed]: [&BTreeSet<RowId>; 2],
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let named = request.what.named();
-        let (mut stacks, mut reached) = (Vec::new(), Vec::new());
+        let mut stacks = Vec::new();
+        let mut reached = Vec::new();
         for (label, rows) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
             if named.contains(label) || rows.iter().any(|row| asked.contains(&row.id)) {
                 stacks.push(self.stacks.known_stack(project, label).await?);
@@ -455,7 +457,8 @@ impl FormaPlanner {
             let going: Vec<Row> = of_stack.iter().filter(|row| doomed.contains(&row.id)).cloned().collect();
             if !going.is_empty() {
                 let key = StackKey::new(project.clone(), label.as_str());
-                let (ownership, matching) = (Ownership::Full, Matching::TypeLabelTarget);
+                let ownership = Ownership::Full;
+                let matching = Matching::TypeLabelTarget;
                 stacks.push(StackDesired::nothing(stack_id(project, label), key, ownership, matching));
                 rows.extend(going);
             }
@@ -464,7 +467,8 @@ impl FormaPlanner {
         let of_targets = self.reader.rows(&targets).await?;
         let mut known = KnownStacks::new();
         if of_targets.iter().any(|row| doomed.contains(&row.id)) {
-            let (ownership, matching) = (Ownership::Full, Matching::TypeLabel);
+            let ownership = Ownership::Full;
+            let matching = Matching::TypeLabel;
             let stack = StackDesired::nothing(targets, key, ownership, matching);
             stacks.push(StackDesired { mode: Mode::Patch, ..stack });
         } else {

@@ -112,7 +112,8 @@ impl FormaStacks {
             let before =
                 stacks.iter().find(|it| it.doc.label == label).map_or(&[][..], |it| &it.doc.policies);
             policies.retain(|policy| !before.iter().any(|it| same(it, policy)));
-            let (id, added) = (stack_id(project, &label), effective(&policies, &named));
+            let id = stack_id(project, &label);
+            let added = effective(&policies, &named);
             if added.iter().any(|it| it["Type"] == "ttl") {
                 effects.add(Effect::Expire(label.clone()));
             }

@@ -258,7 +258,8 @@ pub(super) fn relabel(reference: &mut Ref, gave: Option<&Json>, referred: &[(Sta
         .or_else(|| only(fitting().filter(|(key, _)| key == stack)))
         .or_else(|| only(fitting()));
     if let Some((key, row)) = meant {
-        (*stack, *label) = (key.clone(), row.label.clone());
+        *stack = key.clone();
+        *label = row.label.clone();
     }
 }
 

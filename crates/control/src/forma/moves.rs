@@ -29,7 +29,8 @@ impl FormaPlanner {
         input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
         let FormaPlanInput { desired, cascade, relocations, .. } = input;
-        let (project, forma) = (&desired.project, &request.forma);
+        let project = &desired.project;
+        let forma = &request.forma;
         let is_declared = |name: &&String| forma.targets.iter().any(|target| target.label.as_str() == *name);
         if let Some(name) = forma.selection.readdress.iter().find(|name| !is_declared(name)) {
             return Err(ControlError::validation(format!(

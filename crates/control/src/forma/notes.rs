@@ -38,7 +38,8 @@ impl FormaPlanner {
             let value = (property["Sensitive"] != true).then(|| property["Value"].clone());
             (property["Flag"].as_str().unwrap_or(name).to_owned(), value)
         };
-        let (project, catalog) = (&plan.project, &*self.catalog);
+        let project = &plan.project;
+        let catalog = &*self.catalog;
         let request = DesireRequest { project, mode: Mode::Patch, on_failure: OnFailure::Continue, catalog };
         let mut settings = Vec::new();
         for target in &forma.targets {

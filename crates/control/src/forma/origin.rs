@@ -364,8 +364,11 @@ mod tests {
 
     #[test]
     fn only_another_projects_reconcile_is_rejected() {
-        let (a, main, other) = (Some("a"), Some("main.pkl"), Some("other.pkl"));
-        let (reconcile, patch) = (Mode::Reconcile, Mode::Patch);
+        let a = Some("a");
+        let main = Some("main.pkl");
+        let other = Some("other.pkl");
+        let reconcile = Mode::Reconcile;
+        let patch = Mode::Patch;
         for (before, now, mode, expected) in [
             ((a, main), (a, main, false), reconcile, "silent"),
             ((a, main), (a, other, false), reconcile, "warns"),

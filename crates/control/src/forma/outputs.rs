@@ -169,7 +169,8 @@ pub(super) fn follow(
             && (&*stack.name, label.as_str()) == (from.stack, from.label)
             && type_name.as_ref().is_none_or(|it| it.as_str() == from.type_name)
         {
-            (stack.name, *label) = (to.stack.into(), to.label.into());
+            stack.name = to.stack.into();
+            *label = to.label.into();
         }
     };
     let mut has_changed = false;
@@ -177,7 +178,8 @@ pub(super) fn follow(
         let Ok(before) = wire::read_value(stored.clone(), project) else { continue };
         let after = with_references(&before, &relabel);
         if references(&after) != references(&before) {
-            (*stored, has_changed) = (wire::write_value(&after), true);
+            *stored = wire::write_value(&after);
+            has_changed = true;
         }
     }
     has_changed

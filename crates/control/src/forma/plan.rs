@@ -530,7 +530,8 @@ impl FormaPlanner {
             .observe_as_declared(p, (desired, &input.relocations), (to_see, &rows), fresh)
             .await?;
         input.observed.extend(seen);
-        (input.rows, input.known) = (rows, known);
+        input.rows = rows;
+        input.known = known;
         Ok(())
     }
 

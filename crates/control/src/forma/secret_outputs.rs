@@ -94,7 +94,8 @@ impl FormaStacks {
             let mut alone = OutputDeclarations::from([(name.clone(), declared.into_exposed())]);
             if follow_all(&mut alone) {
                 let declared = Secret::new(alone.into_values().next().unwrap_or_default());
-                (*stored, has_changed) = (self.sealed(stack, name, &declared), true);
+                *stored = self.sealed(stack, name, &declared);
+                has_changed = true;
             }
         }
         has_changed
@@ -162,7 +163,9 @@ impl State {
             let mut effects = Effects::default();
             effects.add_shown(stack, &declared);
             p.cover(effects).await?;
-            let (mut rows, mut hidden, mut effects) = (StackRows::new(), Vec::new(), Effects::default());
+            let mut rows = StackRows::new();
+            let mut hidden = Vec::new();
+            let mut effects = Effects::default();
             for reference in references(&declared) {
                 let RefTarget::Resource { stack: Some(source), .. } = &reference.to else { continue };
                 if !rows.contains_key(&*source.name) {

@@ -94,7 +94,9 @@ impl SettingChange {
         let mut changes = Vec::new();
         let stack = Some(after.label.as_str());
         let mut value = |kind: &str, name: &str, [old, new]: [Option<Json>; 2], place| {
-            let (kind, name, stack) = (kind.to_owned(), name.to_owned(), Some(after.label.clone()));
+            let kind = kind.to_owned();
+            let name = name.to_owned();
+            let stack = Some(after.label.clone());
             changes.push(Self { kind, stack, name, before: old, after: new, effect: None, place });
         };
         if before.label != after.label && !before.label.is_empty() {
@@ -112,7 +114,8 @@ impl SettingChange {
                 [before, after].map(|doc| doc.source_environment.as_ref().map(|it| it.as_str().into()));
             value("environment", "", names, None);
         }
-        let (old, new) = (before.safeguards, after.safeguards);
+        let old = before.safeguards;
+        let new = after.safeguards;
         for (name, flags) in [("protect", [old.protect, new.protect]), ("retain", [old.retain, new.retain])] {
             if flags[0] != flags[1] {
                 value("safeguard", name, flags.map(|flag| flag.map(Json::from)), place(name));

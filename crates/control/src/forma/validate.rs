@@ -68,7 +68,8 @@ impl FormaPlanner {
         let mut found = Diagnostics::default();
         for target in &forma.targets {
             let shapes = self.catalog.configs(&target.namespace);
-            let (label, namespace) = (target.label.as_str(), &*target.namespace);
+            let label = target.label.as_str();
+            let namespace = &*target.namespace;
             let declared =
                 TargetConfig { label, namespace, config: &target.config, path: target.path.key("Config") };
             for problem in misconfigured(&declared, &shapes) {

@@ -17,7 +17,8 @@ pub(crate) async fn announce_end(
     notifier: &Notifier,
     ending: &Ending<'_>,
 ) -> Result<Vec<ObjectWrite>, StoreError> {
-    let (project, id) = (&ending.plan.project, ending.operation);
+    let project = &ending.plan.project;
+    let id = ending.operation;
     let code = ending.failure.map(|failure| failure.code.as_str());
     let (name, outcome) = match ending.status {
         OperationStatus::Succeeded => ("stacks.operation.succeeded", "Succeeded"),

@@ -117,7 +117,8 @@ impl History {
                 access::demand(p, &Formations::planning(&record.project, Some(&record.id)))?;
                 Some(Effect::Formation(Some(record.id)))
             };
-            let (mut properties, mut operations) = (Vec::new(), BTreeMap::new());
+            let mut properties = Vec::new();
+            let mut operations = BTreeMap::new();
             let empty = Stored::empty_object();
             let sent = row.current.as_ref().map_or(&empty, |object| &object.sent);
             let search = Search { history: self, row, sent, outcomes: BTreeMap::new() };
@@ -237,7 +238,8 @@ impl Search<'_> {
     async fn causes(mut self, project: &ProjectId) -> Result<Vec<(Path, Option<Cause>)>, ControlError> {
         let created = self.creation().await?;
         let floor = created.as_ref().map(|(cause, _)| cause.number);
-        let (mut all, mut unused) = (Vec::new(), BTreeSet::new());
+        let mut all = Vec::new();
+        let mut unused = BTreeSet::new();
         for path in leaves(self.sent) {
             let mut cause: Option<Cause> = None;
             // An entry is at an outer path if the value there was not known when it was planned.
@@ -261,7 +263,8 @@ impl Search<'_> {
 
     /// The newest creation that took effect, with the lines of its properties.
     async fn creation(&mut self) -> Result<Option<(Cause, BTreeMap<String, Line>)>, ControlError> {
-        let (key, mut before) = (Subject::Created(&self.row.id).key(), None);
+        let key = Subject::Created(&self.row.id).key();
+        let mut before = None;
         while let Some(batch) = self.next(&key, &mut before).await? {
             for FoundEntry { number, operation, body } in batch {
                 let (record, Creation { step, line, lines }) = (operation?, read_entry(body)?);
@@ -281,7 +284,8 @@ impl Search<'_> {
         floor: Option<u64>,
         unused: &mut BTreeSet<String>,
     ) -> Result<Option<Cause>, ControlError> {
-        let (key, mut before) = (Subject::Property(&self.row.id, at).key(), None);
+        let key = Subject::Property(&self.row.id, at).key();
+        let mut before = None;
         let within: Path = path.segments()[at.segments().len()..].iter().cloned().collect();
         while let Some(batch) = self.next(&key, &mut before).await? {
             for FoundEntry { number, operation, body } in batch {
@@ -337,7 +341,8 @@ impl Search<'_> {
                 }
                 let creates = matches!(step.action, Action::Create | Action::Adopt { .. });
                 for (path, cause) in all.iter_mut().filter(|(_, cause)| cause.is_none()) {
-                    let (number, record) = (change.number, change.record.clone());
+                    let number = change.number;
+                    let record = change.record.clone();
                     if creates {
                         let line = step.place.as_ref().map(Line::from);
                         *cause = Some(Cause { number, record, before: None, reverts: false, line });

@@ -62,7 +62,9 @@ impl History {
                     .flat_map(|it| [Subject::Created(&it.id).key(), Subject::Changed(&it.id).key()])
                     .collect(),
             };
-            let (mut found, mut before, mut is_skipping) = (Vec::new(), None, filter.before.is_some());
+            let mut found = Vec::new();
+            let mut before = None;
+            let mut is_skipping = filter.before.is_some();
             'pages: loop {
                 let batch = self.batch(&project, (&keys, &rows), before).await?;
                 let Some((last, _)) = batch.last() else { break };

@@ -32,7 +32,8 @@ impl History {
                 (&step.stack, &step.type_name, &step.label) == (&row.stack, &row.type_name, &row.label)
             }
         };
-        let (key, mut found) = (HistoryKey::of_unindexed(project), Vec::new());
+        let key = HistoryKey::of_unindexed(project);
+        let mut found = Vec::new();
         loop {
             let batch = self.reader.history(&key, before, BATCH).await?;
             let Some(last) = batch.last() else { return Ok(found) };

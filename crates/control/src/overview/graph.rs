@@ -125,17 +125,21 @@ impl Overview {
 
 /// Gives each address a node, or each type, in the order of the rows and up to the limit.
 fn draw(rows: &[Listed], mut drift: HashMap<RowId, DriftFound>, by_type: bool, limit: usize) -> StateGraph {
-    let (mut nodes, mut omitted) = (Vec::new(), 0);
-    let (mut by_name, mut by_row) = (BTreeMap::new(), HashMap::new());
+    let mut nodes = Vec::new();
+    let mut omitted = 0;
+    let mut by_name = BTreeMap::new();
+    let mut by_row = HashMap::new();
     for (stack, row) in rows {
-        let (type_name, label) = (row.type_name.as_str(), (!by_type).then(|| row.label.as_str()));
+        let type_name = row.type_name.as_str();
+        let label = (!by_type).then(|| row.label.as_str());
         let at = *by_name.entry((stack, type_name, label)).or_insert(nodes.len());
         if at >= limit {
             omitted += 1;
             continue;
         }
         if at == nodes.len() {
-            let (type_name, label) = (type_name.to_owned(), label.map(str::to_owned));
+            let type_name = type_name.to_owned();
+            let label = label.map(str::to_owned);
             nodes.push(StateNode {
                 stack: stack.clone(),
                 type_name,

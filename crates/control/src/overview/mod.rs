@@ -129,7 +129,8 @@ impl Overview {
     async fn visible(&self, p: &Principal, project: &ProjectId) -> Result<Vec<Visible>, ControlError> {
         let mut all = Vec::new();
         for record in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
-            let (id, name) = (record.id.clone(), record.doc.label.clone());
+            let id = record.id.clone();
+            let name = record.doc.label.clone();
             let may_plan = access::may(p, &stack_request(PLAN, project, &name));
             all.push(Visible { id, name, record: Some(record), may_plan });
         }

@@ -236,7 +236,8 @@ impl Reviews {
             reason = confirmed.map(|reason| format!("{reason} Submit the plan again."));
         }
         if reason.is_some() {
-            (record.doc.status, record.doc.reason) = (ReviewStatus::Outdated, reason);
+            record.doc.status = ReviewStatus::Outdated;
+            record.doc.reason = reason;
         }
         Ok(record)
     }

@@ -317,7 +317,8 @@ impl Reviews {
         Ok(audience.writes(|p| {
             let Review { command, stacks, changes, submitter, .. } =
                 sees(p, record).then(|| view(p, record.clone(), required))?;
-            let (plan, person) = (described(&command, &stacks, &changes), submitter.name);
+            let plan = described(&command, &stacks, &changes);
+            let person = submitter.name;
             Some(serde_json::json!({
                 "summary": format!("Waiting for approval: {plan}, by {person}"),
                 "command": command,

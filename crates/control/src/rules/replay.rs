@@ -76,7 +76,9 @@ impl Rules {
                 return Err(ControlError::validation(format!("`limit` must be from 1 to {MAX_REPLAYED}")));
             }
             let rule = self.pipeline.rules.load_rule(name, source).await?;
-            let (mut replay, mut before, mut spent) = (Replay::default(), None, Duration::ZERO);
+            let mut replay = Replay::default();
+            let mut before = None;
+            let mut spent = Duration::ZERO;
             replay.warnings = self.pipeline.rules.check_names(name, &*rule).await;
             let known = self.pipeline.rules.known_types();
             let mut scan = Scan::default();

@@ -38,7 +38,8 @@ impl Source {
 
 fn sources() -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let (mut pending, mut sources) = (vec![root.clone()], Vec::new());
+    let mut pending = vec![root.clone()];
+    let mut sources = Vec::new();
     while let Some(path) = pending.pop() {
         if path.is_dir() {
             pending.extend(path.read_dir().expect("a folder").map(|entry| entry.expect("an entry").path()));

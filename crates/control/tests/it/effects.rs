@@ -52,7 +52,8 @@ pub(crate) fn missing<T>(result: Result<T, ControlError>) -> Vec<String> {
     let error = result.err().expect("it is refused");
     assert_eq!(error.code, WireCode::Forbidden, "{error:?}");
     let words = |denied: &Json| {
-        let (action, resource) = (denied["action"].as_str().unwrap(), denied["resource"].as_str().unwrap());
+        let action = denied["action"].as_str().unwrap();
+        let resource = denied["resource"].as_str().unwrap();
         assert!(error.message.contains(&format!("`{action}` on `{resource}`")), "{error}");
         format!("{action} {}", resource.splitn(3, ':').last().unwrap())
     };
@@ -219,7 +220,8 @@ async fn a_secret_output_is_revealed_only_to_those_who_may_read_its_secrets() {
 #[tokio::test(start_paused = true)]
 async fn an_unused_target_belongs_to_whoever_last_configured_it() {
     let world = World::with_prod().await;
-    let (dev, other) = (world.developer(&[]), world.caller("other", &[allow("stacks:*", "stack:*-dev")]));
+    let dev = world.developer(&[]);
+    let other = world.caller("other", &[allow("stacks:*", "stack:*-dev")]);
     let target = |token: &str| json!({ "Targets": with(site("a-dev"), "/Targets/0/Config/Token", token.into())["Targets"] });
     world.apply_for(&dev, target("hush-hush")).await.unwrap();
     assert_eq!(missing(world.apply_for(&other, site("a-dev")).await), ["targets:UseTarget target:a-dev"]);

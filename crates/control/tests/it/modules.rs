@@ -126,7 +126,8 @@ impl ResourcePlugin for Runner {
     }
 
     async fn update(&self, _: &CallContext, request: UpdateRequest) -> Result<ProgressResult, PluginError> {
-        let (declared, target) = (request.desired_properties.expose(), request.target_config.expose());
+        let declared = request.desired_properties.expose();
+        let target = request.target_config.expose();
         if declared["name"] == "killed" {
             let killed = json!({ RESOURCES: {}, UNSAVED: { BUCKET: "logs", "cloud_key.this": null } });
             self.calls().properties.insert(request.native_id.clone(), killed);
@@ -142,7 +143,8 @@ impl ResourcePlugin for Runner {
 
     async fn plan_change(&self, _: &CallContext, request: PlanChangeRequest) -> Result<Opinion, PluginError> {
         self.calls().runs.push(Json::Null);
-        let (name, bucket) = (&request.properties.expose()["name"], Path::of([RESOURCES, BUCKET]));
+        let name = &request.properties.expose()["name"];
+        let bucket = Path::of([RESOURCES, BUCKET]);
         let prior = request.prior_properties.clone().unwrap_or_default();
         let action = match &prior[RESOURCES][BUCKET]["name"] {
             Json::Null => "create",
@@ -416,7 +418,9 @@ async fn a_bucket_is_not_destroyed_while_another_call_has_an_object_in_it() {
 async fn unsaved_objects_stop_every_run_until_each_has_a_decision() {
     for type_name in GROUP_TYPES {
         let server = Server::allowing(type_name, &[]).await;
-        let (admin, call, adopt) = (&server.admin, ("a", "logs"), ("a/cloud_bucket.this", Some("logs")));
+        let admin = &server.admin;
+        let call = ("a", "logs");
+        let adopt = ("a/cloud_bucket.this", Some("logs"));
         server.kill().await;
         let planned = server.control.formae().plan(admin, &server.request(call)).await.unwrap();
         let refusal = &planned.refusals[0].message;

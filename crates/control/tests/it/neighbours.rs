@@ -119,7 +119,8 @@ async fn the_events_of_a_run_name_no_resource_of_another_stack_whoever_started_i
 #[tokio::test(start_paused = true)]
 async fn a_guest_neither_blocks_a_policy_nor_falls_under_its_owner() {
     let world = World::with(Cloud::default(), declaring("prod", 1_000)).await;
-    let (dev, ops) = (world.developer(&[]), world.operator());
+    let dev = world.developer(&[]);
+    let ops = world.operator();
     world.apply_for(&ops, following("prod")).await.unwrap();
     world.apply_for(&dev, following("a-dev")).await.unwrap();
     let lack = ["stack-policies:ChangeStackPolicy stack-policy:life"];
@@ -144,7 +145,8 @@ async fn a_guest_neither_blocks_a_policy_nor_falls_under_its_owner() {
 async fn a_reference_to_a_policy_that_is_unused_or_missing_does_not_take_it_over() {
     for exists in [true, false] {
         let world = World::with(Cloud::default(), site("prod")).await;
-        let (dev, ops) = (world.developer(&[]), world.operator());
+        let dev = world.developer(&[]);
+        let ops = world.operator();
         let policy = |seconds| json!({ "Policies": [ttl(seconds, "abort")] });
         if exists {
             world.apply_for(&ops, policy(1_000)).await.unwrap();
@@ -160,7 +162,8 @@ async fn a_reference_to_a_policy_that_is_unused_or_missing_does_not_take_it_over
 #[tokio::test(start_paused = true)]
 async fn a_guest_neither_blocks_a_target_nor_takes_it_over() {
     let world = World::with(Cloud::default(), site("prod")).await;
-    let (dev, ops) = (world.developer(&[allow("targets:UseTarget", "target:prod")]), world.operator());
+    let dev = world.developer(&[allow("targets:UseTarget", "target:prod")]);
+    let ops = world.operator();
     let token = |token: &str| with(site("prod"), "/Targets/0/Config/Token", token.into());
     let described = |mut forma: Json, is_discoverable: bool| {
         forma["Targets"][0]["Discoverable"] = is_discoverable.into();

@@ -106,7 +106,8 @@ async fn a_graph_has_200_nodes_or_all_and_none_of_a_hidden_stack() {
 #[tokio::test(start_paused = true)]
 async fn a_link_works_for_a_minute() {
     let world = World::with(Cloud::default(), forma("web", 1)).await;
-    let (admin, sign_in) = (world.directory_admin().await, world.control.sign_in());
+    let admin = world.directory_admin().await;
+    let sign_in = world.control.sign_in();
     let first = sign_in.create_link(&admin, "here").await.unwrap();
     let second = sign_in.create_link(&admin, "here").await.unwrap();
     sleep(MINUTE * 59 / 60).await;

@@ -86,7 +86,9 @@ async fn no_command_calls_a_target_that_leads_elsewhere_or_disarms_the_check() {
         { "Type": "auto-reconcile", "IntervalSeconds": 1 },
     ]);
     let world = World::in_place(declared.clone()).await;
-    let (formae, policies, admin) = (world.control.formae(), world.control.stack_policies(), &world.admin);
+    let formae = world.control.formae();
+    let policies = world.control.stack_policies();
+    let admin = &world.admin;
     let (_, sealed) = formae.seal_plan(admin, &world.request(changed(declared.clone()))).await.unwrap();
     let mut respelled = declared.clone();
     respelled["Targets"][0]["Config"]["Token"] = json!("another spelling");
@@ -229,7 +231,8 @@ async fn a_scope_that_cannot_be_fetched_allows_only_edits_of_the_state() {
     world.switch_to("two");
     assert_refused(world.destroy_a(RequestOptions::default()).await, "wrong-cluster");
 
-    let (resources, options) = (vec!["a1".to_owned()], RequestOptions::default());
+    let resources = vec!["a1".to_owned()];
+    let options = RequestOptions::default();
     let request = ForgetResources { project_id: None, resources, simulate: false, options };
     let forgotten = world.control.state().forget_resources(&world.admin, &request).await.unwrap();
     world.succeeds(&forgotten.operation.unwrap()).await;

@@ -33,7 +33,8 @@ impl World {
 #[tokio::test(start_paused = true)]
 async fn a_preview_names_the_operation_that_holds_its_stack() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
-    let (formae, none) = (world.control.formae(), Decisions::new());
+    let formae = world.control.formae();
+    let none = Decisions::new();
     world.provider.next(Operation::Create, "a1", How::Slow(MINUTE / 2));
     let running = formae.apply(&world.admin, world.request(forma("a", 2))).await.unwrap().operation.unwrap();
     sleep(MINUTE / 4).await;

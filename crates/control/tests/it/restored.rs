@@ -30,7 +30,8 @@ pub(crate) async fn restore(world: &World, store: &MemStore) -> Vec<Json> {
             restored_at: tx.now()?,
             stage: RestoreStage::Unpaused
         });
-        let (id, type_name) = (RestoreRecord::ID.to_owned(), RestoreRecord::ID.to_owned());
+        let id = RestoreRecord::ID.to_owned();
+        let type_name = RestoreRecord::ID.to_owned();
         tx.insert(NewObject { id, type_name, project: None, doc, keys: Vec::new(), links: Vec::new() })?;
         Ok(Json::Null)
     };
@@ -75,7 +76,8 @@ async fn restored_policies_act_only_after_an_admin_has_resumed_them() {
     world.put("app0", "deployed after the backup");
     world.apply(with_policy("later", &ttl)).await.unwrap();
     assert_eq!(acted(&world).await, ["later"]);
-    let (policies, admin) = (world.control.stack_policies(), &world.admin);
+    let policies = world.control.stack_policies();
+    let admin = &world.admin;
     let expired = policies.check_ttl(admin, None).await.unwrap().remove(0).outcome.unwrap_err();
     let reconciled = policies.reconcile(admin, None, "app").await.unwrap_err();
     assert!([expired, reconciled].iter().all(|error| error.message.contains("paused since a restore")));

@@ -32,7 +32,8 @@ impl World {
 #[tokio::test(start_paused = true)]
 async fn a_stored_rule_stops_an_apply_an_earlier_plan_file_and_a_review() {
     let world = World::with(Cloud::default(), site("a")).await;
-    let (formae, admin) = (world.control.formae(), &world.admin);
+    let formae = world.control.formae();
+    let admin = &world.admin;
     let request = world.request(valued("a", "public"));
     let (_, text) = formae.seal_plan(admin, &request).await.unwrap();
     world.store_rule("private", "public").await;
@@ -121,7 +122,8 @@ async fn a_rule_that_no_longer_loads_stops_plans_until_an_admin_removes_it() {
     FRAGILE_RULE_LOADS.store(false, Ordering::SeqCst);
     assert_eq!(code(world.apply(valued("a", "new")).await), Some(ErrorCode::RuleUndecided));
 
-    let (rules, user) = (world.control.rules(), world.developer(&[allow("rules:*", "rule:*")]));
+    let rules = world.control.rules();
+    let user = world.developer(&[allow("rules:*", "rule:*")]);
     assert_eq!(rules.list(&user, None).await.unwrap().len(), 1);
     assert_eq!(rules.remove(&user, None, "old").await.unwrap_err().code, WireCode::Forbidden);
     assert_eq!(
@@ -155,7 +157,8 @@ async fn rules_belong_to_their_project_and_are_deleted_with_it() {
     let clock = Arc::new(Paused(Instant::now()));
     let records = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
     let world = World::over(records.clone(), clock, Cloud::default()).await;
-    let (rules, admin) = (world.control.rules(), &world.admin);
+    let rules = world.control.rules();
+    let admin = &world.admin;
     let other = world.control.projects().create(admin, "other").await.unwrap().id;
     let store = async |name| rules.store(admin, Some(&other), (name, "public".to_owned())).await;
     assert_eq!(store("a b").await.unwrap_err().code, WireCode::ValidationFailed);

@@ -25,7 +25,8 @@ fn rollback_leaves_the_earlier_tiers_of_a_retained_object() {
     world.create("namespace", &[]);
     world.create("sibling", &[]).after_steps.push(StepId(0));
     let kept = world.create("kept", &[]);
-    (kept.undo, kept.after_steps) = (Undo::KeepRetained, vec![StepId(0)]);
+    kept.undo = Undo::KeepRetained;
+    kept.after_steps = vec![StepId(0)];
     world.create("bad", &[1, 2]);
     let run = world.run(Provider::default().on("bad", "create", &[Reply::Fail(Code::AccessDenied)]));
     let exists = |label: &str| run.row(label).current.is_some();

@@ -151,13 +151,17 @@ fn create_first(world: &mut World) {
     let guard = world.guard(&row, true);
     let inputs = Some(Inputs::Plain(json!({"size": 2})));
     let step = world.add("a", row.clone(), Action::Replace, &[]);
-    (step.inputs, step.guard) = (inputs.clone(), guard.clone());
+    step.inputs = inputs.clone();
+    step.guard = guard.clone();
     let delete = world.add("a", row.clone(), Action::Delete { replacing: true }, &[0]);
-    (delete.when, delete.guard) = (Condition::Collided(StepId(0)), guard);
+    delete.when = Condition::Collided(StepId(0));
+    delete.guard = guard;
     let again = world.add("a", row.clone(), Action::Replace, &[0, 1]);
-    (again.when, again.inputs) = (Condition::Collided(StepId(0)), inputs);
+    again.when = Condition::Collided(StepId(0));
+    again.inputs = inputs;
     let cleanup = world.add("a", row, Action::Cleanup { native_id: None }, &[0]);
-    (cleanup.when, cleanup.wave) = (Condition::Replaced(StepId(0)), 1);
+    cleanup.when = Condition::Replaced(StepId(0));
+    cleanup.wave = 1;
 }
 
 #[test]
@@ -298,7 +302,8 @@ fn a_failed_cleanup_never_fails_a_teardown() {
 #[test]
 fn a_cleanup_is_not_made_while_what_refers_to_its_object_stays() {
     let mut world = World::new();
-    let (net, app) = (world.existing("net", json!({"size": 1})), world.existing("app", json!({})));
+    let net = world.existing("net", json!({"size": 1}));
+    let app = world.existing("app", json!({}));
     for (at, old) in [(0, "net-old"), (1, "app-old")] {
         world.rows[at].deposed.push(support::object(old, "thing", json!({})));
     }
@@ -331,7 +336,8 @@ fn a_cleanup_is_not_made_while_what_refers_to_its_object_stays() {
 fn a_removal_is_not_made_while_an_old_object_that_refers_to_it_stays() {
     let run = |kind: OperationKind| {
         let mut world = World::new().kind(kind);
-        let (app, net) = (world.existing("app", json!({})), world.existing("net", json!({})));
+        let app = world.existing("app", json!({}));
+        let net = world.existing("net", json!({}));
         world.rows[0].deposed.push(support::object("app-old", "thing", json!({})));
         world.add("app", app, Action::Cleanup { native_id: Some("app-old".into()) }, &[]).wave = 2;
         world.delete("net", &net, &[0]).wave = 2;

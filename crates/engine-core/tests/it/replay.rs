@@ -69,13 +69,17 @@ fn a_replacement_that_creates_first_recovers_from_every_prefix() {
     let guard = world.guard(&row, true);
     let inputs = Some(Inputs::Plain(json!({"size": 2})));
     let step = world.add("a", row.clone(), Action::Replace, &[]);
-    (step.inputs, step.guard) = (inputs.clone(), guard.clone());
+    step.inputs = inputs.clone();
+    step.guard = guard.clone();
     let delete = world.add("a", row.clone(), Action::Delete { replacing: true }, &[0]);
-    (delete.when, delete.guard) = (Condition::Collided(StepId(0)), guard);
+    delete.when = Condition::Collided(StepId(0));
+    delete.guard = guard;
     let again = world.add("a", row.clone(), Action::Replace, &[0, 1]);
-    (again.when, again.inputs) = (Condition::Collided(StepId(0)), inputs);
+    again.when = Condition::Collided(StepId(0));
+    again.inputs = inputs;
     let cleanup = world.add("a", row, Action::Cleanup { native_id: None }, &[0]);
-    (cleanup.when, cleanup.wave) = (Condition::Replaced(StepId(0)), 1);
+    cleanup.when = Condition::Replaced(StepId(0));
+    cleanup.wave = 1;
     sweep(&world, Provider::of(&world));
 }
 

@@ -29,7 +29,8 @@ fn few_calls_with_large_values_are_under_way_at_once() {
         let label = format!("r{at}");
         let properties = serde_json::json!({ "name": label, "content": "x".repeat(1_000_000) });
         let step = world.create(&label, &[]);
-        (step.inputs, step.after) = (Some(properties.clone().into()), Some(properties.into()));
+        step.inputs = Some(properties.clone().into());
+        step.after = Some(properties.into());
         step.omit_repeated_inputs();
     }
     let run = world.run(Provider::default());

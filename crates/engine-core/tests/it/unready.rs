@@ -40,7 +40,8 @@ fn an_unready_replacement_is_kept_and_so_is_the_old_object() {
     let row = world.existing("a", json!({ "name": "old" }));
     let guard = world.guard(&row, true);
     let step = world.add("a", row, Action::Replace, &[]);
-    (step.guard, step.inputs) = (guard, Some(Inputs::Plain(json!({ "name": "new" }))));
+    step.guard = guard;
+    step.inputs = Some(Inputs::Plain(json!({ "name": "new" })));
     let slow = [Reply::NamedThenFail("new", Code::NotStabilized)];
     let run = world.run(Provider::of(&world).on("a", "create", &slow));
     assert_eq!(state(&run), UNREADY);

@@ -142,7 +142,8 @@ impl Observer {
         let mut places: SecretPlaces = opened.secret_paths.iter().cloned().collect();
         let config = with_requests(config.for_plugin(plugin), question.requested.as_deref());
         let mut request = PlanChangeRequest::new(type_name.clone(), config, opened.value);
-        (request.unknown_paths, request.secret_paths) = (opened.unknown_paths, opened.secret_paths);
+        request.unknown_paths = opened.unknown_paths;
+        request.secret_paths = opened.secret_paths;
         request.pending_dependencies = question.pending_dependencies;
         let is_group = group::is_group(type_name, plugin.abilities(type_name));
         if is_group {

@@ -159,7 +159,8 @@ impl Bystanders {
             }
         }
         let sights = self.read_all(&rows).await;
-        let (mut damaged, mut unread) = (Vec::new(), None);
+        let mut damaged = Vec::new();
+        let mut unread = None;
         for (row, sight) in rows.iter().zip(sights) {
             let label = row.label.as_str();
             let is_new = |path: &&Path| before.get(&row.id).is_some_and(|it| !it.drifted.contains(*path));

@@ -32,7 +32,8 @@ pub(super) fn compare_records(
     [one, other]: [&Object; 2],
     share_place: bool,
 ) -> Likeness {
-    let (left, right) = (one.echo.comparable(), other.echo.comparable());
+    let left = one.echo.comparable();
+    let right = other.echo.comparable();
     if are_alike(pinned, &left, &right) {
         return Likeness::Alike;
     }

@@ -358,7 +358,8 @@ impl OwnerSearch {
     /// target of `at`.
     async fn look_alike(&self, doomed: &Doomed<'_>, other: Held<'_>, at: Held<'_>) -> Result<bool, Stopped> {
         let pinned = doomed.pinned;
-        let (own_echo, other_echo) = (&doomed.held.object.echo, &other.object.echo);
+        let own_echo = &doomed.held.object.echo;
+        let other_echo = &other.object.echo;
         match (self.live(doomed).await?, self.read(pinned, other, at).await?) {
             (Ok(Some(own)), Ok(Some(other))) => Ok(are_alike(pinned, &own, &other)),
             (Ok(None), _) | (_, Ok(None)) => Ok(false),

@@ -65,7 +65,8 @@ impl OwnerSearch {
         if first.id == second.id {
             return Ok(Relation::Same);
         }
-        let (here, there) = (self.scope_of(&first, true).await?, self.scope_of(&second, is_open).await?);
+        let here = self.scope_of(&first, true).await?;
+        let there = self.scope_of(&second, is_open).await?;
         if !here.is_empty() && !there.is_empty() {
             return Ok(if here == there {
                 Relation::Same
@@ -75,7 +76,8 @@ impl OwnerSearch {
                 Relation::Overlapping
             });
         }
-        let (here, there) = (config(&first), config(&second));
+        let here = config(&first);
+        let there = config(&second);
         if same(&here, &there) {
             return Ok(Relation::Same);
         }

@@ -113,7 +113,8 @@ impl Providers<'_> {
     /// such as a key and its secret, stay together. If one cannot be read, the stored values remain: they may still work.
     pub(crate) fn renewed<'s>(&'s self, target: &'s StoredTarget) -> BoxFuture<'s, Renewed> {
         Box::pin(async move {
-            let (mut renewed, settings) = (Renewed::new(), Setting::all(&target.sent));
+            let mut renewed = Renewed::new();
+            let settings = Setting::all(&target.sent);
             if self.depth >= MAX_DEPTH || settings.iter().all(|it| it.role() != Role::Credential) {
                 return renewed;
             }

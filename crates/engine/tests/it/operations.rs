@@ -38,7 +38,8 @@ async fn resources_are_created_updated_and_deleted() {
     assert_eq!(update.expect("it was called").patch, json!([{"op": "add", "path": "/value", "value": 2}]));
 
     let rows = world.rows().await;
-    let (a, b) = (row(&rows, "a").clone(), row(&rows, "b").clone());
+    let a = row(&rows, "a").clone();
+    let b = row(&rows, "b").clone();
     assert_eq!(a.status, RowStatus::Updated);
     let plan = PlanMaker::new(OperationKind::Delete).deletes(&b, &[]).deletes(&a, &[0]).plan();
     assert_eq!(run(&engine, "op-3", plan, rows).await, succeeded());

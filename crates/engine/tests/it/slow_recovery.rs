@@ -55,7 +55,8 @@ async fn the_lease_is_renewed_while_the_operation_is_loaded() {
     registry.register(Arc::clone(&world.provider) as _, ["T", "U"].map(Into::into)).expect("free types");
     let options =
         EngineOptions { shares_store: true, lease_millis: 3_000, ..EngineOptions::new("slow".into()) };
-    let (store, clock) = (Arc::new(Slow(world.store.clone())), world.clock.clone());
+    let store = Arc::new(Slow(world.store.clone()));
+    let clock = world.clock.clone();
     let slow = Engine::new(store, Arc::new(registry), world.key.clone(), clock, Arc::new(NoHooks), options);
     let rival = async {
         tokio::time::sleep(Duration::from_secs(8)).await;

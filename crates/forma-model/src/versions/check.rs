@@ -106,8 +106,8 @@ impl Known<'_> {
         for (field, path) in strange {
             let with = self.versions_with(api, type_name, field.as_deref())?;
             if !with.is_empty() {
-                let (what, when) =
-                    (field.as_deref().unwrap_or(type_name), in_words(&with, &api.manifest.versions));
+                let what = field.as_deref().unwrap_or(type_name);
+                let when = in_words(&with, &api.manifest.versions);
                 let message = format!("`{what}` {when}; target `{}` uses {}", resource.target, api.version);
                 let lacking = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message)
                     .refined(ErrorCode::NotInApiVersion);
@@ -141,7 +141,8 @@ fn in_words(with: &[String], all: &[String]) -> String {
         return "is not in any version".to_owned();
     };
     let position = |version: &String| all.iter().position(|it| it == version).unwrap_or_default();
-    let (from, to) = (position(first), position(last));
+    let from = position(first);
+    let to = position(last);
     match (with.len() == to - from + 1, from, to + 1 == all.len()) {
         (true, _, true) => format!("needs {first} or later"),
         (true, 0, false) => format!("is only available up to {last}"),

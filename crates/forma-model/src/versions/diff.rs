@@ -64,7 +64,8 @@ pub struct ChangedHint {
 impl SchemaDiff {
     /// Compares the types of an earlier and a later version.
     pub fn between(before: &[ResourceDescriptor], after: &[ResourceDescriptor]) -> Self {
-        let (before, after) = (by_name(before), by_name(after));
+        let before = by_name(before);
+        let after = by_name(after);
         let only = |left: &BTreeMap<&str, &ResourceDescriptor>, right: &BTreeMap<&str, _>| {
             left.keys().filter(|name| !right.contains_key(*name)).map(|name| (*name).to_owned()).collect()
         };
@@ -90,7 +91,8 @@ impl TypeDiff {
     fn between(before: &ResourceDescriptor, after: &ResourceDescriptor) -> Option<Self> {
         let fields =
             |it: &ResourceDescriptor| -> BTreeSet<String> { it.schema.fields.iter().cloned().collect() };
-        let (was, is) = (fields(before), fields(after));
+        let was = fields(before);
+        let is = fields(after);
         let gone = topmost(was.difference(&is));
         let new = topmost(is.difference(&was));
         let renamed = renamed(before, after, &gone, &new);
@@ -159,7 +161,8 @@ impl ChangedField {
             let hint = it.schema.hints.get(field).map(|hint| serde_json::to_value(hint).unwrap_or_default());
             hint.unwrap_or_default()
         };
-        let (was, is) = (hints(before), hints(after));
+        let was = hints(before);
+        let is = hints(after);
         let names: BTreeSet<&String> =
             [&was, &is].into_iter().filter_map(Value::as_object).flat_map(serde_json::Map::keys).collect();
         let changed = names.into_iter().filter(|name| was[name.as_str()] != is[name.as_str()]);

@@ -60,7 +60,8 @@ fn parts(version: &str) -> (&str, Option<&str>) {
 }
 
 fn numbers(left: &str, right: &str) -> Ordering {
-    let (mut left, mut right) = (left.split('.'), right.split('.'));
+    let mut left = left.split('.');
+    let mut right = right.split('.');
     loop {
         let order = match (left.next(), right.next()) {
             (None, None) => return Ordering::Equal,
@@ -76,7 +77,8 @@ fn tags(left: Option<&str>, right: Option<&str>) -> Ordering {
     let (Some(left), Some(right)) = (left, right) else {
         return left.is_none().cmp(&right.is_none());
     };
-    let (mut left, mut right) = (left.split('.'), right.split('.'));
+    let mut left = left.split('.');
+    let mut right = right.split('.');
     loop {
         let order = match (left.next(), right.next()) {
             (None, None) => return Ordering::Equal,

@@ -127,7 +127,8 @@ pub fn speaks<'m>(
             if let Some(version) = manifest.find(&version) {
                 return Ok(Some((manifest, version.to_owned())));
             }
-            let (target, known) = (speaker.target.clone(), manifest.versions.clone());
+            let target = speaker.target.clone();
+            let known = manifest.versions.clone();
             Err(VersionError::Unknown { namespace, target, version, known })
         }
     }

@@ -347,7 +347,8 @@ impl Reader<'_> {
                 (Some(known), None) => return Ok(Arc::clone(known)),
                 (_, Some(schema)) => schema,
                 (None, None) => {
-                    let (label, type_name) = (label.to_owned(), type_name.to_owned());
+                    let label = label.to_owned();
+                    let type_name = type_name.to_owned();
                     return Err(WireError::NoSchema { label, type_name });
                 }
             },
@@ -429,7 +430,8 @@ fn may_have_leaf(json: &Json) -> bool {
 /// A value with what must be known to handle it; `None` if the members are data.
 fn held(members: &serde_json::Map<String, Json>) -> Option<Expr> {
     let value = members.get("$value")?;
-    let (visibility, strategy) = (members.get("$visibility")?, members.get("$strategy")?);
+    let visibility = members.get("$visibility")?;
+    let strategy = members.get("$strategy")?;
     let is_kept = members.get("$hashed") == Some(&Json::Bool(true));
     let mut value = if is_kept { Expr::Leaf(ExprLeaf::KeepPrevious) } else { Expr::Plain(value.clone()) };
     if visibility == "Opaque" {

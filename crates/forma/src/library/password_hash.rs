@@ -28,7 +28,8 @@ mod tests {
     #[test]
     fn a_hash_is_that_of_the_password() {
         let call = Call::parse("libext:///bcrypt/hash?password=opensesame").unwrap();
-        let (first, second) = (hash(&call).unwrap(), hash(&call).unwrap());
+        let first = hash(&call).unwrap();
+        let second = hash(&call).unwrap();
         assert_ne!(first, second);
         assert!(bcrypt::verify("opensesame", first["hash"].as_str().unwrap()).unwrap());
         assert!(!bcrypt::verify("other", first["hash"].as_str().unwrap()).unwrap());

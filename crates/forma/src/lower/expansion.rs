@@ -365,7 +365,9 @@ impl Walk<'_, '_, '_> {
         for (name, mut origins) in files {
             origins.sort_by_key(|it| it.line);
             origins.dedup_by_key(|it| it.line);
-            let (mut outline, mut line, mut ranges) = (String::new(), 1, Vec::new());
+            let mut outline = String::new();
+            let mut line = 1;
+            let mut ranges = Vec::new();
             for origin in origins {
                 outline.extend(std::iter::repeat_n('\n', origin.line.saturating_sub(line)));
                 line = origin.line;

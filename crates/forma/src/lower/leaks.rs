@@ -90,7 +90,8 @@ fn has_printout(text: &str) -> bool {
 /// A string's text outside its frames, and its frames; `None` if one is incomplete.
 fn pieces(text: &str) -> Option<(Vec<&str>, Vec<&str>)> {
     let mut sections = text.split(OPENING);
-    let (mut literals, mut frames) = (vec![sections.next()?], Vec::new());
+    let mut literals = vec![sections.next()?];
+    let mut frames = Vec::new();
     for section in sections {
         let (frame, rest) = section.split_once(CLOSING)?;
         frames.push(frame);

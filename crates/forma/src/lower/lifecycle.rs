@@ -34,7 +34,8 @@ impl Walk<'_, '_, '_> {
         if plan.has_option(OPTIONS) {
             holders[1] = self.session.find_property(resource, OPTIONS)?;
         }
-        let (mut dependencies, mut paths) = (Vec::new(), Vec::new());
+        let mut dependencies = Vec::new();
+        let mut paths = Vec::new();
         for (name, found) in [("dependsOn", &mut dependencies), ("ignoreChanges", &mut paths)] {
             for holder in holders.into_iter().skip(usize::from(!plan.has_option(name))).flatten() {
                 if let Some(value) = self.session.find_property(holder, name)? {
@@ -42,7 +43,8 @@ impl Walk<'_, '_, '_> {
                 }
             }
         }
-        let (mut lifecycle, mut nodes) = (Lifecycle::default(), IndexMap::new());
+        let mut lifecycle = Lifecycle::default();
+        let mut nodes = IndexMap::new();
         for (value, span) in dependencies {
             for to in self.depended_on(value, span)? {
                 nodes.entry(Arc::<str>::from(Lifecycle::address(&to))).or_insert_with(|| node(span));
@@ -62,7 +64,8 @@ impl Walk<'_, '_, '_> {
 
     /// The resources that a source's `dependsOn` names.
     pub(super) fn source_dependencies(&mut self, source: Handle, span: Span) -> Result<Vec<RefTarget>, Stop> {
-        let (mut listed, mut found) = (Vec::new(), Vec::new());
+        let mut listed = Vec::new();
+        let mut found = Vec::new();
         let value = self.session.property(source, "dependsOn")?;
         self.flatten((value, span), 0, &mut listed)?;
         for (value, span) in listed {
@@ -93,7 +96,8 @@ impl Walk<'_, '_, '_> {
         }
         let mut listed = Vec::new();
         self.flatten((value, at.span), 0, &mut listed)?;
-        let (mut values, mut nodes) = (Vec::new(), Vec::new());
+        let mut values = Vec::new();
+        let mut nodes = Vec::new();
         for (value, span) in listed {
             let class = self.session.class(value)?;
             let lowered: Vec<Expr> = match self.classes.meaning(self.session, class)? {

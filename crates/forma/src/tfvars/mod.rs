@@ -119,7 +119,8 @@ pub fn located(text: &str) -> Result<(Map<String, Value>, SourceMap), String> {
             error.message()
         )
     })?;
-    let (mut variables, mut nodes) = (Map::new(), Vec::new());
+    let mut variables = Map::new();
+    let mut nodes = Vec::new();
     for structure in body {
         let at = structure.span().unwrap_or_default().start;
         let attribute = structure.into_attribute().map_err(|other| {

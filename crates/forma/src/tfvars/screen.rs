@@ -21,8 +21,12 @@ pub(super) struct Rejected<'t> {
 
 /// Checks a text whose lines end with line feeds. Syntax errors are left to the parser.
 pub(super) fn screen(text: &str) -> Result<(), Rejected<'_>> {
-    let (mut at, mut depth, mut previous) = (0, 0_usize, '\n');
-    let (mut word, mut variable, mut operators) = ("", "", 0);
+    let mut at = 0;
+    let mut depth = 0_usize;
+    let mut previous = '\n';
+    let mut word = "";
+    let mut variable = "";
+    let mut operators = 0;
     while let Some(first) = text[at..].chars().next() {
         let rest = &text[at..];
         let rejected = move |what| Rejected { at, variable, what };
@@ -63,7 +67,8 @@ pub(super) fn screen(text: &str) -> Result<(), Rejected<'_>> {
             }
             _ => {}
         }
-        (at, previous) = (at + length, first);
+        at = at + length;
+        previous = first;
     }
     Ok(())
 }

@@ -70,7 +70,8 @@ impl ResourceReader for Replaying {
 
     fn read(&self, uri: &str) -> Answer {
         let mut record = self.record.lock();
-        let (is_active, stand_in) = (record.is_active, record.stand_in);
+        let is_active = record.is_active;
+        let stand_in = record.stand_in;
         // A lookup's URI has its target's credentials, so its reader repeats the answers itself.
         let is_active = is_active && self.scheme() != "lookup";
         if is_active && uri == STAND_INS {

@@ -94,7 +94,8 @@ impl Generator {
     /// A string: an operation on a reference, or documents within each other.
     fn nested(&mut self, depth: usize) -> Twins {
         if depth == 0 {
-            let (separator, other) = (literal(FRAGMENTS[self.below(FRAGMENTS.len())]), literal(&self.text()));
+            let separator = literal(FRAGMENTS[self.below(FRAGMENTS.len())]);
+            let other = literal(&self.text());
             let chain = match self.below(4) {
                 0 => format!(".split({separator}).join({other})"),
                 1 => format!(".replaceAll({separator}, {other})"),
@@ -159,7 +160,8 @@ forma {{ new formae.Stack {{ label = "s"; outputs {{
     let file = directory.path().join("main.pkl");
     std::fs::write(&file, text).unwrap();
     let evaluator = Evaluator::builder().files(FileReader::new()).module_reader(PackageReader).build();
-    let (module, project) = (ModuleSource::file(&file).unwrap(), ProjectId::from("p"));
+    let module = ModuleSource::file(&file).unwrap();
+    let project = ProjectId::from("p");
     let request =
         FormaRequest { module: &module, base: None, project: &project, drawn: None, expander: None };
     let forma = match evaluate(&evaluator, &request) {

@@ -74,8 +74,8 @@ fn follow(evaluator: &Evaluator, case: &Case, followed: &mut Vec<String>) -> Res
     for (key, value) in &case.steps {
         if key == "edit" {
             let (old, new) = value.split_once(" =>").unwrap();
-            let (old, new) =
-                (filled(old, &current)?, filled(new.strip_prefix(' ').unwrap_or(new), &current)?);
+            let old = filled(old, &current)?;
+            let new = filled(new.strip_prefix(' ').unwrap_or(new), &current)?;
             if !source.contains(&old) {
                 return Err(format!("{source}lacks `{old}`"));
             }

@@ -30,7 +30,8 @@ impl Layout {
 
     fn after(text: &str, lead: usize, node: &SourceNode) -> Self {
         let start = content(text, lead);
-        let (from, end) = (node.span.start as usize, node.span.end as usize);
+        let from = node.span.start as usize;
+        let end = node.span.end as usize;
         match node.children {
             Children::None if from >= end || start >= end => {
                 Self { lead, range: lead..lead, shape: Shape::Scalar }
@@ -46,7 +47,9 @@ impl Layout {
     fn collection(text: &str, lead: usize, start: usize, node: &SourceNode) -> Self {
         let is_flow = text[start..].starts_with(['{', '[']);
         let open = if is_flow { start + 1 } else { lead };
-        let (mut items, mut children, mut end) = (Vec::new(), HashMap::new(), open);
+        let mut items = Vec::new();
+        let mut children = HashMap::new();
+        let mut end = open;
         for (segment, child) in in_order(node) {
             let (begins, lead) = match child.key.filter(|_| matches!(segment, Segment::Key(_))) {
                 // A merge key brought it from further up.

@@ -155,7 +155,8 @@ impl Checker<'_> {
     }
 
     fn unknown_key(&mut self, what: &str, name: Name<'_>, member: Item<'_>, path: &Path, keys: &[&str]) {
-        let (name, list) = (name.to_arc(), keys.join(", "));
+        let name = name.to_arc();
+        let list = keys.join(", ");
         let message = format!("Unknown {what} key '{name}'. Allowed: {list}");
         let path = path.key(name.clone());
         let mut diagnostic =

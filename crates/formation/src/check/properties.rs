@@ -176,7 +176,8 @@ impl Check<'_, '_, '_> {
 
     fn unknown(&mut self, index: usize, name: &str) {
         let Self { info, declared, .. } = *self;
-        let (title, allowed) = (info.rules.title(), &info.allowed);
+        let title = info.rules.title();
+        let allowed = &info.allowed;
         let message = format!("Unknown {title} field '{name}'. Allowed: {allowed}");
         let mut diagnostic =
             Diagnostic::error(DiagnosticCode::UnknownProperty, declared.path.key(name), message)

@@ -120,7 +120,8 @@ impl Checker<'_> {
             self.error(span, DiagnosticCode::TypeUnavailable, path.key("type"), message);
             return None;
         }
-        let (names, type_name) = (self.types.names(), TypeName::from(name.as_str()));
+        let names = self.types.names();
+        let type_name = TypeName::from(name.as_str());
         let diagnostic = match UnknownType::of(&type_name, &names) {
             // All types of a plugin that is not there are one mistake.
             UnknownType::NoPlugin(namespace) if !self.missed.insert(namespace.to_owned()) => return None,
@@ -169,7 +170,8 @@ impl Checker<'_> {
         // What is wrong with a plugin's type that there is none of is told where it stands.
         names.takes_attributes = info.map_or(is_plugins, |info| info.rules.target_namespace().is_some());
         let value = Walk::new(&mut names, &path).bag(declared);
-        let (edges, parametrised) = (names.edges, names.parametrised);
+        let edges = names.edges;
+        let parametrised = names.parametrised;
         if let Some(info) = info {
             let declared = Declared { properties: &value, path: &path, node: declared.node };
             check_properties(info, &declared, &mut self.report, &mut self.suggest);

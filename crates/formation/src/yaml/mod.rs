@@ -206,7 +206,8 @@ impl Reader<'_, '_, '_> {
         let Some(target) = self.anchors.get(&anchor) else {
             return Err(self.unsupported(span, "This alias is inside the value that it refers to"));
         };
-        let (nodes, height) = (target.nodes, target.height);
+        let nodes = target.nodes;
+        let height = target.height;
         let room = self.builder.count(nodes).and_then(|()| self.builder.check_height(height));
         self.within(room, span)?;
         let Some(target) = self.anchors.get(&anchor) else { return Err(Stop) };

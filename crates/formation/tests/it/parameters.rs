@@ -30,7 +30,8 @@ fn outcome(declaration: &str, value: Option<&str>, is_update: bool) -> (bool, Op
 
 #[test]
 fn what_counts_as_a_value() {
-    let (create, update) = (false, true);
+    let create = false;
+    let update = true;
     for (declaration, value, is_update, missing, recorded) in [
         ("{}", None, create, true, None),
         ("{}", None, update, true, None),

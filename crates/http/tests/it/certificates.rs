@@ -8,7 +8,8 @@ use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair,
 
 /// A certificate from an unknown issuer, and its DER.
 fn issued(name: &str, change: fn(&mut CertificateParams)) -> (Certificate, Vec<u8>) {
-    let (mut authority, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    let mut authority = CertificateParams::default();
+    let key = KeyPair::generate().unwrap();
     authority.distinguished_name.push(DnType::CommonName, "unknown");
     let mut own = CertificateParams::new([name.to_owned()]).unwrap();
     change(&mut own);
@@ -17,7 +18,8 @@ fn issued(name: &str, change: fn(&mut CertificateParams)) -> (Certificate, Vec<u
 }
 
 async fn is_accepted(certificate: &Certificate, roots: Roots) -> bool {
-    let (server, client) = (start(Some(certificate)), Client::new(Proxies::default(), roots));
+    let server = start(Some(certificate));
+    let client = Client::new(Proxies::default(), roots);
     let error = post(&client, server.url(), PATIENCE).await.err().map(|it| with_causes(&it));
     assert!(error.as_ref().is_none_or(|it| it.contains("certificate")), "{error:?}");
     error.is_none()

@@ -25,7 +25,8 @@ async fn a_location_is_resolved_against_the_url_that_redirected() {
 #[tokio::test]
 async fn a_redirect_may_add_tls_but_not_drop_it() {
     let certificate = Certificate::for_localhost();
-    let (plain, secure) = (start(None), start(Some(&certificate)));
+    let plain = start(None);
+    let secure = start(Some(&certificate));
     let client = Client::new(Proxies::default(), roots(&certificate));
     let redirect = |from: &Server, to: &Server| from.at(&format!("/a/b/redirect?to={}", to.url()));
     let error = download(&client, &redirect(&secure, &plain)).await.unwrap_err();
@@ -61,7 +62,8 @@ async fn an_error_names_the_last_url_and_a_login_goes_nowhere() {
 
 #[tokio::test]
 async fn an_encoded_body_is_an_error() {
-    let (server, client) = (start(None), Client::default());
+    let server = start(None);
+    let client = Client::default();
     let error = download(&client, &server.at("/encoded?as=gzip")).await.unwrap_err();
     assert_eq!(error.failure.to_string(), "the response has the unsupported Content-Encoding `gzip`");
     assert!(server.requests()[0].head.contains("accept-encoding: identity"));

@@ -16,8 +16,10 @@ fn with_login(url: &str) -> String {
 
 #[tokio::test]
 async fn a_plain_request_goes_to_the_proxy_with_its_login_after_each_redirect() {
-    let (proxy, server) = (start(None), start(None));
-    let (first, second) = (server.at("/a/b/redirect?to=/ok"), server.at("/ok"));
+    let proxy = start(None);
+    let server = start(None);
+    let first = server.at("/a/b/redirect?to=/ok");
+    let second = server.at("/ok");
     download(&through(&with_login(proxy.url()), Roots::default()), &first).await.unwrap();
     assert_eq!(proxy.request_lines(), [format!("GET {first}"), format!("GET {second}")]);
     assert!(proxy.requests().iter().all(|it| it.head.contains("proxy-authorization: Basic YWRhOnBAc3M=")));
@@ -26,7 +28,9 @@ async fn a_plain_request_goes_to_the_proxy_with_its_login_after_each_redirect() 
 
 #[tokio::test]
 async fn a_redirect_to_an_excluded_host_goes_direct_without_the_login() {
-    let (proxy, far, near) = (start(None), start(None), start(None));
+    let proxy = start(None);
+    let far = start(None);
+    let near = start(None);
     let proxies = Proxies::fixed(&with_login(proxy.url()), &[near.url().replace("http://", "")]).unwrap();
     let url = far.at(&format!("/a/b/redirect?to={}/ok", near.url()));
     download(&Client::new(proxies, Roots::default()), &url).await.unwrap();
@@ -38,7 +42,8 @@ async fn a_redirect_to_an_excluded_host_goes_direct_without_the_login() {
 async fn https_is_tunnelled_and_the_server_never_sees_the_login() {
     let certificate = Certificate::for_localhost();
     for proxy_certificate in [None, Some(&certificate)] {
-        let (proxy, server) = (start(proxy_certificate), start(Some(&certificate)));
+        let proxy = start(proxy_certificate);
+        let server = start(Some(&certificate));
         let client = through(&with_login(proxy.url()), roots(&certificate));
         assert_eq!(post(&client, &server.at("/ok"), PATIENCE).await.unwrap().1, "fine");
         assert_eq!(proxy.request_lines(), [server.url().replace("https://", "CONNECT ")]);
@@ -49,7 +54,8 @@ async fn https_is_tunnelled_and_the_server_never_sees_the_login() {
 #[tokio::test]
 async fn a_refused_tunnel_sent_nothing() {
     let certificate = Certificate::for_localhost();
-    let (proxy, server) = (start(None), start(Some(&certificate)));
+    let proxy = start(None);
+    let server = start(Some(&certificate));
     let error = post(&through(proxy.url(), roots(&certificate)), server.url(), PATIENCE).await.unwrap_err();
     assert!(!error.may_have_been_sent() && with_causes(&error).contains("authorization"), "{error:?}");
     assert_eq!(server.requests(), []);

@@ -12,7 +12,8 @@ const SHORT: Duration = Duration::from_secs(1);
 
 #[tokio::test]
 async fn each_request_has_its_own_connection() {
-    let (server, client) = (start(None), Client::default());
+    let server = start(None);
+    let client = Client::default();
     assert_eq!(post(&client, &server.at("/ok"), PATIENCE).await.unwrap(), (200, "fine".to_owned()));
     assert_eq!(post(&client, &server.at("/missing"), PATIENCE).await.unwrap(), (404, "no".to_owned()));
     assert!(server.requests()[0].head.contains("user-agent: formwork/"), "{:?}", server.requests());
@@ -96,7 +97,8 @@ async fn the_deadline_covers_the_headers_and_a_trickling_body() {
 
 #[tokio::test]
 async fn a_body_beyond_the_limit_is_not_read() {
-    let (server, client) = (start(None), Client::default());
+    let server = start(None);
+    let client = Client::default();
     let largest = post(&client, &server.at(&format!("/sized?bytes={MAX_BODY}")), PATIENCE).await;
     assert_eq!(largest.unwrap().1.len(), MAX_BODY);
     for path in [&format!("/sized?bytes={}", MAX_BODY + 1), "/announces-too-much", "/endless?pause=0"] {

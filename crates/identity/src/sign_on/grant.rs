@@ -86,7 +86,8 @@ impl Authenticator {
     async fn combine(&self, rules: Vec<Rule>) -> Result<Grant, IdentityError> {
         let first = rules.first().and_then(|rule| rule.doc.project.clone());
         let scope = first.filter(|first| rules.iter().all(|rule| rule.doc.project.as_ref() == Some(first)));
-        let (mut role, mut policies) = (Role::User, Vec::new());
+        let mut role = Role::User;
+        let mut policies = Vec::new();
         for rule in &rules {
             let mut granted = self.policies(&rule.doc.policy_ids).await?;
             let confined = rule.doc.project.as_ref().filter(|_| scope.is_none());

@@ -33,14 +33,16 @@ impl<'d> Certificate<'d> {
         let mut outer = Der(contents);
         let mut fields = Der(outer.expect(SEQUENCE)?);
         let signed = &contents[..contents.len() - outer.0.len()];
-        let (algorithm, signature) = (outer.expect(SEQUENCE)?, outer.expect(BITS)?.strip_prefix(&[0])?);
+        let algorithm = outer.expect(SEQUENCE)?;
+        let signature = outer.expect(BITS)?.strip_prefix(&[0])?;
         if fields.0.first() == Some(&VERSION) {
             fields.element()?;
         }
         fields.expect(INTEGER)?;
         fields.expect(SEQUENCE).filter(|inner| *inner == algorithm)?;
-        let (issuer, validity, subject) =
-            (fields.expect(SEQUENCE)?, fields.expect(SEQUENCE)?, fields.expect(SEQUENCE)?);
+        let issuer = fields.expect(SEQUENCE)?;
+        let validity = fields.expect(SEQUENCE)?;
+        let subject = fields.expect(SEQUENCE)?;
         Some(Self { whole, signed, algorithm, signature, issuer, validity, subject })
     }
 

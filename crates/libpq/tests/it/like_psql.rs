@@ -45,7 +45,8 @@ impl Rig {
     }
 
     fn serve(&mut self, served: Option<&str>) {
-        let (served, key) = (served.map(certificate), certificate("server.key"));
+        let served = served.map(certificate);
+        let key = certificate("server.key");
         self.server.configure(RULES, served.as_deref().map(|served| (served, &*key)), None).unwrap();
         self.server.start().unwrap();
     }
@@ -155,7 +156,8 @@ fn the_certificates_that_servers_really_have_are_verified() {
 #[test]
 fn passwords_and_services_are_found_in_order() {
     let Some(rig) = Rig::start(Some("common-name.pem")) else { return };
-    let (ok, wrong) = (Ok("locked tls"), Err("password authentication failed"));
+    let ok = Ok("locked tls");
+    let wrong = Err("password authentication failed");
     rig.check("user=locked", &[], Err("`PGPASSWORD`"));
     rig.check(r"user = locked password='canary :/@\''", &[], ok);
     rig.check(
@@ -191,7 +193,8 @@ fn a_client_certificate_logs_in() {
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate().unwrap()).unwrap();
     let key = KeyPair::generate().unwrap();
-    let (served, server_key) = (certificate("common-name.pem"), certificate("server.key"));
+    let served = certificate("common-name.pem");
+    let server_key = certificate("server.key");
     let rules = "hostssl all named 127.0.0.1/32 cert";
     rig.server.configure(rules, Some((&served, &server_key)), Some(&authority.pem())).unwrap();
     rig.server.start().unwrap();

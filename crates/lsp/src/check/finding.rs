@@ -117,7 +117,8 @@ impl<'a> Places<'a> {
     pub(super) fn errors_elsewhere(&self, findings: &[Finding]) -> Option<Finding> {
         let errors = findings.iter().filter(|it| it.severity == DiagnosticSeverity::Error);
         let first = errors.clone().next().filter(|_| errors.clone().all(|it| it.path != self.entry))?;
-        let (module, directory) = (self.entry_module(), self.entry.parent()?);
+        let module = self.entry_module();
+        let directory = self.entry.parent()?;
         let import = module.addresses().find(|(address, _)| normal(&directory.join(address)) == first.path);
         let name = first.path.strip_prefix(directory).unwrap_or(&first.path).display();
         let message = format!("This forma fails in `{name}`: {}", first.message);

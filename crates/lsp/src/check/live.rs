@@ -45,7 +45,8 @@ fn changes(found: &[Divergence]) -> Vec<(&Divergence, Drifted)> {
 }
 
 fn drifted(it: &Divergence, drift: Unabsorbed) -> Drifted {
-    let (label, type_name) = (it.label.clone(), it.resource_type.clone());
+    let label = it.label.clone();
+    let type_name = it.resource_type.clone();
     Drifted { stack: Some(it.stack.clone()), label, type_name, declared: it.declared.clone(), drift }
 }
 
@@ -132,7 +133,8 @@ impl Check<'_> {
             let protected =
                 if it.protected { "\nit is protected, so the apply would be rejected" } else { "" };
             findings.extend(it.replaced_by.iter().map(|path| {
-                let (label, name) = (&resource.label, named(resource, path));
+                let label = &resource.label;
+                let name = named(resource, path);
                 let message =
                     format!("An apply would replace `{label}`: `{name}` cannot change in place{protected}");
                 finding(resource, Some(path), "replaces", &message)

@@ -90,11 +90,13 @@ impl Job {
             unconfined.project = project.map(|found| found.map(Arc::new));
             unconfined.subject = Some(root.clone());
             let mut confinement = Confinement::new(self.settings.allowed_variables.clone(), TIME);
-            (confinement.buffers, confinement.is_preview) = (Arc::clone(&self.buffers), true);
+            confinement.buffers = Arc::clone(&self.buffers);
+            confinement.is_preview = true;
             confinement.cancellation = self.cancellation.clone();
             let mut confined = unconfined.clone();
             confined.confinement = Some(confinement);
-            (confined.eval_limits.time, confined.eval_limits.memory) = (Some(TIME), Some(MEMORY));
+            confined.eval_limits.time = Some(TIME);
+            confined.eval_limits.memory = Some(MEMORY);
             let input = FormaInput {
                 file: entry,
                 var_files: &var_files,

@@ -273,7 +273,8 @@ fn diagnostic(detail: &Detail) -> Diagnostic {
         Some(Place { file: it.file.as_deref()?.into(), line, column, end_line, end_column })
     };
     let own = detail.line.zip(detail.column).and_then(|(line, column)| {
-        let (end_line, end_column) = (detail.end_line.unwrap_or(line), detail.end_column.unwrap_or(column));
+        let end_line = detail.end_line.unwrap_or(line);
+        let end_column = detail.end_column.unwrap_or(column);
         place(&SourcePlace { file: detail.file.clone(), line, column, end_line, end_column })
     });
     let code = detail.code.as_deref().and_then(DiagnosticCode::parse).unwrap_or(DiagnosticCode::InvalidValue);

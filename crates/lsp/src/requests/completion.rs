@@ -25,7 +25,8 @@ impl Requests<'_> {
         let (document, view, offset) = self.at(position)?;
         let completion = pkl_analysis::complete(&view, &document.module, offset);
         let text = document.module.text();
-        let (replaced, line_end) = (range(text, completion.replaced), text.line_end());
+        let replaced = range(text, completion.replaced);
+        let line_end = text.line_end();
         let typed =
             text.as_str().get(completion.replaced.start as usize..offset as usize).unwrap_or_default();
         let item = |(rank, mut item): (usize, Item)| {
@@ -55,8 +56,8 @@ impl Requests<'_> {
             let Unread { position, address, revision } = Unread::deserialize(item.data.as_ref()?).ok()?;
             let (document, view, offset) = self.at(&position).filter(|(it, ..)| it.revision == revision)?;
             let Some(CompletionItemTextEdit::TextEdit(edit)) = &item.text_edit else { return None };
-            let (text, found) =
-                (document.module.text(), pkl_analysis::finish(&view, &document.module, offset, &address)?);
+            let text = document.module.text();
+            let found = pkl_analysis::finish(&view, &document.module, offset, &address)?;
             Some(self.item(text, text.line_end(), edit.range, found))
         };
         match finished() {
@@ -126,7 +127,8 @@ fn filter_text(item: &Item, typed: &str) -> Option<String> {
 
 /// A text in the syntax of snippets. The cursor ends at the last stop.
 fn snippet(text: &str) -> String {
-    let (stops, mut snippet) = (text.matches(TAB_STOP).count(), String::new());
+    let stops = text.matches(TAB_STOP).count();
+    let mut snippet = String::new();
     for (at, part) in text.split(TAB_STOP).enumerate() {
         if at > 0 {
             let _ = write!(snippet, "${}", if at == stops { 0 } else { at });

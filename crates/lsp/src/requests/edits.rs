@@ -29,7 +29,8 @@ impl Requests<'_> {
         let is_near = |it: &&Finding| {
             it.range.start.line <= params.range.end.line && params.range.start.line <= it.range.end.line
         };
-        let (mut offered, mut actions) = (Vec::new(), Vec::new());
+        let mut offered = Vec::new();
+        let mut actions = Vec::new();
         for finding in self.published.in_file(file).filter(is_near) {
             for fix in &finding.fixes {
                 let Some(edit) = self.edit(fix).filter(|_| !offered.contains(&fix)) else { continue };
@@ -43,7 +44,8 @@ impl Requests<'_> {
 
     /// `None` if a file no longer has the text that the fix was made for. The versions let the editor check that again.
     fn edit(&self, fix: &Fix) -> Option<Value> {
-        let (mut versioned, mut plain) = (Vec::new(), serde_json::Map::new());
+        let mut versioned = Vec::new();
+        let mut plain = serde_json::Map::new();
         for (path, before, after) in &fix.files {
             let open = self.documents.at(path);
             let text = match open {
@@ -55,7 +57,8 @@ impl Requests<'_> {
             if source != before {
                 return None;
             }
-            let (uri, edits) = (self.documents.uri_of(path), edits(&text, &format!("{mark}{after}")));
+            let uri = self.documents.uri_of(path);
+            let edits = edits(&text, &format!("{mark}{after}"));
             versioned.push(json!({ "textDocument": { "uri": uri, "version": open.map(|it| it.version) }, "edits": edits }));
             plain.insert(uri.0, json!(edits));
         }

@@ -13,7 +13,8 @@ impl Requests<'_> {
         if self.abilities.nested_symbols {
             return Some(outline.iter().map(|it| nested(document, it)).collect());
         }
-        let (mut flat, mut open) = (Vec::new(), outline.iter().rev().map(|it| (it, "")).collect::<Vec<_>>());
+        let mut flat = Vec::new();
+        let mut open = outline.iter().rev().map(|it| (it, "")).collect::<Vec<_>>();
         while let Some((symbol, container)) = open.pop() {
             let location = json!({ "uri": uri, "range": range(document.module.text(), symbol.span) });
             flat.push(json!({ "name": symbol.name, "kind": kind(symbol), "location": location, "containerName": container }));

@@ -147,7 +147,8 @@ impl Server {
 
     /// The open formae and the entry files of the open documents' projects, the last changed first.
     fn entries(&self) -> Vec<PathBuf> {
-        let (mut entries, mut roots) = (Vec::new(), BTreeSet::new());
+        let mut entries = Vec::new();
+        let mut roots = BTreeSet::new();
         for document in self.documents.latest_first() {
             let is_own = |path: &&PathBuf| path.iter().all(|it| it != schemas::DIRECTORY);
             let Some(path) = document.path.as_ref().filter(is_own) else { continue };
@@ -223,7 +224,8 @@ impl Server {
     }
 
     pub(super) fn checked(&mut self, has_panicked: bool) -> io::Result<()> {
-        (self.checks.running, self.checks.ended) = (None, Some(Instant::now()));
+        self.checks.running = None;
+        self.checks.ended = Some(Instant::now());
         if has_panicked {
             self.output.warn(
                 "Formwork could not check this forma, because of a bug. The server's log has the details.",

@@ -162,7 +162,8 @@ impl Server {
         let refused = |code, message: &str| Err(Failure(code, message.to_owned()));
         let result = match (self.phase, method.as_str()) {
             (Phase::Starting, "initialize") => {
-                (self.phase, self.abilities) = (Phase::Running, Abilities::of(&params["capabilities"]));
+                self.phase = Phase::Running;
+                self.abilities = Abilities::of(&params["capabilities"]);
                 self.configure(&params["initializationOptions"])?;
                 let about = json!({ "name": "formwork", "version": env!("CARGO_PKG_VERSION") });
                 Ok(json!({ "capabilities": requests::capabilities(), "serverInfo": about }))
@@ -248,11 +249,13 @@ impl Server {
     fn change(&mut self, params: DidChangeTextDocumentParams) -> io::Result<()> {
         let uri = params.text_document.text_document_identifier.uri;
         let Some(document) = self.documents.get(&uri) else { return Ok(()) };
-        let (mut text, mut is_doubtful) = (document.module.text().as_str().to_owned(), document.is_doubtful);
+        let mut text = document.module.text().as_str().to_owned();
+        let mut is_doubtful = document.is_doubtful;
         for change in params.content_changes {
             match change {
                 TextDocumentContentChangeEvent::TextDocumentContentChangeWholeDocument(whole) => {
-                    (text, is_doubtful) = (whole.text, false);
+                    text = whole.text;
+                    is_doubtful = false;
                 }
                 TextDocumentContentChangeEvent::TextDocumentContentChangePartial(part) => {
                     let before = Text::new(text.as_str());

@@ -41,7 +41,8 @@ fn ran_in_empty_home() -> bool {
     if std::env::var_os(CHILD).is_some() {
         return false;
     }
-    let (home, thread) = (tempfile::tempdir().expect("a directory"), std::thread::current());
+    let home = tempfile::tempdir().expect("a directory");
+    let thread = std::thread::current();
     let mut command = std::process::Command::new(std::env::current_exe().expect("a path"));
     command.args(["--exact", thread.name().expect("the test's name")]);
     let ran = command.env_clear().env("HOME", home.path()).env(CHILD, "1").output().expect("it runs");
@@ -265,7 +266,8 @@ fn a_bad_message_gets_an_error_and_no_edit_is_made_from_a_text_that_may_be_stale
         return;
     }
     let (_directory, main, mut editor) = project();
-    let (text, start) = ("a=1\r\nb = 2\r\n", json!({ "line": 0, "character": 0 }));
+    let text = "a=1\r\nb = 2\r\n";
+    let start = json!({ "line": 0, "character": 0 });
     editor.edit(&main, text);
     for (body, code) in [
         (r#"{"id": 2, "method": "textDocument/hover", "params": 1}"#, -32602),

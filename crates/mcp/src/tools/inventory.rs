@@ -23,7 +23,8 @@ pub(super) struct Query {
 pub(super) async fn list(call: &Call<'_>, Query { query, offset }: Query) -> Result<Value, Failure> {
     let Some(query) = query.filter(|it| !it.trim().is_empty()) else { return overview(call, offset).await };
     // One more than a page shows whether the list goes on.
-    let (most, skipped) = ((PAGE + 1).to_string(), offset.to_string());
+    let most = (PAGE + 1).to_string();
+    let skipped = offset.to_string();
     let search = [("query", Some(&*query)), ("limit", Some(&*most)), ("offset", Some(&*skipped))];
     let requests = vec![Get::new("/resources/summary", &search), all_formations()];
     let (found, formations): (Vec<FormaResource>, Option<Page<Formation>>) =

@@ -58,11 +58,13 @@ pub(crate) enum Outcome {
 pub(crate) async fn run(call: &Call<'_>) -> Result<Outcome, Failure> {
     let document = match &*call.request.name {
         "search_types" => {
-            let (arguments, catalog) = (call.arguments()?, call.catalog().await?);
+            let arguments = call.arguments()?;
+            let catalog = call.catalog().await?;
             blocking(move || types::search(&catalog, &arguments)).await
         }
         "describe_type" => {
-            let (arguments, catalog) = (call.arguments()?, call.catalog().await?);
+            let arguments = call.arguments()?;
+            let catalog = call.catalog().await?;
             blocking(move || types::describe(&catalog, &arguments)).await?
         }
         "validate" => source::validate(call, call.arguments()?).await,

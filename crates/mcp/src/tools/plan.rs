@@ -48,7 +48,8 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
     warnings.extend(of_evaluation);
     let plan = call.state.plans.keep(plan);
 
-    let (result, options) = (&plan.result, &call.state.options);
+    let result = &plan.result;
+    let options = &call.state.options;
     let may_apply = options.allow_apply
         && (options.stacks.is_empty() || plans::beyond(result, &options.stacks).is_none());
     let next = match (plans::has_work(result), plan.submission.is_some(), may_apply) {
@@ -192,7 +193,8 @@ fn show(result: &FormaResult, Show { address, offset, .. }: &Show) -> Result<Val
             .hint("pass an `address` of its changes"));
     };
     if let Some(other) = others.iter().find(|it| plans::address(it) != plans::address(change)) {
-        let (one, other) = (plans::address(change), plans::address(other));
+        let one = plans::address(change);
+        let other = plans::address(other);
         return Err(Failure::invalid(format!("The address is ambiguous: it fits `{one}` and `{other}`.")));
     }
     let details = &change.details;

@@ -155,7 +155,8 @@ fn an_answer_counts_once_and_only_for_its_plan() {
     let mut peer = Peer::modern(applying(&[]));
     let [one, other] =
         [(); 2].map(|()| plan(&mut peer, &json!({ "changes": [change("db", "delete", "a")] }), &json!([])));
-    let (question, right) = (ask(&mut peer, &one), json!({ "stack": "db" }));
+    let question = ask(&mut peer, &one);
+    let right = json!({ "stack": "db" });
     ask(&mut peer, &other);
     assert_eq!(answer(&mut peer, &other, &question, &right)["code"], "FORBIDDEN");
     assert_eq!(answer(&mut peer, &one, &json!({ "requestState": "forged" }), &right)["code"], "FORBIDDEN");

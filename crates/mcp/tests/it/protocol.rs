@@ -39,7 +39,8 @@ fn the_guide_is_a_resource_and_one_result_of_a_tool() {
 #[test]
 fn a_malformed_or_oversized_message_gets_an_error_and_the_server_goes_on() {
     let mut peer = Peer::start(Options::default());
-    let (long, deep) = (vec![b'x'; 3 << 20], vec![b'['; 100_000]);
+    let long = vec![b'x'; 3 << 20];
+    let deep = vec![b'['; 100_000];
     let lines: [(&[u8], i64, Option<i64>); 8] = [
         (b"{", -32700, None),
         (b"\xff\xfe", -32700, None),

@@ -30,7 +30,8 @@ pub(super) fn apply(function: Function, mut arguments: Vec<Json>, budget: usize)
             base64::engine::general_purpose::STANDARD.encode(string(function, text)?).into()
         }
         (Function::Split, [text, separator]) => {
-            let (text, separator) = (string(function, text)?, pattern(function, separator)?);
+            let text = string(function, text)?;
+            let separator = pattern(function, separator)?;
             fits(text.matches(separator).count(), size_of::<Json>())?;
             let mut parts: Vec<&str> = text.split(separator).collect();
             while !text.is_empty() && parts.last() == Some(&"") {
@@ -49,7 +50,9 @@ pub(super) fn apply(function: Function, mut arguments: Vec<Json>, budget: usize)
             items.iter().map(item).collect::<Result<Vec<_>, _>>()?.join(separator).into()
         }
         (Function::ReplaceAll, [text, old, new]) => {
-            let (text, old, new) = (string(function, text)?, pattern(function, old)?, string(function, new)?);
+            let text = string(function, text)?;
+            let old = pattern(function, old)?;
+            let new = string(function, new)?;
             fits(text.matches(old).count(), new.len())?;
             text.replace(old, new).into()
         }
@@ -179,7 +182,8 @@ fn at(value: &mut Json, key: &Json) -> Result<Json, Problem> {
     match value {
         Json::Array(items) => {
             let wrong = || Problem::wrong_type(Function::At, "an index for a list", key);
-            let (index, length) = (key.as_u64().ok_or_else(wrong)?, items.len());
+            let index = key.as_u64().ok_or_else(wrong)?;
+            let length = items.len();
             let item = usize::try_from(index).ok().and_then(|index| items.get_mut(index));
             item.map(Json::take).ok_or(Problem::NoElement { index, length })
         }

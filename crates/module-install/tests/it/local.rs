@@ -9,8 +9,8 @@ use std::os::unix::fs::symlink;
 async fn a_module_takes_along_the_directories_that_it_calls_and_no_other() {
     let requires =
         |version: &str| format!("terraform {{\n required_providers {{\n random = \"{version}\"\n }}\n}}\n");
-    let (app, shared) =
-        (call("shared", "../shared") + &requires(">= 3"), call("inner", "./inner") + &requires("< 4"));
+    let app = call("shared", "../shared") + &requires(">= 3");
+    let shared = call("inner", "./inner") + &requires("< 4");
     let files = [
         ("modules/app/main.tf", app.as_str()),
         ("modules/app/terraform.tfstate", "secret"),
@@ -20,7 +20,8 @@ async fn a_module_takes_along_the_directories_that_it_calls_and_no_other() {
         ("modules/shared/inner/main.tf", "resource \"tls_private_key\" \"a\" {}"),
         ("modules/unrelated/main.tf", ""),
     ];
-    let (project, clone) = (directory(&files), directory(&files));
+    let project = directory(&files);
+    let clone = directory(&files);
     let bundle = of_project(project.path(), "./modules/app").await.expect("read");
     let names: Vec<&String> = bundle.files.files.keys().collect();
     assert_eq!(names, ["main/app/main.tf", "main/shared/inner/main.tf", "main/shared/main.tf"]);
@@ -65,7 +66,8 @@ async fn a_module_that_cannot_run_is_refused() {
 async fn a_damaged_copy_is_noticed_and_repaired() {
     let project = directory(&[("app/main.tf", "variable \"a\" {}")]);
     let bundle = of_project(project.path(), "./app").await.expect("read");
-    let (checksum, path) = (bundle.checksum(), project.path().join("store"));
+    let checksum = bundle.checksum();
+    let path = project.path().join("store");
     let store = Store::new(path.clone(), "class.pkl");
     assert!(store.install(&bundle).expect("installed") && !store.install(&bundle).expect("installed"));
     write(&path.join(&checksum), &[("files/main/main.tf", "")]);

@@ -149,7 +149,8 @@ async fn a_branch_stays_at_its_pinned_commit() {
 
 #[tokio::test]
 async fn a_package_reaches_no_file_outside_itself() {
-    let (repository, outside) = (directory(&[]), directory(&[("notes.txt", "mine")]));
+    let repository = directory(&[]);
+    let outside = directory(&[("notes.txt", "mine")]);
     let source = format!("git::file://{}", repository.path().display());
     commit(repository.path(), &[("main.tf", &call("up", "../other"))]);
     let error = fetch(&Fetcher::default(), &source, None).await.expect_err("a call").to_string();

@@ -19,7 +19,8 @@ fn refused(server: &Server, cache: &Path) -> PackageError {
 
 #[test]
 fn another_archive_than_the_metadata_says_is_refused() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     server.publish("birds@1.0.0", &[], BIRD);
     server.page("/files/birds@1.0.0.zip", Page::Body(pack([("bird.pkl", &b"evil"[..])]).unwrap()));
     let error = refused(&server, cache.path());
@@ -30,7 +31,8 @@ fn another_archive_than_the_metadata_says_is_refused() {
 
 #[test]
 fn other_metadata_than_expected_is_refused() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     let hash = server.publish("birds@1.0.0", &[], BIRD);
     let other = Sha256::written("00");
     let packages = packages(&server, cache.path());
@@ -43,7 +45,8 @@ fn other_metadata_than_expected_is_refused() {
 
 #[test]
 fn a_connection_that_ends_too_early_is_an_error() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     let zip = pack([("bird.pkl", &[7; 10_000][..])]).unwrap();
     server.publish_archive("birds@1.0.0", &[], zip.clone());
     server.page("/files/birds@1.0.0.zip", Page::Half(zip));
@@ -54,7 +57,8 @@ fn a_connection_that_ends_too_early_is_an_error() {
 
 #[test]
 fn an_archive_that_was_published_cut_is_refused() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     let zip = pack([("bird.pkl", &[7; 10_000][..]), ("b.pkl", &b"x = 1"[..])]).unwrap();
     server.publish_archive("birds@1.0.0", &[], zip[..zip.len() / 2].to_vec());
     let error = refused(&server, cache.path());
@@ -64,7 +68,8 @@ fn an_archive_that_was_published_cut_is_refused() {
 #[test]
 fn an_archive_that_leads_out_of_its_directory_is_refused() {
     for name in ["../../../etc/bird.pkl", "/etc/bird.pkl", "a\\..\\b.pkl"] {
-        let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+        let server = Server::start();
+        let cache = tempfile::tempdir().unwrap();
         server.publish("birds@1.0.0", &[], &[("good.pkl", "x = 1"), (name, "x = 1")]);
         let error = refused(&server, cache.path());
         assert!(error.to_string().contains("leads out of the package"), "{error}");
@@ -73,7 +78,8 @@ fn an_archive_that_leads_out_of_its_directory_is_refused() {
 
 #[test]
 fn a_bomb_is_refused() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     let options = zip::write::SimpleFileOptions::default();
     let mut one = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
     one.start_file("zeros", options).unwrap();
@@ -93,7 +99,8 @@ fn a_bomb_is_refused() {
 
 #[test]
 fn metadata_that_is_none_is_refused() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     for text in ["", "{", "{}", "[]", "{\"name\": \"birds\"}"] {
         server.page("/birds@1.0.0", Page::Body(text.into()));
         let error = refused(&server, cache.path());
@@ -103,7 +110,8 @@ fn metadata_that_is_none_is_refused() {
 
 #[test]
 fn what_is_damaged_in_the_cache_is_replaced() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     server.publish("birds@1.0.0", &[], BIRD);
     let birds = id("birds@1.0.0");
     packages(&server, cache.path()).package(&birds, None).unwrap();

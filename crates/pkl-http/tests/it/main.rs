@@ -66,7 +66,8 @@ fn project(packages: &Arc<Packages>, directory: &Path) -> Project {
 
 #[test]
 fn a_package_is_downloaded_once_and_then_read_from_the_cache() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     server.publish("birds@1.0.0", &[], &[("bird.pkl", "name = \"Dodo\""), ("a b.txt", "x")]);
     let text = "a = import(\"package://example.com/birds@1.0.0#/bird.pkl\").name\n\
                 b = read(\"package://example.com/birds@1.0.0#/a%20b.txt\").text\n\
@@ -87,7 +88,8 @@ fn a_package_is_downloaded_once_and_then_read_from_the_cache() {
 
 #[test]
 fn packages_see_their_own_dependencies() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     server.publish("fruit@1.0.0", &[], &[("fruit.pkl", "name = \"apple\"")]);
     server.publish(
         "birds@1.0.0",
@@ -103,7 +105,8 @@ fn packages_see_their_own_dependencies() {
 
 #[test]
 fn redirects_are_followed_but_not_for_ever() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     server.publish("birds@1.0.0", &[], &[("bird.pkl", "name = \"Dodo\"")]);
     server.page("/moved@1.0.0", Page::Redirect("/birds@1.0.0".to_owned()));
     server.page("/loop", Page::Redirect("/loop".to_owned()));
@@ -116,7 +119,8 @@ fn redirects_are_followed_but_not_for_ever() {
 
 #[test]
 fn a_package_may_be_fetched_by_another_uri_than_its_own() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     let hash = server.publish("birds@1.0.0", &[], &[("bird.pkl", "name = \"Dodo\"")]);
     server.page("/releases/birds@1.0.0", Page::Redirect("/birds@1.0.0".to_owned()));
     let text = "a = import(\"package://example.com/releases/birds@1.0.0#/bird.pkl\").name";
@@ -129,7 +133,8 @@ fn a_package_may_be_fetched_by_another_uri_than_its_own() {
 
 #[test]
 fn the_target_of_each_of_twenty_redirects_is_rewritten() {
-    let (server, closed) = (Server::start(), formwork_test_server::ClosedPort::reserve());
+    let server = Server::start();
+    let closed = formwork_test_server::ClosedPort::reserve();
     for hop in 0..20 {
         server.page(&format!("/{hop}"), Page::Redirect(format!("{}/{}", closed.url(), hop + 1)));
     }
@@ -156,7 +161,8 @@ fn answers_are_bounded_in_size_and_time() {
 
 #[test]
 fn downloads_share_the_time_limit_of_their_evaluation() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     // Each takes at least 400 ms: within the limit alone, and far beyond it together.
     server.page("/slow", Page::Slow(vec![b'x'; 20 * 64]));
     let reads: Vec<_> = (0..10).map(|n| format!("read(\"https://example.com/slow#{n}\").text")).collect();
@@ -189,7 +195,8 @@ impl Mirror for Shelf {
 
 #[test]
 fn a_mirror_answers_unchecked_and_leaves_no_trace() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     server.publish("fruit@1.0.0", &[], &[("fruit.pkl", "name = \"apple\"")]);
     let notes = Arc::new(Mutex::new(Vec::new()));
     let sink = Arc::clone(&notes);
@@ -221,7 +228,9 @@ fn a_mirror_answers_unchecked_and_leaves_no_trace() {
 
 #[test]
 fn a_mirror_may_answer_for_a_local_dependency() {
-    let (server, cache, app) = (Server::start(), tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
+    let app = tempfile::tempdir().unwrap();
     let birds = app.path().join("birds");
     std::fs::create_dir(&birds).unwrap();
     std::fs::write(birds.join("bird.pkl"), "name = \"of the directory\"").unwrap();

@@ -43,7 +43,9 @@ dependencies {
 #[test]
 fn the_same_dependencies_are_chosen_in_the_same_file() {
     let Some(binary) = named_oracle() else { return };
-    let (server, cache, app) = (Server::start(), tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
+    let app = tempfile::tempdir().unwrap();
     publish(&server);
     std::fs::write(app.path().join("PklProject"), PROJECT).unwrap();
     let rewrite = format!("https://example.com/={}", server.address());
@@ -60,7 +62,8 @@ fn what_one_keeps_the_other_reads() {
     let Some(binary) = named_oracle() else { return };
     let module = "a = import(\"package://example.com/beta@1.0.0#/m.pkl\").v\n";
     let expected = "a = \"alpha 1.1.0\"\n";
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let directory = tempfile::tempdir().unwrap();
     publish(&server);
     std::fs::write(directory.path().join("m.pkl"), module).unwrap();
 

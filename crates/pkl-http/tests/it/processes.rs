@@ -60,7 +60,8 @@ fn assert_sound(cache: &Path) {
 
 #[test]
 fn processes_that_download_one_package_do_not_disturb_each_other() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     server.publish_archive("birds@1.0.0", &[], large());
     let processes: Vec<Child> = (0..6).map(|_| start(&server, cache.path())).collect();
     for process in processes {
@@ -73,7 +74,8 @@ fn processes_that_download_one_package_do_not_disturb_each_other() {
 
 #[test]
 fn a_killed_process_leaves_the_cache_usable() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     let zip = large();
     server.publish_archive("birds@1.0.0", &[], zip.clone());
     server.page("/files/birds@1.0.0.zip", Page::Slow(zip.clone()));
@@ -95,7 +97,8 @@ fn a_killed_process_leaves_the_cache_usable() {
 #[cfg(unix)]
 #[test]
 fn a_disk_that_is_full_leaves_the_cache_usable() {
-    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let cache = tempfile::tempdir().unwrap();
     server.publish_archive("birds@1.0.0", &[], large());
     // No file may have more than a few blocks: the archive is cut while it is written.
     let mut limited = command("sh", &server, cache.path());

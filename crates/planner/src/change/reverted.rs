@@ -110,7 +110,8 @@ impl<'a> UndeclaredChanges<'a> {
     /// The properties that a patch reverts, each with the edits that would keep it. A change that the declaration itself
     /// asks for is not among them.
     pub fn reverted_by(&self, patch: &[PatchOp], declared: &Planned) -> Vec<DriftedProperty> {
-        let (sent, shown) = (self.object.sent.comparable(), declared.masked());
+        let sent = self.object.sent.comparable();
+        let shown = declared.masked();
         let is_unasked = |change: &&PatchOp| {
             let now = declared.at(&change.path).map_or(Some(Json::Null), |it| it.comparable());
             change.after.as_ref().is_none_or(Planned::is_known)
@@ -234,7 +235,8 @@ mod tests {
         let days = |sent, declared, echo, after| {
             edits([sent, declared, echo, json!({ "days": 1 })], Path::of(["days"]), after)
         };
-        let (none, zero) = (|| json!({}), || Some(json!(0)));
+        let none = || json!({});
+        let zero = || Some(json!(0));
         assert_eq!(days(none(), none(), none(), zero()), json!({ "days": { "op": "add", "value": 1 } }));
         assert_eq!(days(none(), none(), none(), None), none(), "the provider computes it");
         assert_eq!(days(none(), none(), json!({ "days": 1 }), zero()), none(), "it was not changed");

@@ -149,8 +149,9 @@ impl<'a> Draft<'_, 'a> {
         let mut step = self.step(case, if is_done { Action::NoOp } else { Action::Record });
         if !is_done {
             let (bag, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
-            (step.before, step.after, step.inputs) =
-                (Some(object.echo.clone()), Some(bag.to_planned()), Some(inputs));
+            step.before = Some(object.echo.clone());
+            step.after = Some(bag.to_planned());
+            step.inputs = Some(inputs);
             step.cause = about(self.world, case.resource(), "is adopted as it is");
         }
         self.push_with_outcome(case, step, Identity::Stays, true);

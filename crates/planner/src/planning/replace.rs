@@ -225,7 +225,8 @@ impl<'a> Draft<'_, 'a> {
         cause.0.insert(0, link(text, again.place.clone()));
         let deleted = self.delete_replaced(case, row, object, when.clone(), cause, &[first]);
         again.after_steps.extend([first, deleted]);
-        (again.when, again.guard) = (when, Guard::None);
+        again.when = when;
+        again.guard = Guard::None;
         self.push_with_outcome(case, again, identity, false);
         if let Some(planned_outcome) = self.planned_outcomes[case.index as usize].as_mut() {
             planned_outcome.replaced = self.steps[first.index()].when == Condition::Always;

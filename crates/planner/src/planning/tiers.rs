@@ -89,7 +89,8 @@ struct Write {
 fn write_orders(steps: &[Step], writes: &[(usize, Tier)]) -> Vec<Turns> {
     let of_row: FxHashMap<&RowRef, (usize, Tier)> = writes.iter().map(|it| (&steps[it.0].row, *it)).collect();
     // For each step, the highest rank that has to be written before it starts, and before it ends.
-    let (mut starts, mut ends) = (vec![0; steps.len()], vec![0; steps.len()]);
+    let mut starts = vec![0; steps.len()];
+    let mut ends = vec![0; steps.len()];
     let mut first: FxHashMap<&RowRef, usize> = FxHashMap::default();
     let mut groups: BTreeMap<_, Vec<Write>> = BTreeMap::new();
     for (at, step) in steps.iter().enumerate() {

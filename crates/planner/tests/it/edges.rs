@@ -35,14 +35,16 @@ fn find(plan: &Plan, what: &str) -> StepId {
 
 /// Whether `step` waits for `on`: directly, through other steps, or by its wave.
 fn waits(plan: &Plan, step: StepId, on: StepId) -> bool {
-    let (later, earlier) = (&plan.steps[step.index()], &plan.steps[on.index()]);
+    let later = &plan.steps[step.index()];
+    let earlier = &plan.steps[on.index()];
     let by_wave = later.stack == earlier.stack && earlier.wave < later.wave;
     by_wave || later.after_steps.iter().any(|next| *next == on || waits(plan, *next, on))
 }
 
 #[track_caller]
 fn assert_order(plan: &Plan, first: &str, then: &str) {
-    let (first, then) = (find(plan, first), find(plan, then));
+    let first = find(plan, first);
+    let then = find(plan, then);
     assert!(waits(plan, then, first) && !waits(plan, first, then), "{:?}", plan.steps);
 }
 
@@ -180,7 +182,8 @@ fn replacing(order: &str, resources: &[Json], rows: &[Json]) -> PlanOutput {
         json!({"label": "whole", "native_id": "whole-1", "sent": {"fixed": 1, "must": 1}}),
         naming("gone", "part", "of", "whole"),
     ];
-    let (resources, rows) = ([&declared, resources].concat(), [&there, rows].concat());
+    let resources = [&declared, resources].concat();
+    let rows = [&there, rows].concat();
     let written =
         json!({"about": "", "kind": "update", "ownership": "full", "resources": resources, "rows": rows});
     let planning = request(written).plan().expect("a sound request has a plan");

@@ -109,7 +109,8 @@ fn hints_within_arrays_are_honoured() {
 
 #[test]
 fn texts_of_a_format_compare_by_what_they_say() {
-    let (text, same) = (r#"{"a": 1, "b": [1, 2]}"#, r#"{"b":[1,2],"a":1.0}"#);
+    let text = r#"{"a": 1, "b": [1, 2]}"#;
+    let same = r#"{"b":[1,2],"a":1.0}"#;
     let table = [
         everywhere("json", &json!({"text": text}), &json!({"text": same}), no_op),
         everywhere("json", &json!({"text": text}), &json!({"text": r#"{"b":[2,1],"a":1}"#}), updated),
@@ -377,7 +378,8 @@ proptest! {
 fn amendments(declared: &Json, seen: &Json) -> Vec<Amendment> {
     let rules = TestCatalog::new().rules("deep");
     let object = deep("", declared.clone(), declared.clone(), "").object();
-    let (seen, declared) = (common::notation::stored(seen), common::notation::planned(declared));
+    let seen = common::notation::stored(seen);
+    let declared = common::notation::planned(declared);
     let open = unabsorbed(rules.schema(), rules.capabilities(), &object, &seen, &declared);
     open.into_iter().flat_map(|property| property.amendments).collect()
 }

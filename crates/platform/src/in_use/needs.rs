@@ -56,7 +56,8 @@ impl<'c> Needs<'c> {
         tx: &mut dyn DomainTx,
         work: &StoredObject,
     ) -> Result<BTreeSet<String>, DomainError> {
-        let (own, system) = (named(&work.doc["properties"])?, named(&work.doc["system"])?);
+        let own = named(&work.doc["properties"])?;
+        let system = named(&work.doc["system"])?;
         // `pinned` is used at one version, and all in `open` as it is at that time.
         let (pinned, version, mut open) = match work.type_name.as_str() {
             "orchestration_run" => (own.orchestration_id, system.orchestration_version, Vec::new()),

@@ -63,7 +63,8 @@ pub(crate) fn index(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), Doma
             rewrite(tx, key, &record, |_| {})?;
         }
     }
-    let (id, type_name) = (INDEXED.to_owned(), INDEXED.to_owned());
+    let id = INDEXED.to_owned();
+    let type_name = INDEXED.to_owned();
     tx.insert(NewObject { id, type_name, project: None, doc: json!({}), keys: Vec::new(), links: Vec::new() })
         .map(drop)
 }
@@ -72,7 +73,8 @@ pub(crate) fn index(tx: &mut dyn DomainTx, key: &InstanceKey) -> Result<(), Doma
 pub(super) fn all(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<Vec<StoredObject>, DomainError> {
     let within = |type_name: &str, linked: Option<Link>| query(type_name, Some(project), linked);
     let mark = |member: &str| marked("", member, 0).linked;
-    let (is_indexed, mut all) = (tx.get(INDEXED)?.is_some(), Vec::new());
+    let is_indexed = tx.get(INDEXED)?.is_some();
+    let mut all = Vec::new();
     for (type_name, member, is_unfinished) in MARKED {
         all.extend(select(tx, within(type_name, mark(member).filter(|_| is_indexed)), is_unfinished)?);
     }

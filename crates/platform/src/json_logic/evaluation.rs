@@ -205,7 +205,8 @@ impl<'l> Evaluation<'l> {
     fn each(&mut self, operator: &str, arguments: &'l [Json], scope: Scope<'_>) -> Result<Json, Fault> {
         let [source, body, ..] = arguments else { return Err(Fault::InvalidArguments) };
         let source = self.value(source, scope)?;
-        let (all, mut kept) = (items(&source)?, Vec::new());
+        let all = items(&source)?;
+        let mut kept = Vec::new();
         let collects = matches!(operator, "map" | "filter");
         let needs_all = matches!(operator, "all" | "every");
         for (index, item) in all.iter().enumerate() {
@@ -258,7 +259,8 @@ impl<'l> Evaluation<'l> {
     /// The first argument that has a value. Each later one reads the `type` of the failure before it.
     fn attempt(&mut self, arguments: &'l [Json], scope: Scope<'_>) -> Result<Json, Fault> {
         let (first, rest) = arguments.split_first().ok_or(Fault::InvalidArguments)?;
-        let (mut outcome, around) = (self.whole(first, scope), scope.with(&Json::Null, None));
+        let mut outcome = self.whole(first, scope);
+        let around = scope.with(&Json::Null, None);
         for argument in rest {
             let kind = match outcome {
                 Ok(_) | Err(Fault::TooCostly) => return outcome,

@@ -128,7 +128,8 @@ fn data() -> Json {
 
 #[test]
 fn every_operator_gives_its_result() {
-    let (mut wrong, all) = (Vec::new(), [AS_IN_SOAT, OUR_OWN].concat());
+    let mut wrong = Vec::new();
+    let all = [AS_IN_SOAT, OUR_OWN].concat();
     for (logic, expected) in all.lines().filter_map(|line| line.split_once(" => ")) {
         let found = evaluate(&serde_json::from_str(logic).expect("JSON"), &data(), false);
         if found.as_ref().ok() != serde_json::from_str::<Json>(expected).ok().as_ref() {

@@ -95,7 +95,8 @@ fn is_inexact(value: &Json) -> bool {
 
 /// The path of the first integer that an expression may read and that would be compared as another.
 fn inexact_that_is_read(logic: &Json, data: &Json) -> Option<String> {
-    let (mut path, mut read) = (String::new(), None);
+    let mut path = String::new();
+    let mut read = None;
     let mut is_read = |path: &str| read.get_or_insert_with(|| Reads::of(Node::Plain(logic))).covers(path);
     leads_to_inexact(data, &mut path, &mut is_read).then_some(path)
 }
@@ -130,7 +131,8 @@ enum Reads<'l> {
 
 impl<'l> Reads<'l> {
     fn of(logic: Node<'l>) -> Self {
-        let (mut paths, mut pending) = (Vec::new(), vec![(logic, false)]);
+        let mut paths = Vec::new();
+        let mut pending = vec![(logic, false)];
         while let Some((node, is_of_element)) = pending.pop() {
             pending.extend(node.items().into_iter().map(|item| (item, is_of_element)));
             for (operator, arguments) in node.members() {

@@ -92,7 +92,8 @@ fn position(name: &str) -> Option<usize> {
 
 /// The names in a dotted path. A backslash makes a dot, a slash or a backslash part of a name.
 pub(super) fn split(path: &str) -> Vec<String> {
-    let (mut names, mut name) = (Vec::new(), String::new());
+    let mut names = Vec::new();
+    let mut name = String::new();
     let mut characters = path.chars().peekable();
     while let Some(character) = characters.next() {
         match character {

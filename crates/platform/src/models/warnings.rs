@@ -45,7 +45,8 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
         let by_label = |name: &'static str| {
             Declared(of_type(name).map(|it| (it.label.as_str(), Node::of(&it.properties))).collect())
         };
-        let (providers, routes) = (by_label("ai_provider"), by_label("model_route"));
+        let providers = by_label("ai_provider");
+        let routes = by_label("model_route");
         let mut warn = |path: Path, problem: Option<String>| {
             found.extend(problem.map(|it| Diagnostic::warning(DiagnosticCode::InvalidValue, path, it)));
         };

@@ -31,9 +31,12 @@ impl Platform {
         Box::pin(async move {
             let entry = served(type_name)?;
             let body = members(action.takes, body)?;
-            let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
+            let key = self.key.clone();
+            let id = id.to_owned();
+            let projects = projects.map(<[_]>::to_vec);
             let (Caller { actor, kind: actor_kind }, operation) = (caller.clone(), action.operation);
-            let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
+            let job_entry = Arc::clone(&entry);
+            let companion = self.companion.clone();
             let job: DomainJob = Box::new(move |tx| {
                 let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
                 let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;

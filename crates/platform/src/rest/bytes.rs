@@ -58,7 +58,9 @@ impl Platform {
             completeness: Completeness::Whole,
             actor: caller.actor.clone(),
         };
-        let (key, project, job_entry) = (self.key.clone(), project.clone(), Arc::clone(&entry));
+        let key = self.key.clone();
+        let project = project.clone();
+        let job_entry = Arc::clone(&entry);
         let job: DomainJob = Box::new(move |tx| {
             let id = new_id(job_entry.definition().id_prefix);
             let made = draft::create(tx, &job_entry, &key, &id, Some(&project), &given)?;

@@ -90,7 +90,8 @@ impl Platform {
                 actor: caller.actor.clone(),
             };
             let token = idempotency.map(|token| self.rest_token(token, &entry, home.as_ref()));
-            let (key, job_entry) = (self.key.clone(), Arc::clone(&entry));
+            let key = self.key.clone();
+            let job_entry = Arc::clone(&entry);
             // What is told once goes past the job's outcome, which is stored under the token.
             let told = Arc::new(OnceLock::<Revealed>::new());
             let tell = Arc::clone(&told);
@@ -160,8 +161,11 @@ impl Platform {
                 completeness: Completeness::Partial,
                 actor: caller.actor.clone(),
             };
-            let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
-            let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
+            let key = self.key.clone();
+            let id = id.to_owned();
+            let projects = projects.map(<[_]>::to_vec);
+            let job_entry = Arc::clone(&entry);
+            let companion = self.companion.clone();
             let job: DomainJob = Box::new(move |tx| {
                 let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
                 let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
@@ -195,8 +199,11 @@ impl Platform {
     ) -> BoxFuture<'a, Result<(), PlatformError>> {
         Box::pin(async move {
             let entry = served(type_name)?;
-            let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
-            let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
+            let key = self.key.clone();
+            let id = id.to_owned();
+            let projects = projects.map(<[_]>::to_vec);
+            let job_entry = Arc::clone(&entry);
+            let companion = self.companion.clone();
             let job: DomainJob = Box::new(move |tx| {
                 let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
                 let object = found.ok_or(DomainError::NotFound { id })?;

@@ -145,7 +145,8 @@ impl Platform {
         may_see: Option<MaySee<'_>>,
     ) -> Result<Page<Json>, PlatformError> {
         let reader = self.store.reader();
-        let (from, to) = (offset, offset.saturating_add(limit));
+        let from = offset;
+        let to = offset.saturating_add(limit);
         let mut kept = Page { items: Vec::new(), total: 0 };
         let mut found = 1;
         let mut pending = vec![(0_usize, root.clone())];
@@ -215,7 +216,8 @@ pub async fn page_where(
     query: ListQuery,
     passes: impl Fn(&StoredObject) -> Result<bool, DomainError> + Send + Sync,
 ) -> Result<Page<StoredObject>, StoreError> {
-    let (from, to) = (query.offset, query.offset.saturating_add(query.limit));
+    let from = query.offset;
+    let to = query.offset.saturating_add(query.limit);
     let mut looking = ListQuery { limit: SCAN, offset: 0, ..query };
     let mut kept = Page { items: Vec::new(), total: 0 };
     loop {
@@ -248,7 +250,8 @@ fn filter(entry: &TypeEntry, name: &str, value: &str) -> Result<Filter, Refusal>
 }
 
 fn equals(property: &str, value: &str) -> Test {
-    let (property, value) = (property.to_owned(), value.to_owned());
+    let property = property.to_owned();
+    let value = value.to_owned();
     Box::new(move |document| document.properties.get(&property).and_then(Json::as_str) == Some(&*value))
 }
 
@@ -265,7 +268,9 @@ fn narrowed(entry: &TypeEntry, query: &RestList) -> Result<Narrowed, Refusal> {
             Refusal::new(WireCode::ValidationFailed, message).meta(json!({ "unknownFields": unknown }))
         );
     }
-    let (mut projects, mut linked, mut tests) = (query.projects.clone(), None, Vec::<Test>::new());
+    let mut projects = query.projects.clone();
+    let mut linked = None;
+    let mut tests = Vec::<Test>::new();
     for (name, value) in &query.filters {
         if name == "project_id" {
             let named = ProjectId::from(value.as_str());

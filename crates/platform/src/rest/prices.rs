@@ -46,7 +46,9 @@ impl Platform {
             })
         });
         let given = given.collect::<Result<Vec<_>, Refusal>>()?;
-        let (key, project, job_entry) = (self.key.clone(), project.clone(), Arc::clone(&entry));
+        let key = self.key.clone();
+        let project = project.clone();
+        let job_entry = Arc::clone(&entry);
         let job: DomainJob = Box::new(move |tx| {
             let set = given.iter().map(|given| {
                 let id = new_id(job_entry.definition().id_prefix);

@@ -103,7 +103,8 @@ impl PlatformType for Conversation {
 /// `POST …/messages`: the new message.
 fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let invalid = |message: String| Err(Refusal::new(WireCode::ValidationFailed, message).into());
-    let (id, text) = (&act.object.id, |name: &str| act.body.get(name).and_then(Json::as_str));
+    let id = &act.object.id;
+    let text = |name: &str| act.body.get(name).and_then(Json::as_str);
     if act.object.doc["properties"]["status"] == "closed" {
         return Err(Refusal::new(WireCode::SessionClosed, format!("Conversation '{id}' is closed.")).into());
     }

@@ -191,7 +191,8 @@ impl PlatformType for Message {
 /// # Errors
 /// `SESSION_CLOSED`, `SESSION_EXPIRED`.
 pub fn demand_open_session(stored: &StoredObject, now: Timestamp) -> Result<(), DomainError> {
-    let (session, id) = (Document::of(stored)?, &stored.id);
+    let session = Document::of(stored)?;
+    let id = &stored.id;
     if session.properties.get("status").and_then(Json::as_str) == Some("closed") {
         return Err(Refusal::new(WireCode::SessionClosed, format!("Session '{id}' is closed.")).into());
     }

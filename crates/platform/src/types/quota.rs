@@ -131,7 +131,9 @@ impl PlatformType for Quota {
 
     fn conflict(&self, _key: &str, properties: &Json) -> Option<Refusal> {
         let text = |name: &str| properties.get(name).and_then(Json::as_str);
-        let (scope, metric, window) = (text("scope")?, text("metric")?, text("window")?);
+        let scope = text("scope")?;
+        let metric = text("metric")?;
+        let window = text("window")?;
         let of = text("scope_ref").map(|id| format!(" '{id}'")).unwrap_or_default();
         let message = format!(
             "A quota on {metric} for scope \"{scope}\"{of} and window \"{window}\" already exists in this project."

@@ -84,7 +84,8 @@ pub(super) fn restart(
     webhook: &StoredObject,
 ) -> Result<(), DomainError> {
     let document = Document::of(webhook)?;
-    let (opened, mut system) = (document.open(key, &webhook.id), document.system);
+    let opened = document.open(key, &webhook.id);
+    let mut system = document.system;
     system.shift_remove(CURSOR);
     queue::remove(tx, &webhook.id)?;
     follow(tx, &webhook.id, opened.properties.expose(), &mut system)?;

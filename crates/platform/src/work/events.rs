@@ -53,10 +53,12 @@ pub(super) fn emit_lazily(
     data: impl FnOnce() -> Result<Json, DomainError>,
 ) -> Result<usize, DomainError> {
     let all = |type_name: &str| {
-        let (type_name, projects) = (type_name.to_owned(), vec![event.project.clone()]);
+        let type_name = type_name.to_owned();
+        let projects = vec![event.project.clone()];
         ListQuery { type_name, projects, linked: None, limit: usize::MAX, offset: 0 }
     };
-    let (mut webhooks, mut triggers) = (Vec::new(), Vec::new());
+    let mut webhooks = Vec::new();
+    let mut triggers = Vec::new();
     for webhook in tx.list(&all("webhook"))?.items {
         if subscribes(tx, key, &webhook, event)? {
             webhooks.push(webhook.id);
@@ -70,7 +72,8 @@ pub(super) fn emit_lazily(
     if webhooks.is_empty() && triggers.is_empty() {
         return Ok(0);
     }
-    let (now, data) = (tx.now()?, data()?);
+    let now = tx.now()?;
+    let data = data()?;
     let data = &if formwork_core_model::depth(&data) > DEEPEST { json!({ "truncated": true }) } else { data };
     let payload = payload(&Event { data, ..*event }, now);
     for webhook in &webhooks {

@@ -34,7 +34,8 @@ pub(super) fn fire(
     trigger: &StoredObject,
     payload: &Json,
 ) -> Result<(), DomainError> {
-    let (now, mut chain) = (tx.now()?, causes::current());
+    let now = tx.now()?;
+    let mut chain = causes::current();
     let minute = format!("{}:{}", trigger.id, now.0 / 60_000);
     // The dropped events of a minute share one firing, so that a flood cannot fill the store either.
     let id = (tx.links_to(&minute, EVENTS_PER_MINUTE)?.len() >= EVENTS_PER_MINUTE).then(|| {
@@ -57,7 +58,8 @@ pub(super) fn fire(
     };
     let Some(error) = id.map(|_| flood(1)).or_else(|| looping(trigger, &chain)) else {
         chain.push(trigger.id.clone());
-        let (name, id) = (&payload["resource_type"], &payload["resource_id"]);
+        let name = &payload["resource_type"];
+        let id = &payload["resource_id"];
         let event = json!({ "resource_type": name, "resource_id": id, "data": data });
         rewrite(tx, key, &firing, |document| {
             let members = [(MINUTE, json!(minute)), ("causes", json!(chain)), ("event", event)];

@@ -84,7 +84,8 @@ pub(crate) fn said(
     };
     let trace = tx.get(id)?.map(|generation| generation.doc["properties"]["trace_id"].clone());
     announce(tx, key, (message, "conversations.message.generated"), || {
-        let (conversation, agent) = (&system["conversation_id"], &system["agent_id"]);
+        let conversation = &system["conversation_id"];
+        let agent = &system["agent_id"];
         Ok(json!({ "conversationId": conversation, "agentId": agent, "generationId": id, "traceId": trace }))
     })?;
     let Some(session) = message.doc["properties"]["session_id"].as_str() else { return Ok(()) };

@@ -114,7 +114,8 @@ pub fn discard(
         _ => {}
     }
     if matches!(kind, Kind::Run | Kind::EvalRun) {
-        let (entry, body) = (records::entry(&object.type_name)?, &Map::new());
+        let entry = records::entry(&object.type_name)?;
+        let body = &Map::new();
         let cancel =
             Act { operation: "CancelRun", entry, key, object, actor, actor_kind: CallerKind::User, body };
         return entry.kind().act(tx, cancel).map(drop);

@@ -47,7 +47,8 @@ pub fn withdraw_approvals(
         })?;
         // The original of a restored approval may have been decided otherwise.
         if !restored::is_marked(approval) {
-            let (name, data) = ("approvals.expired", &json!({ "approval": records::shown(&expired)? }));
+            let name = "approvals.expired";
+            let data = &json!({ "approval": records::shown(&expired)? });
             emit(
                 tx,
                 key,

@@ -91,7 +91,8 @@ async fn a_list_pages_through_the_ids_of_the_project() {
     world.project = "proj_two".into();
     world.create("memory", json!({ "name": "elsewhere" })).await;
     world.project = own;
-    let (mut found, mut page_token) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut page_token = None;
     loop {
         let request = ListRequest {
             resource_type: "memory".into(),

@@ -96,7 +96,8 @@ async fn a_document_with_its_file_and_chunks_lives_in_sqlite_too() {
         SqliteStore::open(directory.path().join("store"), &SqliteOptions::default()).expect("a store");
     let store: Arc<dyn Store> = Arc::new(store);
     let platform = Platform::new(Arc::clone(&store), formwork_core_model::InstanceKey::from_bytes([5; 32]));
-    let (type_name, project) = ("document".into(), "proj_one".into());
+    let type_name = "document".into();
+    let project = "proj_one".into();
     let body = json!({ "content": "abcdef", "path": "/a", "chunk_strategy": "size", "chunk_size": 2, "chunk_overlap": 0 });
     let made =
         platform.rest_create(&caller(), &type_name, Some(&project), body, None).await.expect("made").shown;

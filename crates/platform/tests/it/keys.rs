@@ -74,7 +74,8 @@ async fn a_repeated_request_makes_one_key_and_does_not_tell_it_again() {
 async fn a_deleted_key_is_not_found_any_more() {
     let world = World::new();
     let made = world.rest_create("api_key", json!({ "name": "k" })).await.expect("made");
-    let (id, key) = (made["id"].as_str().expect("an id"), made["key"].as_str().expect("a key"));
+    let id = made["id"].as_str().expect("an id");
+    let key = made["key"].as_str().expect("a key");
     world.update("api_key", id, json!({ "name": "renamed" })).await;
     assert!(find(&world, key).await.is_some());
     assert_eq!(world.delete("api_key", id).await.operation_status, OperationStatus::Success);
@@ -197,7 +198,8 @@ async fn only_who_made_a_key_changes_what_it_may_do() {
     let change = |actor: &str, body: Json| {
         let caller =
             formwork_platform::Caller { actor: actor.into(), kind: formwork_platform::CallerKind::User };
-        let (world, id) = (&world, id.clone());
+        let world = &world;
+        let id = id.clone();
         async move {
             let type_name = "api_key".into();
             world.platform.rest_update(&caller, &type_name, None, &id, body, None).await

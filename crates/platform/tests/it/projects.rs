@@ -49,7 +49,8 @@ async fn what_names_no_model_inherits_the_default_route_which_then_stays() {
     let message = "An agent needs an ai_provider_id or a model_route_id: the project has no default model route \
                    to inherit.";
     assert_eq!(refusal(&answer).2, message);
-    let (first, second) = (route(&world, "first").await, route(&world, "second").await);
+    let first = route(&world, "first").await;
+    let second = route(&world, "second").await;
     set(&world, json!({ "default_model_route_id": first })).await.expect("set");
     let agent = world.create("agent", json!({ "name": "a" })).await;
     let chat = world.create("chat", json!({ "name": "c" })).await;

@@ -55,7 +55,8 @@ async fn a_generation_is_reported_completed_and_told_as_a_transcript() {
 async fn purging_takes_the_content_and_leaves_the_record() {
     let world = World::new();
     let made = generation(&world).await;
-    let (id, trace) = (id_of(&made), made["trace_id"].as_str().expect("a trace"));
+    let id = id_of(&made);
+    let trace = made["trace_id"].as_str().expect("a trace");
     let purged = world.rest_act("generation", id, "PurgeGenerationContent").await.expect("purged");
     assert_eq!((&purged["input"], &purged["agent_id"]), (&Json::Null, &made["agent_id"]));
     assert!(purged["content_purged_at"].is_string());
@@ -81,7 +82,9 @@ async fn a_tree_shows_what_was_called_from_a_trace_in_order() {
     let tree = world.related("trace", id_of(&root), "GetTraceTree", (50, 0)).await;
     let seen: Vec<(&Json, &Json)> =
         tree.items.iter().map(|node| (&node["depth"], &node["trace"]["id"])).collect();
-    let (zero, one, two) = (json!(0), json!(1), json!(2));
+    let zero = json!(0);
+    let one = json!(1);
+    let two = json!(2);
     assert_eq!(
         seen,
         [(&zero, &root["id"]), (&one, &first["id"]), (&two, &below["id"]), (&one, &second["id"])]

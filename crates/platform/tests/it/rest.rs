@@ -114,7 +114,8 @@ async fn representations_of_rules_limits_triggers_and_graphs_have_these_fields()
 #[tokio::test]
 async fn an_actor_is_made_once_for_an_external_id() {
     let world = World::new();
-    let (caller, type_name) = (caller(), TypeName::from("actor"));
+    let caller = caller();
+    let type_name = TypeName::from("actor");
     let make = |body: Json| world.platform.rest_create(&caller, &type_name, Some(&world.project), body, None);
     let first = make(json!({ "name": "a", "external_id": "u1" })).await.expect("made");
     let again = make(json!({ "name": "b", "external_id": "u1" })).await.expect("shown");

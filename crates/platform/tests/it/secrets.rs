@@ -204,7 +204,8 @@ async fn a_mask_sent_back_is_refused_at_any_depth() {
 async fn an_api_key_that_an_earlier_release_stored_is_masked_and_the_next_write_seals_it() {
     let world = World::new();
     let id = world.create("ai_provider", provider()).await;
-    let (key, object) = (world.key.clone(), world.stored("ai_provider").await.remove(0));
+    let key = world.key.clone();
+    let object = world.stored("ai_provider").await.remove(0);
     let job = Box::new(move |tx: &mut dyn formwork_store::DomainTx| {
         formwork_platform::records::rewrite(tx, &key, &object, |properties, _| {
             properties["config"] = json!({ "apiKey": CANARY });

@@ -88,10 +88,8 @@ async fn a_message_is_text_or_a_document() {
 async fn a_message_said_again_with_its_key_is_the_same_message() {
     let world = World::new();
     let (_, agent) = world.agent().await;
-    let (one, two) = (
-        world.create("session", json!({ "agent_id": agent })).await,
-        world.create("session", json!({ "agent_id": agent })).await,
-    );
+    let one = world.create("session", json!({ "agent_id": agent })).await;
+    let two = world.create("session", json!({ "agent_id": agent })).await;
     let say = |session: &str| json!({ "session_id": session, "message": "m", "idempotency_key": "k" });
     let first = world.rest_made("message", say(&one)).await;
     assert_eq!(world.rest_made("message", say(&one)).await, first);
@@ -134,7 +132,8 @@ async fn a_session_expires_for_want_of_messages_and_lives_on_with_them() {
     let world = World::new();
     let (_, agent) = world.agent().await;
     let brief = json!({ "agent_id": agent, "inactivity_ttl_seconds": 1000 });
-    let (kept, left) = (world.create("session", brief.clone()).await, world.create("session", brief).await);
+    let kept = world.create("session", brief.clone()).await;
+    let left = world.create("session", brief).await;
     let say = |session: &str| json!({ "session_id": session, "message": "m" });
     world.advance(700);
     world.rest_made("message", say(&kept)).await;

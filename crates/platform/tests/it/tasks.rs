@@ -91,8 +91,13 @@ async fn a_task_moves_by_its_transitions_and_its_history_says_who_moved_it() {
         .map(|it| [&it["transition"], &it["from_state"], &it["to_state"], &it["comment"], &it["moved_by"]])
         .collect();
     let text = |text: &str| json!(text);
-    let (send, accept, new, review) = (text("send"), text("accept"), text("new"), text("review"));
-    let (finished, please, by) = (text("done"), text("please"), text("user_1"));
+    let send = text("send");
+    let accept = text("accept");
+    let new = text("new");
+    let review = text("review");
+    let finished = text("done");
+    let please = text("please");
+    let by = text("user_1");
     assert_eq!(
         history,
         [[&send, &new, &review, &please, &by], [&accept, &review, &finished, &Json::Null, &by]]

@@ -321,7 +321,8 @@ impl Record {
 
     fn read(&self, kind: &CloudType, ask: &Ask, native_id: &NativeId, behaviour: &Behaviour) -> ReadResult {
         let found = self.objects.get(native_id).filter(|object| object.type_name == kind.name);
-        let (type_name, native_id) = (ask.type_name.clone(), native_id.clone());
+        let type_name = ask.type_name.clone();
+        let native_id = native_id.clone();
         match (behaviour.outcome.refusal(), found) {
             (Some((code, message)), _) => ReadResult::failure(type_name, native_id, code, message),
             (None, Some(object)) => {

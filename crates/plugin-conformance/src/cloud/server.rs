@@ -124,7 +124,8 @@ impl FakeCloud {
         let mut state = self.shared.lock();
         let Some(object) = state.record.objects.get_mut(native_id) else { return false };
         change(&mut object.properties);
-        let (type_name, properties) = (object.type_name.clone(), object.properties.clone());
+        let type_name = object.type_name.clone();
+        let properties = object.properties.clone();
         let moment = Moment::Updated { native_id: native_id.clone(), properties };
         state.record.note_out_of_band(now(), &type_name, moment);
         self.shared.changed.notify_all();

@@ -37,7 +37,8 @@ impl Life<'_> {
             return self.not_tried(Contract::RedactsWhenAsked, because::NO_PROPERTY);
         }
         let read = read.resource_properties.unwrap_or_default();
-        let (write_only, opaque) = (&self.case.write_only, &self.case.opaque);
+        let write_only = &self.case.write_only;
+        let opaque = &self.case.opaque;
         let shown = self
             .shown(write_only, "the create", created)
             .or_else(|| self.shown(opaque, "the create", created))

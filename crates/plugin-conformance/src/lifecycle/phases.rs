@@ -144,7 +144,8 @@ impl<'a> Course<'a> {
         let found = self.deployer.discover().await;
         let managed = self.deployer.resources().await;
         self.deployer.delete_outside(label, &other).await?;
-        let (found, managed) = (found?, managed?);
+        let found = found?;
+        let managed = managed?;
         let is_of = |one: &Deployed, (kind, id): &(TypeName, NativeId)| {
             one.type_name == *kind && one.native_id == *id
         };

@@ -97,7 +97,8 @@ impl ScenarioReport {
 impl fmt::Display for ScenarioReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for PhaseFinding { phase, verdict } in &self.findings {
-            let (name, sentence) = (&self.name, phase.sentence());
+            let name = &self.name;
+            let sentence = phase.sentence();
             match verdict {
                 Verdict::Kept => writeln!(f, "passed     {name}: {sentence}")?,
                 Verdict::Broken { instead } => {

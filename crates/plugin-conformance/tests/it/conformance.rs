@@ -159,8 +159,10 @@ struct Broken {
 
 impl Broken {
     fn new(fixture: &Fixture, how: How, listener: &Listener) -> Self {
-        let (left, updated) = (AtomicBool::new(false), AtomicBool::new(false));
-        let (inner, output) = (fixture.plugin.clone(), Mutex::new(listener.ear()));
+        let left = AtomicBool::new(false);
+        let updated = AtomicBool::new(false);
+        let inner = fixture.plugin.clone();
+        let output = Mutex::new(listener.ear());
         Self { inner, how, reading: AtomicUsize::new(0), left, updated, output }
     }
 
@@ -253,7 +255,8 @@ impl ResourcePlugin for Broken {
         context: &CallContext,
         request: CreateRequest,
     ) -> Result<ProgressResult, PluginError> {
-        let (kind, properties) = (request.resource_type.clone(), request.properties.expose().clone());
+        let kind = request.resource_type.clone();
+        let properties = request.properties.expose().clone();
         match self.how {
             How::WritesWhatItCreates => self.write(&format!("DEBUG create {properties}")),
             How::WritesWhatItConnectsWith => {
@@ -295,7 +298,8 @@ impl ResourcePlugin for Broken {
     }
 
     async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
-        let (kind, id) = (request.resource_type.clone(), request.native_id.clone());
+        let kind = request.resource_type.clone();
+        let id = request.native_id.clone();
         if !self.how_serves(&kind) {
             return Ok(ReadResult::absent(kind, id));
         }
@@ -342,7 +346,8 @@ impl ResourcePlugin for Broken {
         context: &CallContext,
         request: UpdateRequest,
     ) -> Result<ProgressResult, PluginError> {
-        let (id, desired) = (request.native_id.clone(), request.desired_properties.expose().clone());
+        let id = request.native_id.clone();
+        let desired = request.desired_properties.expose().clone();
         if self.how == How::WritesWhatItUpdates {
             self.write(&format!("DEBUG update {desired}"));
         }
@@ -384,7 +389,8 @@ impl ResourcePlugin for Broken {
         }
         let deleted = self.inner.delete(context, request).await?;
         if self.how == How::DeletesAndDenies && !is_gone {
-            let (code, message) = (OperationErrorCode::InternalFailure, "no");
+            let code = OperationErrorCode::InternalFailure;
+            let message = "no";
             return Ok(ProgressResult::failure(Operation::Delete, code, message));
         }
         Ok(deleted)

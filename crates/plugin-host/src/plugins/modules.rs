@@ -37,7 +37,8 @@ pub(super) fn options_of(
 }
 
 fn provider(plugin: &Plugin) -> Option<Json> {
-    let (program, launch) = (&plugin.indexed.as_ref()?.index.program, plugin.supervisor.as_ref()?.launch());
+    let program = &plugin.indexed.as_ref()?.index.program;
+    let launch = plugin.supervisor.as_ref()?.launch();
     let passed = launch.environment.iter().filter(|(name, _)| !name.starts_with("FORMWORK_"));
     let environment: Json = passed.map(|(name, value)| (name.as_str(), value.expose().as_str())).collect();
     let directory = std::path::absolute(&launch.directory).ok()?;

@@ -221,7 +221,8 @@ impl pb::plugin_server::Plugin for Service {
     ) -> Result<Response<pb::PrivateProgressResponse>, Status> {
         use pb::private_apply_request::Call;
         let (metadata, extensions, message) = request.into_parts();
-        let (plugin, private) = (&self.plugin, message.private.map(Private::new));
+        let plugin = &self.plugin;
+        let private = message.private.map(Private::new);
         let outcome = match message.call.ok_or(WireError::Missing { field: "call" }).map_err(unreadable)? {
             Call::Create(call) => {
                 let (context, request) = read(Request::from_parts(metadata, extensions, call))?;

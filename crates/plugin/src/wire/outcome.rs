@@ -205,7 +205,8 @@ impl pb::CallFailure {
     /// The failure of a call that had `millis` to a plugin of this namespace.
     fn read(self, namespace: &str, millis: u64) -> Result<PluginError, WireError> {
         use pb::CallFailureKind as Kind;
-        let (namespace, reason) = (namespace.to_owned(), self.message);
+        let namespace = namespace.to_owned();
+        let reason = self.message;
         let kind = Kind::try_from(self.kind)
             .map_err(|_| WireError::Unknown { field: "failure.kind", value: self.kind })?;
         Ok(match kind {

@@ -51,8 +51,8 @@ async fn both_layouts_have_the_same_checksum() {
     let package = fetch(source, &Trust::default()).await.expect("fetched");
     assert_eq!(Vec::from_iter(&package.hashes), [OF_FILES, OF_ARCHIVE]);
 
-    let (cache, mirror) =
-        (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
+    let cache = tempfile::tempdir().expect("a directory");
+    let mirror = tempfile::tempdir().expect("a directory");
     put(cache.path().join("LICENSE"), b"A test fixture.\n");
     let original = put(cache.path().join(PROGRAM), b"#!/bin/sh\n");
     let version = mirror.path().join("registry.terraform.io/acme/demo/1.2.0");
@@ -70,8 +70,8 @@ async fn both_layouts_have_the_same_checksum() {
 
 #[tokio::test]
 async fn the_first_source_with_an_acceptable_version_gives_its_highest() {
-    let (first, second) =
-        (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
+    let first = tempfile::tempdir().expect("a directory");
+    let second = tempfile::tempdir().expect("a directory");
     for version in ["1.9.0", "1.10.0", "3.0.0-beta"] {
         add_archive(first.path(), "registry.terraform.io", version, ARCHIVE);
     }
@@ -136,7 +136,8 @@ async fn a_bad_archive_is_one_error_and_writes_nothing_outside() {
     });
     let bomb = with_file(PROGRAM, &vec![0; 4 << 20]);
     // The same, with a small size in both of its headers.
-    let (size, mut liar) = ((4_u32 << 20).to_le_bytes(), bomb.clone());
+    let size = (4_u32 << 20).to_le_bytes();
+    let mut liar = bomb.clone();
     let directory = liar.windows(4).rposition(|it| it == b"PK\x01\x02").expect("a central directory");
     for at in [22, directory + 24] {
         assert_eq!(liar[at..at + 4], size);

@@ -43,7 +43,8 @@ fn locked(hash: &str) -> Trust {
 /// Fetches the newest version with a client of the test's own.
 async fn fetch_with(web: &Web, source: Source) -> Result<Package, InstallError> {
     let directory = tempfile::tempdir().expect("a directory");
-    let (address, any) = ("acme/demo".parse().expect("an address"), "latest".parse().expect("a constraint"));
+    let address = "acme/demo".parse().expect("an address");
+    let any = "latest".parse().expect("a constraint");
     let found = Sources(vec![source]).find(web, &address, &any).await?;
     found.fetch(web, &Trust::default(), directory.path()).await
 }

@@ -55,12 +55,14 @@ async fn install(
     archive: &'static [u8],
     change: fn(String) -> String,
 ) -> Result<Package, InstallError> {
-    let (certificate, directory) = (Certificate::for_localhost(), tempfile::tempdir().expect("a directory"));
+    let certificate = Certificate::for_localhost();
+    let directory = tempfile::tempdir().expect("a directory");
     let blobs = Server::answering_tls(&certificate, move |_| Response::ok(archive));
     let url = blobs.at("/blob");
     let registry = Server::answering_tls(&certificate, move |request| answer(request, &url, change));
     let host = registry.url().trim_start_matches("https://");
-    let (file, authority) = (directory.path().join("tofurc"), directory.path().join("ca.pem"));
+    let file = directory.path().join("tofurc");
+    let authority = directory.path().join("ca.pem");
     let text = format!(
         "oci_credentials \"{host}/providers\" {{\nusername = \"ada\"\npassword = \"{password}\"\n}}\n\
          provider_installation {{\noci_mirror {{\nrepository_template = \"{host}/providers/${{namespace}}/${{type}}\"\n}}\n}}"

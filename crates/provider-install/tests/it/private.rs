@@ -98,7 +98,8 @@ async fn a_mirror_may_answer_403_for_a_missing_file() {
             files.get(request.target()).map_or_else(|| Response::new(403, ""), |it| Response::ok(it.clone()))
         })
     };
-    let (full, closed) = (bucket(mirror_files()), bucket(Files::new()));
+    let full = bucket(mirror_files());
+    let closed = bucket(Files::new());
     fetch_with(&Web::default(), mirror(full.url())).await.expect("fetched");
     let error = fetch_with(&Web::default(), mirror(closed.url())).await.expect_err("it is refused");
     assert_eq!(error.status().map(|status| status.as_u16()), Some(403));

@@ -121,8 +121,8 @@ async fn a_brainpool_key_or_subkey_signs_only_its_own_checksums() {
 
 #[tokio::test]
 async fn a_signature_on_an_unsupported_curve_counts_as_none() {
-    let (key, allowed) =
-        (include_str!("../fixtures/brainpool512.asc"), Trust { allow_unsigned: true, locked: None });
+    let key = include_str!("../fixtures/brainpool512.asc");
+    let allowed = Trust { allow_unsigned: true, locked: None };
     let server = signed(key, include_bytes!("../fixtures/brainpool512.sig"));
     let error = failure(source(&server), &Trust::default()).await;
     assert!(error.contains("on the curve brainpoolP512r1"), "{error}");
@@ -190,8 +190,8 @@ async fn a_token_goes_to_the_api_and_not_to_downloads() {
         tokens: [(server.address().to_string(), Secret::new("canary".to_owned()))].into(),
         ..Web::default()
     };
-    let (address, directory) =
-        ("acme/demo".parse().expect("an address"), tempfile::tempdir().expect("a directory"));
+    let address = "acme/demo".parse().expect("an address");
+    let directory = tempfile::tempdir().expect("a directory");
     let found =
         Sources(vec![source]).find(&web, &address, &"1".parse().expect("a constraint")).await.expect("found");
     found.fetch(&web, &Trust::default(), directory.path()).await.expect("fetched");

@@ -17,7 +17,8 @@ type Fault = fn(&mut Connection<'_>) -> io::Result<()>;
 
 /// A registry that misbehaves at the first requests for a path.
 fn faulty(path: &'static str, times: usize, fault: Fault) -> Server {
-    let (files, seen) = (registry_files(|_, _| {}), AtomicUsize::new(0));
+    let files = registry_files(|_, _| {});
+    let seen = AtomicUsize::new(0);
     Server::raw(None, move |connection| {
         let request = connection.request()?;
         if request.target() == path && seen.fetch_add(1, Ordering::SeqCst) < times {

@@ -88,7 +88,8 @@ fn equal_values_have_equal_digests_and_others_do_not() {
 
 #[test]
 fn digests_under_two_keys_differ_and_say_so() {
-    let (here, there) = (key().digest(b"value"), InstanceKey::from_bytes([7; 32]).digest(b"value"));
+    let here = key().digest(b"value");
+    let there = InstanceKey::from_bytes([7; 32]).digest(b"value");
     assert_ne!(here, there);
     assert_ne!(here.key_id, there.key_id);
 }

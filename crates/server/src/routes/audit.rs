@@ -147,9 +147,12 @@ fn event_view(event: AuditEvent) -> wire::AuditEvent {
 }
 
 async fn search(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let (slice, log) = (query.slice()?, app.control.audit_log());
+    let slice = query.slice()?;
+    let log = app.control.audit_log();
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let (mut found, mut total, mut truncated) = (Vec::new(), 0, false);
+    let mut found = Vec::new();
+    let mut total = 0;
+    let mut truncated = false;
     if SEARCH.iter().any(|filter| query.text(filter.name).is_some()) {
         let is_meant = search_filter(&query)?;
         for offset in (0..SEARCHED).step_by(AT_ONCE) {
@@ -165,7 +168,8 @@ async fn search(State(app): State<App>, Caller(principal): Caller, query: Query)
         }
     } else {
         let page = log.entries(&principal, project.as_ref(), slice.limit, slice.offset).await?;
-        (found, total) = (page.items, page.total);
+        found = page.items;
+        total = page.total;
     }
     let data: Vec<Json> = found.into_iter().map(with_soat_names).collect();
     let page = json!({ "data": data, "total": total, "limit": slice.limit, "offset": slice.offset, "truncated": truncated });

@@ -104,7 +104,8 @@ async fn fields(content_type: &str, bytes: Bytes) -> Result<Map<String, Json>, A
     let malformed = |error: multer::Error| ApiFailure::validation(format!("The form is malformed: {error}"));
     let boundary = multer::parse_boundary(content_type).map_err(malformed)?;
     let mut form = multer::Multipart::new(futures_util::stream::iter([Ok::<_, Infallible>(bytes)]), boundary);
-    let (mut fields, mut seen) = (Map::new(), Vec::new());
+    let mut fields = Map::new();
+    let mut seen = Vec::new();
     while let Some(part) = form.next_field().await.map_err(malformed)? {
         let given = part.name().unwrap_or_default();
         let known = PARTS.into_iter().find(|(name, ..)| *name == given.replace('_', "-"));

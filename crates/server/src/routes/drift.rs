@@ -144,9 +144,13 @@ pub(super) fn resource(resource: control::ResourceDrift) -> wire::ResourceDrift 
 
 pub(super) fn divergence(found: control::Divergence) -> wire::Divergence {
     let mut view = wire::Divergence::default();
-    (view.stack, view.resource_type, view.label) = (found.stack, found.type_name.to_string(), found.label);
-    (view.declared, view.drift) = (found.declared, found.drift);
-    (view.replaced_by, view.protected) = (found.replaced_by, found.is_protected);
+    view.stack = found.stack;
+    view.resource_type = found.type_name.to_string();
+    view.label = found.label;
+    view.declared = found.declared;
+    view.drift = found.drift;
+    view.replaced_by = found.replaced_by;
+    view.protected = found.is_protected;
     view
 }
 

@@ -416,7 +416,8 @@ async fn destroy(
 }
 
 async fn graph(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
-    let (validate, providers) = (query.flag(VALIDATE.name, false)?, query.flag(PROVIDERS.name, false)?);
+    let validate = query.flag(VALIDATE.name, false)?;
+    let providers = query.flag(PROVIDERS.name, false)?;
     let reading = Reading::in_project(Gate::PlanForma, app.options.forma_body);
     let body: wire::GraphForma = reading.read(&app, &principal, request).await?;
     let named = body.project_id.map(ProjectId::from);

@@ -184,7 +184,8 @@ async fn validate(
     query: Query,
     request: Request,
 ) -> Answer {
-    let (offline, providers) = (query.flag(OFFLINE.name, false)?, query.flag(PROVIDERS.name, false)?);
+    let offline = query.flag(OFFLINE.name, false)?;
+    let providers = query.flag(PROVIDERS.name, false)?;
     if providers && !offline {
         return Err(ApiFailure::validation("`providers` requires `offline`"));
     }
@@ -218,7 +219,8 @@ async fn schema(State(app): State<App>, Caller(_): Caller) -> Answer {
 }
 
 async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
-    let (strict, destroy) = (query.flag(STRICT.name, false)?, query.flag(DESTROY.name, false)?);
+    let strict = query.flag(STRICT.name, false)?;
+    let destroy = query.flag(DESTROY.name, false)?;
 
     let reading = Reading::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reading.read(&app, &principal, request).await?;

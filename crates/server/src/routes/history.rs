@@ -94,23 +94,28 @@ async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) 
     };
     let found = app.control.history().blame(&principal, &asked).await?;
     let mut answer = wire::Blame::default();
-    (answer.address, answer.live) = (found.resource.address, found.is_live);
+    answer.address = found.resource.address;
+    answer.live = found.is_live;
     answer.drift = found.drift.map(super::drift::resource);
     for property in found.properties {
         let mut view = wire::BlamedProperty::default();
-        (view.path, view.value) = (property.path.to_string(), property.value);
+        view.path = property.path.to_string();
+        view.value = property.value;
         view.pointer = property.path.pointer();
         if let Some(source) = property.source {
             view.operation_id = Some(source.operation.to_string());
-            (view.before, view.reverted_drift) = (source.before, source.reverted_drift);
+            view.before = source.before;
+            view.reverted_drift = source.reverted_drift;
             (view.file, view.line) = source.line.unzip();
         }
         answer.properties.push(view);
     }
     for (record, about) in found.operations {
         let mut view = wire::BlamedOperation::default();
-        (view.id, view.actor) = (record.id.to_string(), record.actor.to_string());
-        (view.started_at, view.provenance) = (record.started_at.into(), about.map(provenance));
+        view.id = record.id.to_string();
+        view.actor = record.actor.to_string();
+        view.started_at = record.started_at.into();
+        view.provenance = about.map(provenance);
         answer.operations.push(view);
     }
     json(StatusCode::OK, &answer)
@@ -169,9 +174,17 @@ pub(super) fn rotation(body: wire::Rotation, query: &Query) -> Result<control::R
 pub(super) fn provenance(about: control::Provenance) -> wire::Provenance {
     let control::ClientReport { host, commit, dirty, file, message, mcp_client, .. } = about.report;
     let mut view = wire::Provenance::default();
-    (view.host, view.commit, view.dirty, view.file, view.message) = (host, commit, dirty, file, message);
-    (view.person, view.variables, view.changes) = (about.person, about.variables, counts(about.changes));
-    (view.review_id, view.approved_by, view.mcp_client) = (about.review_id, about.approved_by, mcp_client);
+    view.host = host;
+    view.commit = commit;
+    view.dirty = dirty;
+    view.file = file;
+    view.message = message;
+    view.person = about.person;
+    view.variables = about.variables;
+    view.changes = counts(about.changes);
+    view.review_id = about.review_id;
+    view.approved_by = about.approved_by;
+    view.mcp_client = mcp_client;
     view.emergency = about.emergency;
     view.rotates = about.rotates;
     view.rollback_to = about.rollback_to.map(|id| id.to_string());

@@ -143,7 +143,8 @@ async fn sliced_resources(
     principal: &control::Principal,
     query: &Query,
 ) -> Result<Vec<control::InventoryResource>, ApiFailure> {
-    let (limit, offset) = (query.number("limit")?, query.number("offset")?);
+    let limit = query.number("limit")?;
+    let offset = query.number("offset")?;
     let found = app.control.inventory().resources(principal, &asked(query)).await?;
     Ok(found.into_iter().skip(offset.unwrap_or(0)).take(limit.unwrap_or(usize::MAX)).collect())
 }
@@ -220,7 +221,8 @@ async fn plugin(State(app): State<App>, Caller(_): Caller, Id(name): Id) -> Answ
 
 async fn plugin_schema(State(app): State<App>, Caller(_): Caller, Id(name): Id, query: Query) -> Answer {
     let name = app.control.types().plugin(&name)?.name;
-    let (source, digest) = (app.options.schemas.clone(), query.text(DIGEST.name).map(str::to_owned));
+    let source = app.options.schemas.clone();
+    let digest = query.text(DIGEST.name).map(str::to_owned);
     let version = control::VersionChoice::version_of(&name);
     let answer = tokio::task::spawn_blocking(move || {
         match source.map_or(Ok(None), |source| source.read(&name, version.as_deref(), digest.as_deref())) {

@@ -46,7 +46,8 @@ async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Req
         if recorded {
             for (stack, lookup) in control.lookups().recorded(&principal, &request).await? {
                 let mut one = wire::RecordedLookup::default();
-                (one.stack, one.lookup) = (stack, view(&lookup));
+                one.stack = stack;
+                one.lookup = view(&lookup);
                 answer.recorded.push(one);
             }
         } else {

@@ -145,7 +145,9 @@ impl Reading {
     /// What to answer to a body that was refused.
     async fn refusal(&self, app: &App, principal: &Principal, refused: Refused) -> ApiFailure {
         let named = refused.read.as_ref().and_then(|body| body["project_id"].as_str()).map(ProjectId::from);
-        let (control, principal, gate) = (app.control.clone(), principal.clone(), (self.gate)(named));
+        let control = app.control.clone();
+        let principal = principal.clone();
+        let gate = (self.gate)(named);
         // A refusal is written down, also when its client is gone.
         let gated = async move { Ok(control.gatekeeper().check(&principal, &gate).await) };
         match detached(gated).await {

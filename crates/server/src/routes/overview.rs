@@ -78,14 +78,18 @@ async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query)
 
 fn stack(stack: control::StackSummary) -> wire::StackOverview {
     let mut view = wire::StackOverview::default();
-    (view.name, view.description) = (stack.name, stack.description);
+    view.name = stack.name;
+    view.description = stack.description;
     view.types = stack.types.iter().map(ToString::to_string).collect();
     view.formation_id = stack.formation.map(|id| id.to_string());
-    (view.resources, view.drifted) = (stack.resources as u64, stack.drifted.map(|count| count as u64));
-    (view.expires_at, view.requires_approval) = (stack.expires_at.map(Into::into), stack.requires_approval);
+    view.resources = stack.resources as u64;
+    view.drifted = stack.drifted.map(|count| count as u64);
+    view.expires_at = stack.expires_at.map(Into::into);
+    view.requires_approval = stack.requires_approval;
     view.last_operation = stack.last_operation.map(|last| {
         let mut view = wire::LastOperation::default();
-        (view.id, view.started_at) = (last.record.id.to_string(), last.record.started_at.into());
+        view.id = last.record.id.to_string();
+        view.started_at = last.record.started_at.into();
         last.state_edit.unwrap_or(last.command()).clone_into(&mut view.command);
         last.state.as_str().clone_into(&mut view.state);
         view
@@ -105,7 +109,8 @@ async fn resources(State(app): State<App>, Caller(principal): Caller, query: Que
     let found = app.control.overview().resources(&principal, &filter, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |(entry, found)| {
         let mut view = wire::ResourceOverview::default();
-        (view.entry, view.drift) = (state::entry(entry), found.map(drift::resource));
+        view.entry = state::entry(entry);
+        view.drift = found.map(drift::resource);
         view
     })
 }

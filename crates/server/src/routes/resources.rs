@@ -315,7 +315,8 @@ async fn update(app: App, principal: Principal, route: &RestRoute, ids: Ids, req
     let id = ids.item(&app, &principal, route).await?.to_owned();
     let gate = Gate::UpdateResource(type_name.clone(), id.clone());
     let body = Reading::new(gate, app.options.body).read_any(&app, &principal, request).await?;
-    let (owner, of) = (owner(&app, &type_name, &id).await?, id.clone());
+    let owner = owner(&app, &type_name, &id).await?;
+    let of = id.clone();
     let control = app.control.clone();
     let mut changed =
         detached(async move { control.resources().update(&principal, &type_name, &id, body).await }).await?;

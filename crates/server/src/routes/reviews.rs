@@ -208,7 +208,8 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
                 "`status` must be `pending`, `approved`, `rejected`, `applied` or `outdated`",
             )
         })?;
-    let (project, slice) = (query.text(PROJECT.name).map(ProjectId::from), query.slice()?);
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let slice = query.slice()?;
     let filter = control::ReviewFilter {
         status,
         stack: query.text(STACK.name),
@@ -335,27 +336,34 @@ fn view(app: &App, review: control::Review) -> wire::Review {
     let mut view = wire::Review::default();
     let site = app.options.sign_on.as_ref().map(|party| party.public_url());
     view.url = site.map(|site| format!("{}{}/ui/reviews/{}", site.origin(), site.prefix(), review.id));
-    (view.id, view.project_id) = (review.id, review.project.to_string());
-    (view.status, view.reason) = (review.status.as_str().to_owned(), review.reason);
-    (view.command, view.plan_hash) = (review.command, review.plan_hash.to_string());
-    (view.stacks, view.changes) = (review.stacks, history::counts(review.changes));
+    view.id = review.id;
+    view.project_id = review.project.to_string();
+    view.status = review.status.as_str().to_owned();
+    view.reason = review.reason;
+    view.command = review.command;
+    view.plan_hash = review.plan_hash.to_string();
+    view.stacks = review.stacks;
+    view.changes = history::counts(review.changes);
     view.environment = review.environment;
     view.source = (!review.source.is_empty()).then_some(review.source);
     view.resubmitted_at = review.resubmitted_at.map(Into::into);
     view.supersedes = review.supersedes;
     view.outcome = review.outcome.map(|outcome| outcome.as_str().to_owned());
     view.commit_url = review.report.commit_url;
-    (view.submitted_by, view.submitted_at) = (review.submitter.name, review.submitted_at.into());
-    (view.commit, view.dirty, view.message) =
-        (review.report.commit, review.report.dirty, review.report.message);
+    view.submitted_by = review.submitter.name;
+    view.submitted_at = review.submitted_at.into();
+    view.commit = review.report.commit;
+    view.dirty = review.report.dirty;
+    view.message = review.report.message;
     view.triggered_by = review.triggered_by;
     view.approvals = review.approvals.into_iter().map(approval_view).collect();
     view.approvals_required = Some(review.approvals_required);
     if let Some(decision) = review.decision {
-        (view.decided_by, view.decided_at, view.comment) =
-            (Some(decision.by.name), Some(decision.at.into()), decision.comment);
+        view.decided_by = Some(decision.by.name);
+        view.decided_at = Some(decision.at.into());
+        view.comment = decision.comment;
     }
-    (view.operation_id, view.cannot_approve) =
-        (review.operation.map(|id| id.to_string()), review.cannot_approve);
+    view.operation_id = review.operation.map(|id| id.to_string());
+    view.cannot_approve = review.cannot_approve;
     view
 }

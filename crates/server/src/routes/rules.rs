@@ -74,21 +74,30 @@ async fn remove(State(app): State<App>, Caller(principal): Caller, Id(name): Id,
 
 async fn test(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
     let body: wire::TestRule = Reading::open(app.options.body).read(&app, &principal, request).await?;
-    let (project, limit) = (body.project_id.map(ProjectId::from), body.limit.unwrap_or(TESTED));
+    let project = body.project_id.map(ProjectId::from);
+    let limit = body.limit.unwrap_or(TESTED);
     let replay =
         app.control.rules().replay(&principal, project.as_ref(), (&body.name, &body.source), limit).await?;
     let mut view = wire::RuleTest::default();
     view.warnings = replay.warnings.iter().map(warning).collect();
-    (view.name, view.operations, view.changes) = (body.name, replay.operations, replay.changes);
-    (view.stopped, view.warned, view.skipped) = (replay.stopped, replay.warned, replay.skipped);
-    (view.more, view.found) = (replay.more, replay.found.into_iter().map(tested).collect());
+    view.name = body.name;
+    view.operations = replay.operations;
+    view.changes = replay.changes;
+    view.stopped = replay.stopped;
+    view.warned = replay.warned;
+    view.skipped = replay.skipped;
+    view.more = replay.more;
+    view.found = replay.found.into_iter().map(tested).collect();
     json(StatusCode::OK, &view)
 }
 
 fn view(name: String, rule: StoredRule) -> wire::Rule {
     let mut view = wire::Rule::default();
-    (view.name, view.description, view.source) = (name, rule.description, rule.source);
-    (view.stored_by, view.stored_at) = (rule.stored_by, rule.stored_at.into());
+    view.name = name;
+    view.description = rule.description;
+    view.source = rule.source;
+    view.stored_by = rule.stored_by;
+    view.stored_at = rule.stored_at.into();
     view.level = String::from(if rule.rejects { "reject" } else { "warn" });
     view
 }
@@ -99,8 +108,10 @@ fn warning(found: &Diagnostic) -> String {
 
 fn tested(operation: ReplayedOperation) -> wire::TestedOperation {
     let mut view = wire::TestedOperation::default();
-    (view.operation_id, view.started_at) = (operation.id.to_string(), operation.started_at.into());
-    (view.stacks, view.stopped) = (operation.stacks, operation.is_stopped);
+    view.operation_id = operation.id.to_string();
+    view.started_at = operation.started_at.into();
+    view.stacks = operation.stacks;
+    view.stopped = operation.is_stopped;
     view.details = operation.diagnostics.iter().map(crate::views::detail).collect();
     view
 }

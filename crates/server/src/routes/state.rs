@@ -115,13 +115,16 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
 
 pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
     let mut view = wire::StateEntry::default();
-    (view.address, view.stack, view.label, view.target) =
-        (entry.address, entry.stack, entry.label, entry.target);
+    view.address = entry.address;
+    view.stack = entry.stack;
+    view.label = entry.label;
+    view.target = entry.target;
     view.type_name = entry.type_name.to_string();
     view.id = entry.native_id.map(|id| id.to_string());
     view.status = as_text(&serde_json::json!(entry.status));
     view.deletion_policy = as_text(&serde_json::json!(entry.deletion_policy));
-    (view.properties, view.attributes) = (entry.properties, entry.attributes);
+    view.properties = entry.properties;
+    view.attributes = entry.attributes;
     view
 }
 
@@ -187,8 +190,10 @@ async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query
     let found = app.control.state().outputs(&principal, project.as_ref()).await?;
     let view = |found: control::StackOutputs| {
         let mut view = wire::StackOutputs::default();
-        (view.stack, view.unavailable) = (found.stack, found.unavailable);
-        (view.source_project, view.source_file) = (found.source_project, found.source_file);
+        view.stack = found.stack;
+        view.unavailable = found.unavailable;
+        view.source_project = found.source_project;
+        view.source_file = found.source_file;
         view.source_environment = found.source_environment;
         view.secret = found.secret;
         view.outputs = found.values.into_iter().collect();

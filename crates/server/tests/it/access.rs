@@ -15,7 +15,8 @@ async fn a_denied_list_is_empty_a_denied_read_is_404_and_a_denied_write_is_403()
     let memory = world.made("/memories", json!({ "name": "m" })).await;
     let formation = world.made("/formations", json!({ "name": "s", "template": memories(1) })).await;
     let ada = world.person("ada", &[]).await;
-    let (item, stack) = (format!("/memories/{memory}"), format!("/formations/{formation}"));
+    let item = format!("/memories/{memory}");
+    let stack = format!("/formations/{formation}");
     for list in ["/memories", "/formations", "/projects", "/audit"] {
         let reply = ada.world.get(list).await;
         assert_eq!((reply.status, &reply.body["total"]), (200, &json!(0)), "{list}");
@@ -61,14 +62,13 @@ async fn a_refusal_comes_before_what_is_wrong_with_the_body() {
 #[tokio::test]
 async fn policies_reach_as_far_as_their_names_of_resources() {
     let world = World::new().await;
-    let (here, there) =
-        (world.default_project().await, world.made("/projects", json!({ "name": "there" })).await);
-    let (mine, other) = (
-        world.made("/memories", json!({ "name": "mine" })).await,
-        world.made("/memories", json!({ "name": "other" })).await,
-    );
+    let here = world.default_project().await;
+    let there = world.made("/projects", json!({ "name": "there" })).await;
+    let mine = world.made("/memories", json!({ "name": "mine" })).await;
+    let other = world.made("/memories", json!({ "name": "other" })).await;
     world.made("/memories", json!({ "name": "far", "project_id": there })).await;
-    let (of_here, one) = (format!("srn:{here}:memory:*"), format!("srn:{here}:memory:{mine}"));
+    let of_here = format!("srn:{here}:memory:*");
+    let one = format!("srn:{here}:memory:{mine}");
     let ada =
         world.person("ada", &[allow(READ, &[&of_here]), allow(&["memories:UpdateMemory"], &[&one])]).await;
     let names = |reply: &Json| -> Vec<String> {
@@ -354,7 +354,8 @@ async fn an_id_of_another_project_is_not_found_by_a_formation() {
         assert_eq!((made.status, &made.body["status"]), (201, &json!("failed")));
         made.body["error"].to_string().replace(id, "ID")
     };
-    let (theirs, missing) = (outcome(&secret, "a").await, outcome("sec_missing", "b").await);
+    let theirs = outcome(&secret, "a").await;
+    let missing = outcome("sec_missing", "b").await;
     assert_eq!(theirs, missing, "the two can't be told apart");
     assert!(theirs.contains("SECRET_NOT_FOUND"), "{theirs}");
 }

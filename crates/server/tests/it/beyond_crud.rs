@@ -162,7 +162,8 @@ async fn a_price_list_is_set_as_a_whole_and_what_is_in_effect_stays() {
             "unit_price": price, "effective_from": from,
         })
     };
-    let (past, future) = ("2020-01-01T00:00:00.000Z", "2999-01-01T00:00:00.000Z");
+    let past = "2020-01-01T00:00:00.000Z";
+    let future = "2999-01-01T00:00:00.000Z";
     let put =
         async |prices: serde_json::Value| world.send("PUT", &path, Some(&json!({ "prices": prices }))).await;
     let set = put(json!([price(past, 1.0), price(future, 2.0)])).await;

@@ -121,12 +121,15 @@ async fn a_password_signs_in_only_the_consoles_own_pages() {
 async fn a_link_works_once_and_its_login_ends_with_its_maker() {
     let world = World::with(options()).await;
     let ada = world.person("ada", &[allow(&["stacks:ListStacks"], &["*"])]).await;
-    let (code, unused) = (code_of(&ada.world).await, code_of(&ada.world).await);
-    let (mut page, mut later) = (Page::of(&world), Page::of(&world));
+    let code = code_of(&ada.world).await;
+    let unused = code_of(&ada.world).await;
+    let mut page = Page::of(&world);
+    let mut later = Page::of(&world);
     assert_eq!((page.sign_in(code.clone()).await, later.sign_in(code).await), (204, 401));
     let from_page = page.send("POST", "/api/v1/console/links", Json::Null).await;
     assert_eq!(later.sign_in(json!({ "code": from_page.body["code"] })).await, 204);
-    let (own, linked) = (ada.world.get("/whoami").await.body, later.whoami().await.body);
+    let own = ada.world.get("/whoami").await.body;
+    let linked = later.whoami().await.body;
     for field in ["actor", "role", "expires_at"] {
         assert_eq!(linked[field], own[field], "{field}");
     }

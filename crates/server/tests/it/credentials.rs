@@ -83,7 +83,8 @@ async fn a_role_changes_at_once_and_the_last_admin_stays() {
 #[tokio::test]
 async fn logins_are_listed_and_ended_by_their_user_or_an_admin() {
     let world = World::new().await;
-    let (ada, bob) = (world.person("ada", &[]).await, world.person("bob", &[allow(&["*"], &["*"])]).await);
+    let ada = world.person("ada", &[]).await;
+    let bob = world.person("bob", &[allow(&["*"], &["*"])]).await;
     let second = with(&world, &log_in(&world, "ada", PASSWORD).await);
     let (_, key) = world.key_of(&ada.id, &world.default_project().await, &[]).await;
     let own = ada.world.get("/logins").await;
@@ -118,7 +119,8 @@ async fn the_keys_of_a_service_account_outlive_their_creator() {
     let account = ada.post("/service-accounts", json!({ "name": "ci" })).await;
     assert_eq!(account.body["service_account"], true, "{}", account.text);
     let body = json!({ "name": "k", "project_id": project, "service_account_id": account.id() });
-    let (key, token) = (ada.post("/api-keys", body.clone()).await, ada.post("/tokens", body.clone()).await);
+    let key = ada.post("/api-keys", body.clone()).await;
+    let token = ada.post("/tokens", body.clone()).await;
     let personal = ada.post("/api-keys", json!({ "name": "k", "project_id": project })).await;
     for path in ["/api-keys", "/tokens"] {
         assert_eq!(with(&world, &personal).post(path, body.clone()).await.status, 403, "{path}");

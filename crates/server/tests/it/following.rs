@@ -24,7 +24,8 @@ async fn pages_follow_a_cursor_to_the_end() {
     let operation = finished(&world, memories(3)).await;
     let all = world.client().list_operation_events(&operation, 0, None).await.expect("a page");
     assert!(all.complete && all.data.len() > 3);
-    let (mut after, mut seen) = (0, Vec::new());
+    let mut after = 0;
+    let mut seen = Vec::new();
     loop {
         let page = world.client().list_operation_events(&operation, after, Some(2)).await.expect("a page");
         seen.extend(page.data);
@@ -44,7 +45,8 @@ async fn a_stream_tells_everything_once_and_ends() {
     let operation = finished(&world, failing()).await;
     let listed = world.client().list_operation_events(&operation, 0, None).await.expect("a page").data;
     let mut stream = world.client().follow_operation(&operation, 0);
-    let (mut events, mut end) = (Vec::new(), None);
+    let mut events = Vec::new();
+    let mut end = None;
     while let Some(item) = stream.next().await.expect("it goes on") {
         match item {
             StreamItem::Event(event) => events.push(event),

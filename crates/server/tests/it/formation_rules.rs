@@ -167,7 +167,8 @@ async fn a_literal_secret_is_in_no_answer_and_the_stored_template_still_has_it()
     let masked = json!({ "name": "k", "value": { "no_echo": true } });
     let updated = world.send("PUT", &path, Some(&json!({ "template": template("canary-2") }))).await;
     let again = world.send("PUT", &path, Some(&json!({}))).await;
-    let (shown, listed) = (world.get(&path).await, world.get("/formations").await);
+    let shown = world.get(&path).await;
+    let listed = world.get("/formations").await;
     let body = json!({ "formation_id": made.id(), "template": template("canary-3") });
     let planned = world.post("/formations/plan", body).await;
     let events = world.get(&format!("{path}/events")).await;

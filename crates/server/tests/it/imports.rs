@@ -140,7 +140,8 @@ async fn what_is_not_there_or_another_formations_is_refused() {
 async fn of_two_deploys_that_import_the_same_one_gets_it() {
     let world = World::new().await;
     let id = memory(&world).await;
-    let (template, other) = (importing(&id, "one"), importing(&id, "two"));
+    let template = importing(&id, "one");
+    let other = importing(&id, "two");
     let (first, second) = tokio::join!(create(&world, "a", &template), create(&world, "b", &other));
     let active = [&first, &second].iter().filter(|reply| reply.body["status"] == "active").count();
     assert_eq!(active, 1, "{}\n{}", first.text, second.text);

@@ -141,8 +141,8 @@ async fn a_conversation_shows_the_messages_of_the_sessions_that_its_reader_could
     let formation = world.deployed(&crate::world::agent()).await;
     let agent = world.get(&format!("/formations/{formation}")).await.body["outputs"]["botId"].clone();
     let session = world.post("/sessions", json!({ "agent_id": agent })).await;
-    let (id, conversation) =
-        (session.id(), session.body["conversation_id"].as_str().expect("one").to_owned());
+    let id = session.id();
+    let conversation = session.body["conversation_id"].as_str().expect("one").to_owned();
     let mut said = Vec::new();
     for text in ["a", "b", "c"] {
         said.push(world.made(&format!("/sessions/{id}/messages"), json!({ "message": text })).await);

@@ -20,7 +20,8 @@ async fn old_formation(world: &World, name: &str) -> String {
     template["outputs"]["secret"] = json!({ "ref_attr": "Hook.secret" });
     let aad = format!("formation:{id}:template");
     let sealed = InstanceKey::from_bytes([7; 32]).seal(aad.as_bytes(), template.to_string().as_bytes());
-    let (target, taken) = (id.clone(), name.to_owned());
+    let target = id.clone();
+    let taken = name.to_owned();
     let job = move |tx: &mut dyn DomainTx| {
         let object = tx.get(&target)?.expect("the formation");
         let mut doc = object.doc;

@@ -118,7 +118,8 @@ async fn a_teardown_that_is_not_waited_for_is_202() {
 async fn a_teardown_with_a_blocker_is_409_and_destroys_nothing() {
     let world = World::new().await;
     let made = world.post("/formations", json!({ "name": "s", "template": agent() })).await.body;
-    let (bot, project) = (made["outputs"]["botId"].as_str(), made["project_id"].as_str());
+    let bot = made["outputs"]["botId"].as_str();
+    let project = made["project_id"].as_str();
     world.leave_history(bot.expect("an agent"), project.expect("a project")).await;
     let path = format!("/formations/{}", made["id"].as_str().expect("an id"));
     let reply = world.send("DELETE", &path, None).await;

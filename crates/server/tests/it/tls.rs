@@ -32,7 +32,8 @@ fn as_authority(parameters: &mut CertificateParams) {
 
 async fn start(files: Option<&(PathBuf, PathBuf)>) -> (SocketAddr, Shutdown, JoinHandle<()>) {
     let tls = files.map(|(certificate, key)| Tls::open(certificate, key).expect("a usable pair"));
-    let (mut listeners, options) = (Listeners::new(), ServerOptions::default());
+    let mut listeners = Listeners::new();
+    let options = ServerOptions::default();
     let any = "127.0.0.1:0".parse().expect("an address");
     let address = listeners.tcp_with(any, Exposure::Loopback, tls).await.expect("bound");
     let shutdown = options.shutdown.clone();
@@ -136,7 +137,8 @@ fn an_unusable_pair_is_rejected_with_its_reason() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = |name: &str| directory.path().join(name);
     let [(certificate, key), _] = ["a", "b"].map(|name| issue(directory.path(), name, |_| {}));
-    let (certificate, key) = (fs::read(certificate).expect("read"), fs::read(key).expect("read"));
+    let certificate = fs::read(certificate).expect("read");
+    let key = fs::read(key).expect("read");
     fs::write(path("cut.crt"), [&certificate[..], &certificate[..100]].concat()).expect("written");
     fs::write(path("cut.key"), &key[..100]).expect("written");
     fs::write(path("both.pem"), [key, certificate].concat()).expect("written");

@@ -33,7 +33,8 @@ async fn the_first_user_is_an_admin_and_is_made_once() {
 #[tokio::test]
 async fn over_the_network_only_the_admin_token_makes_the_first_user() {
     let world = World::new().await;
-    let (shutdown, mut listeners) = (Shutdown::new(), Listeners::new());
+    let shutdown = Shutdown::new();
+    let mut listeners = Listeners::new();
     let any = "0.0.0.0:0".parse().expect("an address");
     let bound = listeners.tcp(any, Exposure::Network).await.expect("users may come in");
     let options = ServerOptions { shutdown: shutdown.clone(), ..ServerOptions::default() };
@@ -163,7 +164,8 @@ async fn only_policies_that_exist_are_attached() {
     let ada = world.person("ada", &[]).await;
     let path = format!("/users/{}/policies", ada.id);
     let put = |ids: serde_json::Value| {
-        let (world, path) = (&world, &path);
+        let world = &world;
+        let path = &path;
         async move { world.send("PUT", path, Some(&json!({ "policy_ids": ids }))).await }
     };
     let missing = put(json!([ada.policy, "pol_missing"])).await;
@@ -171,8 +173,8 @@ async fn only_policies_that_exist_are_attached() {
         (missing.outcome(), missing.message()),
         ((400, "POLICY_NOT_FOUND"), "Policy not found: pol_missing")
     );
-    let (other, project) =
-        (world.policy(&[allow(&["projects:GetProject"], &["*"])]).await, world.default_project().await);
+    let other = world.policy(&[allow(&["projects:GetProject"], &["*"])]).await;
+    let project = world.default_project().await;
     assert_eq!(ada.world.get(&format!("/projects/{project}")).await.status, 404);
     assert_eq!(put(json!([other])).await.status, 204);
     assert_eq!(ada.world.get(&format!("/projects/{project}")).await.status, 200, "it counts at once");
@@ -203,7 +205,8 @@ async fn behind_a_proxy_that_is_trusted_each_client_is_a_source_and_behind_any_o
     {
         let world = World::new().await;
         world.person("ada", &[]).await;
-        let (shutdown, mut listeners) = (Shutdown::new(), Listeners::new());
+        let shutdown = Shutdown::new();
+        let mut listeners = Listeners::new();
         let any = "127.0.0.1:0".parse().expect("an address");
         let bound = listeners.tcp(any, Exposure::Loopback).await.expect("bound");
         let options = ServerOptions {

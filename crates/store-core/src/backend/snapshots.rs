@@ -83,7 +83,8 @@ impl<S: Snapshots> Reader for S {
         operation: &OperationId,
         key: &HistoryKey,
     ) -> Result<Option<Json>, StoreError> {
-        let (operation, key) = (operation.clone(), key.clone());
+        let operation = operation.clone();
+        let key = key.clone();
         self.read(move |tables| tables.history_of(&operation, &key)).await
     }
 
@@ -165,7 +166,9 @@ impl<S: Snapshots> Reader for S {
         type_name: &str,
         key: &UniqueKey,
     ) -> Result<Option<StoredObject>, StoreError> {
-        let (project, type_name, key) = (project.cloned(), type_name.to_owned(), key.clone());
+        let project = project.cloned();
+        let type_name = type_name.to_owned();
+        let key = key.clone();
         self.read(move |tables| rules::find_object(tables, project.as_ref(), &type_name, &key)).await
     }
 

@@ -94,7 +94,9 @@ impl<B: Backend> Store for B {
         dead: Option<&OwnerId>,
         ttl_millis: u64,
     ) -> Result<TakenOver, StoreError> {
-        let (operation, owner, dead) = (operation.clone(), owner.clone(), dead.cloned());
+        let operation = operation.clone();
+        let owner = owner.clone();
+        let dead = dead.cloned();
         self.write(Write::new("taking over an operation"), move |tables| {
             rules::take_over(tables, &operation, &owner, dead.as_ref(), ttl_millis)
         })
@@ -102,7 +104,8 @@ impl<B: Backend> Store for B {
     }
 
     async fn request_cancel(&self, operation: &OperationId, force: bool) -> Result<(), StoreError> {
-        let (write, operation) = (Write::new("storing a request to cancel"), operation.clone());
+        let write = Write::new("storing a request to cancel");
+        let operation = operation.clone();
         self.write(write, move |tables| rules::request_cancel(tables, &operation, force)).await
     }
 

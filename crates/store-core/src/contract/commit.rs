@@ -153,7 +153,8 @@ pub async fn units_of_many_operations_do_not_disturb_each_other(world: &dyn Worl
     let tasks = (0..OPERATIONS).map(|number| {
         let store = Arc::clone(&store);
         tokio::spawn(async move {
-            let (name, stack) = (format!("op{number}"), format!("stack{number}"));
+            let name = format!("op{number}");
+            let stack = format!("stack{number}");
             let guard = begun(&*store, begin(&name, &[&stack])).await;
             for sequence in 1..=UNITS {
                 let rows = vec![live(&format!("{name}-{sequence}"), &stack, &[])];

@@ -41,7 +41,8 @@ async fn is_lost(store: &dyn Store, guard: &LeaseGuard) -> bool {
 
 /// INV-8: what the old owner still sends is rejected, in whatever process it is.
 pub async fn a_stale_fence_is_rejected_after_a_take_over(world: &dyn World) {
-    let (old, new) = (world.store(), world.reopen().await);
+    let old = world.store();
+    let new = world.reopen().await;
     let stale = begun(&*old, begin("op", &["a", "b"])).await;
     let fresh = taken(&*new, "op", Some("owner")).await.unwrap();
     for (before, after) in stale.fences.iter().zip(&fresh.fences) {

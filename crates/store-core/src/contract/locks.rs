@@ -140,7 +140,8 @@ pub async fn a_needed_object_stays(world: &dyn World) {
 
 /// Another process sees a request to cancel. It can only grow to a forced one, and ends with its operation.
 pub async fn a_request_to_cancel_lasts_as_long_as_its_operation(world: &dyn World) {
-    let (store, other) = (world.store(), world.reopen().await);
+    let store = world.store();
+    let other = world.reopen().await;
     let guard = begun(&*store, begin("op", &["a"])).await;
     assert_eq!(store.reader().cancel_request(&id("op")).await.unwrap(), None);
     for (force, stored) in [(false, false), (true, true), (false, true)] {

@@ -190,7 +190,8 @@ pub async fn of_many_saved_plans_the_newest_thousand_are_kept(world: &dyn World)
 pub async fn a_saved_plan_comes_back_by_its_hash(world: &dyn World) {
     let store = world.store();
     let slots = vec![("s".into(), sealed("x"))];
-    let (plan, request) = (plan(vec![base(0, "a", "r", Some(("r", 3)))]), serde_json::json!({"stack": "a"}));
+    let plan = plan(vec![base(0, "a", "r", Some(("r", 3)))]);
+    let request = serde_json::json!({"stack": "a"});
     let hash = plan.hash();
     let saved =
         SavedPlan { hash, project: "proj".into(), plan, slots: slots.clone(), request, created_at: NOON };
@@ -219,7 +220,8 @@ pub async fn the_audit_comes_newest_first(world: &dyn World) {
 
 /// INV-5: reading, the audit, saved plans and renewals leave it; anything else does not.
 pub async fn the_digest_changes_with_contents_only(world: &dyn World) {
-    let (store, other) = (world.store(), world.reopen().await);
+    let store = world.store();
+    let other = world.reopen().await;
     let guard = begun(&*store, begin("op", &["a"])).await;
     let before = store.reader().logical_digest().await.unwrap();
     store.renew(&guard, LONG * 2).await.unwrap();

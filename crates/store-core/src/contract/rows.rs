@@ -113,7 +113,8 @@ pub async fn drift_keeps_the_time_when_it_was_first_observed(world: &dyn World) 
     for (at, drifted, since) in [(1, true, Some(1)), (2, true, Some(1)), (3, false, None), (4, true, Some(4))]
     {
         let mut seen = seen("r", 0, "native-r");
-        (seen.at.0, seen.drifted) = (at, drifted);
+        seen.at.0 = at;
+        seen.drifted = drifted;
         store.observe(vec![seen]).await.unwrap();
         let row = store.reader().row(&"r".into()).await.unwrap().unwrap();
         assert_eq!(row.current.unwrap().drifted_since.map(|since| since.0), since);

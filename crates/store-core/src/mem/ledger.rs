@@ -26,7 +26,8 @@ impl Exists {
 
 /// One page of something.
 pub(super) fn page<T>(all: impl Iterator<Item = T>, limit: usize, offset: usize) -> Page<T> {
-    let (mut items, mut total) = (Vec::new(), 0);
+    let mut items = Vec::new();
+    let mut total = 0;
     for item in all {
         if total >= offset && items.len() < limit {
             items.push(item);

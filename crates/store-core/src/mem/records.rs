@@ -209,8 +209,9 @@ impl RecordTables for MemTables<'_> {
         for (id, kept) in state.objects.iter() {
             let StoredObject { type_name, project, doc, version, created_at, updated_at, .. } = &kept.object;
             let project = project.as_ref().map_or("", ProjectId::as_str);
-            let (version, created, updated) =
-                (version.to_string(), created_at.0.to_string(), updated_at.0.to_string());
+            let version = version.to_string();
+            let created = created_at.0.to_string();
+            let updated = updated_at.0.to_string();
             each(object, &[id, type_name, project, &text(doc)?, &version, &created, &updated]);
         }
         for ((project, type_name, UniqueKey { key: name, value }), id) in state.keys.iter() {

@@ -84,7 +84,8 @@ fn rows_of(plan: &Plan) -> BTreeSet<&RowRef> {
 
 /// Writes the objects of an operation on `stacks`, unless that leaves a [needed](Link::needs) one missing.
 fn write_objects(tables: &mut dyn Tables, writes: Vec<ObjectWrite>, stacks: &[StackId]) -> Stored<()> {
-    let (mut needed, mut deleted) = (Vec::new(), Vec::new());
+    let mut needed = Vec::new();
+    let mut deleted = Vec::new();
     for write in &writes {
         let links = match write {
             ObjectWrite::Insert(object) => &object.links,

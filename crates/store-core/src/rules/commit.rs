@@ -37,7 +37,8 @@ pub(super) fn append(
             return Err(StoreError::LeaseLost { operation: entry.operation.clone() });
         }
         if entry.sequence != expected {
-            let (operation, found) = (operation.clone(), entry.sequence);
+            let operation = operation.clone();
+            let found = entry.sequence;
             return Err(StoreError::OutOfSequence { operation, expected, found });
         }
     }

@@ -69,7 +69,8 @@ pub(super) fn grant(
     let since = tables.now()?;
     let expires_at = since.plus(ttl_millis);
     for lease in &mut leases {
-        let (operation, owner) = (operation.clone(), owner.clone());
+        let operation = operation.clone();
+        let owner = owner.clone();
         lease.pass_to(Holder { operation, owner, since, expires_at });
         tables.put_lease(lease)?;
     }

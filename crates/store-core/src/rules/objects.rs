@@ -21,7 +21,8 @@ pub(super) fn write_all(tables: &mut dyn Tables, writes: Vec<ObjectWrite>) -> St
 
 fn insert(tables: &mut dyn Tables, new: NewObject) -> Stored<StoredObject> {
     if tables.object(&new.id)?.is_some() {
-        let (value, by) = (new.id.clone(), new.id);
+        let value = new.id.clone();
+        let by = new.id;
         return Err(DomainError::KeyTaken { key: "id".to_owned(), value, by }.into());
     }
     let now = tables.now()?;

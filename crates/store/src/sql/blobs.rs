@@ -120,7 +120,9 @@ impl SqlTables<'_> {
         sharing: Sharing<'_>,
     ) -> Stored<String> {
         let unreadable = |reason: String| StoreError::Unreadable { record: format!("{kind} {id}"), reason };
-        let (out, mut header, mut fault) = (RefCell::new(Vec::with_capacity(512)), Header::default(), None);
+        let out = RefCell::new(Vec::with_capacity(512));
+        let mut header = Header::default();
+        let mut fault = None;
         let share = |value: &str| {
             let hash = hash('v', value);
             let blob = self.find_blob(&hash).and_then(|found| match (found, sharing) {

@@ -185,7 +185,8 @@ impl RowTables for SqlTables<'_> {
              ORDER BY s.stack, s.label, s.id LIMIT $4",
             params![row.id.as_str(), row.stack.as_str(), operation.as_str(), most],
             |found| {
-                let (stack, label) = (found.text(0)?.into(), found.text(1)?.into());
+                let stack = found.text(0)?.into();
+                let label = found.text(1)?.into();
                 Ok(Referrer { stack, label, row: found.text(2)?.into() })
             },
         )

@@ -42,7 +42,8 @@ fn wanted(query: &ListQuery) -> (String, Vec<Param<'_>>) {
         condition = format!("{condition} AND project IN ({})", places.join(", "));
     }
     if let Some(Link { field, to }) = &query.linked {
-        let (field_place, to_place) = (params.len() + 1, params.len() + 2);
+        let field_place = params.len() + 1;
+        let to_place = params.len() + 2;
         params.extend([Param::from(field), Param::from(to)]);
         condition = format!(
             "{condition} AND EXISTS (SELECT 1 FROM object_links l WHERE l.from_id = objects.id \
@@ -144,7 +145,8 @@ impl ObjectTables for SqlTables<'_> {
     fn objects(&mut self, query: &ListQuery) -> Stored<Page<StoredObject>> {
         let (condition, mut params) = wanted(query);
         let total = self.count(&format!("SELECT COUNT(*) FROM objects WHERE {condition}"), &params)?;
-        let (limit, offset) = (params.len() + 1, params.len() + 2);
+        let limit = params.len() + 1;
+        let offset = params.len() + 2;
         params.extend([Param::from(query.limit), Param::from(query.offset)]);
         let items = self.all(
             &format!(

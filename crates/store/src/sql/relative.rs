@@ -52,7 +52,8 @@ fn string_length(bytes: &[u8]) -> usize {
 
 /// Calls `each` with every token and the key that it stands under.
 fn keyed<'a>(text: &'a str, mut each: impl FnMut(&'a str, &'a str) -> Option<()>) -> Option<()> {
-    let (mut key, mut previous) = ("", "");
+    let mut key = "";
+    let mut previous = "";
     for token in tokens(text) {
         if token == ":" {
             key = previous;
@@ -72,7 +73,9 @@ fn whole_number(token: &str) -> Option<i64> {
 
 /// The rewritten text, and the first number of each key. `name` is the JSON string that becomes `$`.
 pub(super) fn relative(text: &str, name: &str) -> (String, Vec<i64>) {
-    let (mut out, mut first, mut last) = (String::with_capacity(text.len()), Vec::new(), HashMap::new());
+    let mut out = String::with_capacity(text.len());
+    let mut first = Vec::new();
+    let mut last = HashMap::new();
     keyed(text, |key, token| {
         match whole_number(token).map(|number| (number, last.insert(key, number))) {
             Some((number, Some(before))) => write!(out, "~{}", number - before).ok()?,
@@ -89,7 +92,8 @@ pub(super) fn relative(text: &str, name: &str) -> (String, Vec<i64>) {
 
 /// The inverse of [`relative`]; `None` if the text is damaged.
 pub(super) fn absolute(text: &str, name: &str, first: &[i64]) -> Option<String> {
-    let (mut out, mut first) = (String::with_capacity(2 * text.len()), first.iter());
+    let mut out = String::with_capacity(2 * text.len());
+    let mut first = first.iter();
     let mut last: HashMap<&str, i64> = HashMap::new();
     keyed(text, |key, token| {
         let number = match token.strip_prefix('~') {
@@ -109,7 +113,10 @@ pub(super) fn absolute(text: &str, name: &str, first: &[i64]) -> Option<String> 
 /// Cuts a text after closing braces. Each cut depends only on the few records before it, so a change in one place
 /// leaves the chunks elsewhere as they were.
 pub(super) fn chunks(text: &str) -> Vec<&str> {
-    let (mut chunks, mut start, mut piece_start, mut window) = (Vec::new(), 0, 0, 0_u64);
+    let mut chunks = Vec::new();
+    let mut start = 0;
+    let mut piece_start = 0;
+    let mut window = 0_u64;
     for end in memchr::memchr_iter(b'}', text.as_bytes()).map(|brace| brace + 1) {
         let piece = &text.as_bytes()[piece_start..end];
         piece_start = end;

@@ -149,8 +149,11 @@ fn write_group(
         (first(Err(lost.clone())).tell)(Err(lost));
         return 1;
     }
-    let (mut told, mut last_event, mut next) = (Vec::new(), None, Some(first));
-    let (mut size, mut patience) = (0, GATHERING);
+    let mut told = Vec::new();
+    let mut last_event = None;
+    let mut next = Some(first);
+    let mut size = 0;
+    let mut patience = GATHERING;
     let outcome = loop {
         let Some(job) = next else { break connection.control(Control::Commit) };
         // Most groups are one unit, which stands or falls with the transaction: it needs no

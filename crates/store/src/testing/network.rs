@@ -113,7 +113,8 @@ impl NetworkPostgres {
     /// It does not start.
     pub fn start(&mut self) -> io::Result<()> {
         self.stop();
-        let (directory, log) = (self.directory.path(), self.directory.path().join("log"));
+        let directory = self.directory.path();
+        let log = self.directory.path().join("log");
         let mut server = Command::new(self.binaries.join("postgres"));
         server.arg("-D").arg(directory.join("data")).arg("-k").arg(directory);
         server.args(["-h", "127.0.0.1", "-N", "200", "-p", &self.port.to_string()]);
@@ -159,8 +160,10 @@ impl NetworkPostgres {
                 std::env::split_paths(&path).chain(["/usr/sbin".into()]).map(|it| it.join("pgbouncer"));
             let program =
                 programs.find(|it| it.is_file()).ok_or(io::Error::other("`pgbouncer` is not installed"))?;
-            let (directory, port) = (self.directory.path(), free_port()?);
-            let (name, log) = (format!("{port}.ini"), directory.join(format!("{port}.log")));
+            let directory = self.directory.path();
+            let port = free_port()?;
+            let name = format!("{port}.ini");
+            let log = directory.join(format!("{port}.log"));
             let settings = format!(
                 "[databases]\n* = host={} port={} user=postgres\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
                  listen_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = {mode}\n\

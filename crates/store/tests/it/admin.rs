@@ -72,9 +72,11 @@ async fn fill(store: &dyn Store) {
     apply(store, "old", 1_100, (3, &"old".repeat(4_000))).await;
     apply(store, "new", 1_100, (3, &"new".repeat(4_000))).await;
     let job = |tx: &mut dyn DomainTx| {
-        let (id, doc) = (InstanceRecord::ID, json!({ "key_id": key(1).id() }));
+        let id = InstanceRecord::ID;
+        let doc = json!({ "key_id": key(1).id() });
         tx.insert(NewObject { type_name: id.to_owned(), doc, ..given::object(id, None, None) })?;
-        let (doc, links) = (json!({ "$sealed": given::sealed("object") }), vec![given::link("of", id)]);
+        let doc = json!({ "$sealed": given::sealed("object") });
+        let links = vec![given::link("of", id)];
         tx.insert(NewObject { doc, links, ..given::object("o", Some("proj"), Some("näme")) })?;
         Ok(Json::Null)
     };
@@ -368,10 +370,13 @@ fn a_process_that_outlives_a_rotation_stores_nothing() {
 fn pruning_deletes_history_with_its_blobs_and_no_state() {
     let place = Place::new();
     let store = place.filled("store");
-    let (path, reader) = (place.path("store"), store.reader());
-    let (before, size) = (contents(&path), used_bytes(&path));
+    let path = place.path("store");
+    let reader = store.reader();
+    let before = contents(&path);
+    let size = used_bytes(&path);
     let state = || {
-        let (stack, id) = ("s".into(), given::id("new"));
+        let stack = "s".into();
+        let id = given::id("new");
         let all =
             async { (reader.rows(&stack).await, reader.plan(&id).await, reader.events(&id, 0, 9_999).await) };
         let (rows, plan, events) = place.runtime.block_on(all);
@@ -464,7 +469,8 @@ fn pruning_usage_and_deliveries_keeps_what_is_pending_or_still_read() {
                 };
                 let (keys, project) =
                     if project.is_empty() { (vec![key], None) } else { (Vec::new(), Some(project.into())) };
-                let (id, type_name) = (id.to_owned(), type_name.to_owned());
+                let id = id.to_owned();
+                let type_name = type_name.to_owned();
                 tx.insert(NewObject { id, type_name, project, doc, keys, links: Vec::new() })?;
             }
             Ok(json!(null))
@@ -508,7 +514,8 @@ fn pruning_usage_and_deliveries_keeps_what_is_pending_or_still_read() {
 #[test]
 fn a_copy_without_its_log_and_an_older_copy_are_reported() {
     let place = Place::new();
-    let (path, copy) = (place.path("store"), place.path("copy"));
+    let path = place.path("store");
+    let copy = place.path("copy");
     let copy_file = |from: &Path, to: &Path| {
         // Closing the file in this process would drop the store's locks.
         assert!(std::process::Command::new("cp").args([from, to]).status().unwrap().success());
@@ -551,7 +558,8 @@ fn a_later_backup_only_takes_access_away() {
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             tx.delete(id)?;
             if let Some(doc) = doc {
-                let (id, type_name) = (id.to_owned(), type_name.to_owned());
+                let id = id.to_owned();
+                let type_name = type_name.to_owned();
                 tx.insert(NewObject {
                     id,
                     type_name,

@@ -270,7 +270,8 @@ async fn compare(steps: Vec<Step>) {
     let mem = MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() });
     let options = SqliteOptions { clock: clock.clone(), ..SqliteOptions::default() };
     let sqlite = SqliteStore::open(directory.path().join("store.db"), &options).unwrap();
-    let (mut of_mem, mut of_sqlite) = (Course::default(), Course::default());
+    let mut of_mem = Course::default();
+    let mut of_sqlite = Course::default();
     for step in steps {
         if let Step::Pass { millis } = step {
             clock.advance(millis);

@@ -44,12 +44,14 @@ pub(crate) async fn apply(store: &dyn Store, id: &str, count: u32, (changed, con
         JournalEntry { entry, at, ..given::entry(id, u64::from(step) + 1) }
     };
     let event = |step: u32| {
-        let (label, type_name) = (format!("r{step}").into(), "type".into());
+        let label = format!("r{step}").into();
+        let type_name = "type".into();
         let subject = Some(EventSubject { row: row(step).into(), label, type_name, step: StepId(step) });
         let action = if step == changed { EventAction::Update } else { EventAction::NoOp };
         Event { subject, action, at, note: None, ..given::event(id, "") }
     };
-    let (entries, events) = ((0..count).map(entry).collect(), (0..count).map(event).collect());
+    let entries = (0..count).map(entry).collect();
+    let events = (0..count).map(event).collect();
     let unit = Unit { entries, events, rows: vec![written], finish: given::succeeded(), ..Unit::default() };
     store.commit(&guard, unit).await.unwrap();
 }
@@ -76,7 +78,8 @@ async fn packed_records_are_read_as_the_memory_store_has_them() {
         apply(store, "one", 1_200, (3, &large)).await;
         apply(store, "two", 1_201, (700, "small")).await;
     }
-    let (ours, theirs) = (store.reader(), memory.reader());
+    let ours = store.reader();
+    let theirs = memory.reader();
     assert_eq!(ours.logical_digest().await.unwrap(), theirs.logical_digest().await.unwrap());
     assert!(ours.rows(&"s".into()).await.unwrap() == theirs.rows(&"s".into()).await.unwrap());
     for id in ["one", "two"].map(given::id) {
@@ -108,7 +111,8 @@ async fn an_operation_takes_little_space_for_unchanged_resources() {
 #[tokio::test]
 async fn a_large_value_is_stored_once() {
     let (_directory, path, store) = file();
-    let (before, large) = (used_bytes(&path), "x".repeat(1_000_000));
+    let before = used_bytes(&path);
+    let large = "x".repeat(1_000_000);
     apply(&store, "one", 1, (0, &large)).await;
     apply(&store, "two", 2, (1, &large)).await;
     let grown = used_bytes(&path) - before;

@@ -58,7 +58,8 @@ formwork_store::contract_suite!(world);
 
 /// Runs statements beside the store.
 pub(crate) async fn tamper(address: &str, statements: impl Into<String>) {
-    let (address, statements) = (address.to_owned(), statements.into());
+    let address = address.to_owned();
+    let statements = statements.into();
     let run = move || {
         let mut client = postgres::Client::connect(&address, postgres::NoTls).unwrap();
         client.batch_execute(&statements).unwrap();

@@ -65,7 +65,8 @@ fn tamper(path: &Path, statements: &str) {
 }
 
 fn object(id: &str, doc: Json) -> NewObject {
-    let (keys, links) = (Vec::new(), Vec::new());
+    let keys = Vec::new();
+    let links = Vec::new();
     NewObject { id: id.to_owned(), type_name: "agent".to_owned(), project: None, doc, keys, links }
 }
 
@@ -195,7 +196,8 @@ async fn a_document_too_deep_to_be_read_again_is_refused() {
 async fn a_store_that_is_dropped_can_be_opened_again_at_once() {
     let file = File::new();
     assert!(insert(&*file.store, object("a", 1.into())).await);
-    let (path, options) = (file.path(), file.options.clone());
+    let path = file.path();
+    let options = file.options.clone();
     let File { store, directory, .. } = file;
     drop(store);
     assert!(!path.with_extension("db-wal").exists(), "its log went into the file");

@@ -9,7 +9,8 @@ use std::collections::HashMap;
 
 /// Groups the declarations of each name, keeping their order. Names with `$` are by convention not for people.
 fn by_name(declarations: Vec<Declaration>) -> Vec<Vec<Declaration>> {
-    let (mut groups, mut places) = (Vec::<Vec<Declaration>>::new(), HashMap::new());
+    let mut groups = Vec::<Vec<Declaration>>::new();
+    let mut places = HashMap::new();
     for declaration in declarations.into_iter().filter(|it| !it.name().starts_with('$')) {
         let key = (declaration.name().to_owned(), declaration.is_method());
         let at = *places.entry(key).or_insert(groups.len());

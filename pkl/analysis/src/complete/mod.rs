@@ -169,7 +169,8 @@ impl<'a> Site<'a> {
 
     /// The items, and whether there are more.
     fn items(&self, found: Occurrence) -> (Vec<Item>, bool) {
-        let (module, ast) = (&self.module, self.module.ast());
+        let module = &self.module;
+        let ast = self.module.ast();
         let parent = module.parent(found.node);
         let items = match (found.node, found.role, parent) {
             (Node::Type(id), Role::Part(at), _) => {
@@ -196,7 +197,8 @@ impl<'a> Site<'a> {
 
     /// A half-typed property parses as an element of its body.
     fn at_bare_name(&self, id: ExprId, parent: Option<Node>) -> (Vec<Item>, bool) {
-        let (module, resolver) = (&self.module, &self.resolver);
+        let module = &self.module;
+        let resolver = &self.resolver;
         let expected = resolver.expected(module, id);
         let values = || {
             let choices = choices(&expected).into_iter().map(|it| Item::plain(it, ItemKind::Choice));

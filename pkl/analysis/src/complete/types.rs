@@ -51,7 +51,8 @@ fn with_new(item: Item) -> Item {
 impl Site<'_> {
     /// The types that may follow these parts of a name, and whether there are more. After `new`, there is an `expected` type.
     pub(super) fn types(&self, before: &[Name], expected: Option<&Type>) -> (Vec<Item>, bool) {
-        let (module, resolver) = (&self.module, &self.resolver);
+        let module = &self.module;
+        let resolver = &self.resolver;
         let (imports, named): (Vec<_>, Vec<_>) =
             resolver.types_after(module, before, None).into_iter().partition(|it| it.node().is_none());
         let (built_in, named): (Vec<_>, Vec<_>) =
@@ -183,7 +184,8 @@ impl Site<'_> {
 
     /// A free name for a module, and the clause that imports it with the offset at which that belongs.
     fn import(&self, address: &str) -> (String, (u32, String)) {
-        let (module, ast) = (&self.module, self.module.ast());
+        let module = &self.module;
+        let ast = self.module.ast();
         let is_free = |name: &String| {
             let (tokens, _) = tokenize(name);
             tokens

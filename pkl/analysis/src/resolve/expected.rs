@@ -45,7 +45,8 @@ impl Resolver<'_> {
 
     /// The type that an expression must have where it stands.
     pub(crate) fn expected(&self, module: &Rc<Module>, id: ExprId) -> Type {
-        let (ast, node) = (module.ast(), Node::Expr(id));
+        let ast = module.ast();
+        let node = Node::Expr(id);
         self.ask(module, node, Question::Expected, || match module.parent(node) {
             Some(parent @ Node::Property(_)) => {
                 self.demanded_of(&Declaration::new(module, Declared::Node(parent)))

@@ -11,7 +11,8 @@ impl Resolver<'_> {
     pub(crate) fn type_of(&self, module: &Rc<Module>, id: ExprId) -> Type {
         use BinaryOp as Op;
         use ExprKind as E;
-        let (ast, node) = (module.ast(), Node::Expr(id));
+        let ast = module.ast();
+        let node = Node::Expr(id);
         let of = |id| self.type_of(module, id);
         self.ask(module, node, Question::Type, || match ast[id].kind {
             E::Error | E::Null | E::Throw(_) | E::Read { .. } | E::Import { glob: true, .. } => Type::Unknown,
@@ -63,7 +64,8 @@ impl Resolver<'_> {
 
     /// The result of calling a method with these expressions of `caller`.
     fn result(&self, method: &Declaration, caller: &Rc<Module>, given: &[ExprId]) -> Type {
-        let (module, ast) = (&method.module, method.module.ast());
+        let module = &method.module;
+        let ast = method.module.ast();
         let Some(Node::Method(id)) = method.node() else { return Type::Unknown };
         let Some(written) = ast[id].return_type else {
             return ast[id].body.map(|body| self.type_of(module, body)).unwrap_or_default();

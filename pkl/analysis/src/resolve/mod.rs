@@ -58,7 +58,8 @@ impl Type {
     pub(crate) fn alternatives(&self) -> Vec<&Self> {
         /// Aliases of aliases can double the number with each step.
         const MAX_VISITED: usize = 4096;
-        let (mut found, mut open) = (Vec::new(), vec![self]);
+        let mut found = Vec::new();
+        let mut open = vec![self];
         for _ in 0..MAX_VISITED {
             match open.pop() {
                 None => break,
@@ -147,8 +148,8 @@ impl Declared {
                 let import = ast[module.root().imports][at];
                 if import.alias.is_none() {
                     // The name is part of the address.
-                    let (span, name) =
-                        (ast[import.uri].span, import_name(ast.constant(import.uri).unwrap_or("")));
+                    let span = ast[import.uri].span;
+                    let name = import_name(ast.constant(import.uri).unwrap_or(""));
                     let written = module.source(span);
                     let before_ending = written.rfind('.').filter(|_| !written.contains("\"pkl:"));
                     let start = written[..before_ending.unwrap_or(written.len())].rfind(name);

@@ -31,7 +31,8 @@ fn scopes(module: &Module, node: Node) -> impl Iterator<Item = (Node, Node)> {
 
 impl Resolver<'_> {
     fn lexical(module: &Rc<Module>, node: Node, wanted: Wanted<'_>) -> Vec<Declaration> {
-        let (ast, mut found) = (module.ast(), Vec::new());
+        let ast = module.ast();
+        let mut found = Vec::new();
         for (child, scope) in scopes(module, node) {
             let sees_parameters = match scope {
                 Node::Member(..) => matches!(child, Node::Body(_)),

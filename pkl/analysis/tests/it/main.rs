@@ -243,7 +243,8 @@ fn the_outline_nests_objects() {
 fn no_beginning_of_a_module_makes_a_request_fail() {
     let text = format!("\u{feff}{FLOCK}\r\né = \"😀\\(all[0].name)\" /* c */ + {}", "x.".repeat(40));
     for (end, _) in text.char_indices() {
-        let (module, offset) = (Module::parse("main.pkl", &text[..end]), u32::try_from(end).expect("short"));
+        let module = Module::parse("main.pkl", &text[..end]);
+        let offset = u32::try_from(end).expect("short");
         let completion = complete(&Memory::default(), &module, offset);
         assert!(completion.replaced.end <= offset, "{}", &text[..end]);
         let _ = (describe(&Memory::default(), &module, offset), outline(&module), module.errors());

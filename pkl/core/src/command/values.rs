@@ -71,7 +71,8 @@ impl Vm<'_> {
 
     fn scalar(&mut self, ty: &Referent, text: &str) -> Option<Value> {
         let is = |known| self.is_class(ty, known);
-        let (int, float) = (text.parse().ok().map(Value::Int), text.parse().ok().map(Value::Float));
+        let int = text.parse().ok().map(Value::Int);
+        let float = text.parse().ok().map(Value::Float);
         let is_among = |words: [&str; 6]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
         match ty {
             _ if is(Known::Int) || matches!(ty, Referent::Sized(_)) => int,

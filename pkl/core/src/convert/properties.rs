@@ -27,7 +27,8 @@ impl Vm<'_> {
     fn gather_conversions(&mut self, class: ClassId) -> Result<Option<OfClass>> {
         let mut found: FxHashMap<Symbol, Vec<Value>> = FxHashMap::default();
         for declaring in self.class(class).display.clone() {
-            let (module, members) = (self.class(declaring).module, self.class(declaring).members);
+            let module = self.class(declaring).module;
+            let members = self.class(declaring).members;
             let ir = self.module(module).ir;
             if ir.uri.starts_with("pkl:") {
                 continue;

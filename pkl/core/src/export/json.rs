@@ -64,7 +64,8 @@ impl Exporter<'_> {
         let count = vm.heap.map_keys(map).len();
         let mut open = out.open(if count == 0 { Container::Object } else { Container::FilledMap });
         for position in 0..count {
-            let (key, value) = (vm.heap.map_keys(map)[position], vm.heap.map_values(map)[position]);
+            let key = vm.heap.map_keys(map)[position];
+            let value = vm.heap.map_values(map)[position];
             self.write_member(vm, None, (Step::Entry(key), value), out, &mut open)?;
         }
         out.close(open);

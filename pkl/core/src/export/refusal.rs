@@ -96,8 +96,8 @@ impl<'r> Exporter<'r> {
         value: Option<Value>,
     ) -> Result<()> {
         let Some(refusal) = &self.refusal else { return Ok(()) };
-        let (key, value) =
-            (key.clone(), if value.is_some_and(Value::is_null) { Tree::Null } else { Tree::Bool(true) });
+        let key = key.clone();
+        let value = if value.is_some_and(Value::is_null) { Tree::Null } else { Tree::Bool(true) };
         let alone = match without_members(vm, owner)? {
             Tree::Map(_) => Tree::Map(vec![(key, value)]),
             Tree::Dynamic(_) => Tree::Dynamic(vec![Member::Entry(key, value)]),

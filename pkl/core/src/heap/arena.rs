@@ -59,7 +59,8 @@ impl<T> Arena<T> {
         T: Copy,
     {
         while !from.is_empty() {
-            let (start, filled) = (from.start & Self::MASK, self.len & Self::MASK);
+            let start = from.start & Self::MASK;
+            let filled = self.len & Self::MASK;
             if filled == 0 {
                 self.grow();
             }
@@ -152,7 +153,8 @@ mod tests {
 
     #[test]
     fn items_are_copied_across_the_ends_of_pieces() {
-        let (mut arena, mut expected) = (Arena::default(), vec![0_u64]);
+        let mut arena = Arena::default();
+        let mut expected = vec![0_u64];
         arena.push(0);
         let doubling = (0..11).map(|power| 0..1 << power);
         for from in doubling.chain([5..5, 1_000..1_030, 3..2_060, 4_100..4_130]) {

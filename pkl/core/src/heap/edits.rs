@@ -71,7 +71,8 @@ impl Tries {
 
     /// All edits, in no order.
     pub(super) fn all(&self, trie: Trie) -> Vec<Edit> {
-        let (mut edits, mut pending) = (Vec::new(), vec![trie]);
+        let mut edits = Vec::new();
+        let mut pending = vec![trie];
         while let Some(trie) = pending.pop() {
             match trie.branch() {
                 Some(index) => pending.extend(self.branches.get(index)),

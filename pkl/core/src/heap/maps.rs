@@ -312,7 +312,8 @@ impl Heap<'_> {
 
     fn grow(&mut self, view: usize, hash: u64, key: Value, value: Option<Value>) -> usize {
         let view = *self.maps.views.get(view);
-        let (buffer, len) = (self.maps.buffers.get_mut(view.buffer as usize), view.len as usize);
+        let buffer = self.maps.buffers.get_mut(view.buffer as usize);
+        let len = view.len as usize;
         let values = if value.is_some() { len } else { 0 };
         if view.patch.is_none() && buffer.len() == len && buffer.values.len() == values {
             let before = buffer.bytes();

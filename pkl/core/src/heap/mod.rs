@@ -51,7 +51,9 @@ pub(crate) struct IntSeq {
 impl IntSeq {
     /// How many numbers there are.
     pub(crate) fn len(self) -> usize {
-        let (start, end, step) = (i128::from(self.start), i128::from(self.end), i128::from(self.step));
+        let start = i128::from(self.start);
+        let end = i128::from(self.end);
+        let step = i128::from(self.step);
         let count =
             if step > 0 { (end - start).div_euclid(step) + 1 } else { (start - end).div_euclid(-step) + 1 };
         usize::try_from(count.max(0)).unwrap_or(usize::MAX)

@@ -128,7 +128,8 @@ impl Heap<'_> {
         if self.written < region.objects {
             return None;
         }
-        let (mut items, mut texts) = (self.list(list).to_vec(), Vec::new());
+        let mut items = self.list(list).to_vec();
+        let mut texts = Vec::new();
         // A string that is in the list many times is copied once.
         let mut copies = FxHashMap::default();
         for item in items.iter().filter(|item| region.holds(**item)) {

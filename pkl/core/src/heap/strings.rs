@@ -134,7 +134,8 @@ impl Heap<'_> {
 
     /// `left + right`.
     pub(crate) fn concat(&mut self, left: StringId, right: StringId) -> StringId {
-        let (left_len, right_len) = (self.text(left).len(), self.text(right).len());
+        let left_len = self.text(left).len();
+        let right_len = self.text(right).len();
         if right_len == 0 {
             return left;
         }

@@ -152,7 +152,9 @@ impl Scope {
 
     /// The scopes from the innermost on, each with whether only const members of it may be used.
     fn guarded_chain(&self) -> impl Iterator<Item = (&Self, bool)> {
-        let (mut outside, mut next, mut header) = (false, false, false);
+        let mut outside = false;
+        let mut next = false;
+        let mut header = false;
         self.chain().map(move |scope| {
             match &scope.kind {
                 ScopeKind::Header => header = true,
@@ -172,7 +174,9 @@ impl Scope {
 
     /// Where `name` is, as a property or variable. That a generator may leave a property out does not matter.
     pub(crate) fn find(&self, name: Symbol) -> Found {
-        let (mut level, mut depth, mut base) = (0, 0, 0);
+        let mut level = 0;
+        let mut depth = 0;
+        let mut base = 0;
         for (scope, guarded) in self.guarded_chain() {
             match &scope.kind {
                 ScopeKind::Variable { name: Some(candidate), slot } if *candidate == name => {
@@ -278,7 +282,8 @@ impl Scope {
 
     /// The variable that `this` is, if it is one.
     pub(crate) fn this_variable(&self) -> Option<Found> {
-        let (mut depth, mut base) = (0, 0);
+        let mut depth = 0;
+        let mut base = 0;
         for scope in self.chain() {
             match &scope.kind {
                 ScopeKind::This { slot } => return Some(variable(depth, *slot, base)),

@@ -228,7 +228,8 @@ impl BodyBuilder<'_> {
     ) -> Op {
         let ast = self.lowerer.cx.ast;
         let iterable = self.lowerer.expr(iterable);
-        let (scope, next) = (Arc::clone(&self.lowerer.scope), self.lowerer.next);
+        let scope = Arc::clone(&self.lowerer.scope);
+        let next = self.lowerer.next;
         // The members' scope: the variables of all enclosing `for`, captured, around them the object.
         let mut around = match iteration.map(|scope| (&scope.kind, &scope.parent)) {
             Some((ScopeKind::Captured { .. }, Some(inner))) => Arc::clone(inner),

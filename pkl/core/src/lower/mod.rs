@@ -128,7 +128,8 @@ impl<'a> Lowerer<'a> {
 
     /// Runs `lower` with the scope and variables of now, and forgets what it declared.
     fn scoped<T>(&mut self, lower: impl FnOnce(&mut Self) -> T) -> T {
-        let (scope, next) = (Arc::clone(&self.scope), self.next);
+        let scope = Arc::clone(&self.scope);
+        let next = self.next;
         let result = lower(self);
         self.scope = scope;
         self.next = next;

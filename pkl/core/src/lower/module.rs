@@ -70,12 +70,17 @@ fn import_name(uri: &str) -> &str {
 /// The classes and aliases among the declarations of a module.
 fn types(module: IrId, declarations: Vec<Declaration>, scope: &Arc<Scope>) -> (Vec<ClassIr>, Vec<AliasIr>) {
     let class_scope = scope.inside(ScopeKind::Barrier(Barrier::Class));
-    let (mut classes, mut aliases) = (Vec::new(), Vec::new());
+    let mut classes = Vec::new();
+    let mut aliases = Vec::new();
     for Declaration { head, kind } in declarations {
-        let (name, modifiers, span) = (head.name.symbol, head.modifiers, head.span);
+        let name = head.name.symbol;
+        let modifiers = head.modifiers;
+        let span = head.span;
         match kind {
             Kind::Class { id, type_parameters, superclass } => {
-                let (ast, scope, members) = (Some(id), Arc::clone(&class_scope), OnceLock::new());
+                let ast = Some(id);
+                let scope = Arc::clone(&class_scope);
+                let members = OnceLock::new();
                 classes.push(ClassIr {
                     name,
                     modifiers,
@@ -142,7 +147,8 @@ impl Owner<'_> {
             names.properties.insert(import.name, Name::new(local_key(), true));
         }
         for Declaration { head, kind } in declarations {
-            let (name, is_local) = (head.name.symbol, head.modifiers.contains(ModifierKind::Local));
+            let name = head.name.symbol;
+            let is_local = head.modifiers.contains(ModifierKind::Local);
             let is_type = matches!(kind, Kind::Class { .. } | Kind::Alias { .. });
             let constant = is_type || head.modifiers.contains(ModifierKind::Const);
             if let Kind::Method(signature) = kind {
@@ -171,7 +177,9 @@ impl Owner<'_> {
             let head = Head { name: ast::Name { symbol: name, span }, modifiers, span };
             properties.push(member(head, MemberSource::Import(position)));
         }
-        let (mut methods, mut classes, mut aliases) = (Vec::new(), 0, 0);
+        let mut methods = Vec::new();
+        let mut classes = 0;
+        let mut aliases = 0;
         for &Declaration { head, ref kind } in declarations {
             let hidden = Head { modifiers: head.modifiers.with(ModifierKind::Hidden), ..head };
             match *kind {

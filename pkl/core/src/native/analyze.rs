@@ -82,7 +82,8 @@ fn import_graph(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     let graph = graph(vm, roots)?;
     let import = class_named(vm, "Import")?;
     let uri_name = vm.store.symbol("uri");
-    let (mut imports, mut resolved) = (Vec::new(), Vec::new());
+    let mut imports = Vec::new();
+    let mut resolved = Vec::new();
     for (uri, imported) in graph {
         let mut mirrors = Vec::with_capacity(imported.len());
         for target in imported {

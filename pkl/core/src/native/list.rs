@@ -100,7 +100,8 @@ fn replaced(vm: &mut Vm<'_>, this: Value, index: usize, item: Value) -> Value {
 }
 
 fn replace(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let (index, len) = (args::int(args[0]), len(vm, this));
+    let index = args::int(args[0]);
+    let len = len(vm, this);
     match usize::try_from(index).ok().filter(|index| *index < len) {
         Some(index) => Ok(replaced(vm, this, index, args[1])),
         None => vm.subscript(this, args[0]),
@@ -108,7 +109,8 @@ fn replace(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn replace_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let (index, len) = (args::int(args[0]), len(vm, this));
+    let index = args::int(args[0]);
+    let len = len(vm, this);
     Ok(match usize::try_from(index).ok().filter(|index| *index < len) {
         Some(index) => replaced(vm, this, index, args[1]),
         None => Value::NULL,
@@ -185,7 +187,8 @@ fn locate(
 }
 
 fn missing(vm: &mut Vm<'_>, this: Value, wanted: Value) -> Result<Failure> {
-    let (element, collection) = (vm.show_shallow(wanted)?, vm.show_shallow(this)?);
+    let element = vm.show_shallow(wanted)?;
+    let collection = vm.show_shallow(this)?;
     let message =
         format!("Cannot find element in collection.\nElement   : {element}\nCollection: {collection}");
     Ok(Raised::new(ErrorCode::InvalidArgument, message))

@@ -88,7 +88,8 @@ fn put(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn remove(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let (map, hash) = (args::map(this), vm.hash(args[0])?);
+    let map = args::map(this);
+    let hash = vm.hash(args[0])?;
     for candidate in vm.heap.map_candidates(map, hash) {
         if vm.same(candidate.1, args[0])? {
             return Ok(Value::Map(vm.heap.change_map(map, hash, candidate, None)));
@@ -181,7 +182,8 @@ fn to_map(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 /// Splits entries into those whose key is a string, which can be properties, and the others.
 fn to_dynamic(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let (mut properties, mut entries) = (Vec::new(), Vec::new());
+    let mut properties = Vec::new();
+    let mut entries = Vec::new();
     for (key, value) in pairs(vm, this) {
         match key {
             Value::String(id) => properties.push((vm.store.symbol(vm.heap.text(id)), value)),

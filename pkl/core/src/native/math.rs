@@ -93,7 +93,8 @@ fn atan2(_: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
 
 /// Two arguments that must not be below zero.
 fn two_positive(args: &[Value]) -> Result<(i64, i64)> {
-    let (x, y) = (args::int(args[0]), args::int(args[1]));
+    let x = args::int(args[0]);
+    let y = args::int(args[1]);
     match [x, y].into_iter().find(|number| *number < 0) {
         Some(negative) => Err(args::not_positive(negative)),
         None => Ok((x, y)),
@@ -150,7 +151,8 @@ fn chosen(args: &[Value], of_ints: impl Fn(i64, i64) -> i64, of_floats: impl Fn(
     if let (Number::Int(x), Number::Int(y)) = (args::number(args[0]), args::number(args[1])) {
         return Value::Int(of_ints(x, y));
     }
-    let (x, y) = (float(args[0]), float(args[1]));
+    let x = float(args[0]);
+    let y = float(args[1]);
     Value::Float(if x.is_nan() || y.is_nan() { f64::NAN } else { of_floats(x, y) })
 }
 

@@ -191,7 +191,8 @@ mod tests {
         let source = crate::stdlib::source(name).expect("the name is one of the library's");
         let interner = pkl_parser::Interner::new();
         let parsed = pkl_parser::parse_module(source, &interner);
-        let (ast, mut found) = (&parsed.ast, Vec::new());
+        let ast = &parsed.ast;
+        let mut found = Vec::new();
         let mut add = |owner: &str, member: ClassMember| {
             let (name, modifiers, is_method) = match member {
                 ClassMember::Property(id) => (ast[id].name, ast[id].modifiers, false),

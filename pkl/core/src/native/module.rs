@@ -36,8 +36,10 @@ fn relative_path_to(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Valu
             return Err(Raised::new(ErrorCode::InvalidArgument, message));
         }
     }
-    let (from, to) = (uri_of(vm, args::object(this)), uri_of(vm, args::object(args[0])));
-    let (start, end) = (directory(&from), directory(&to));
+    let from = uri_of(vm, args::object(this));
+    let to = uri_of(vm, args::object(args[0]));
+    let start = directory(&from);
+    let end = directory(&to);
     let Some(below) = (!start.is_empty()).then(|| end.strip_prefix(start)).flatten() else {
         let message = format!("No descendent path exists between modules `{from}` and `{to}`.");
         return Err(Raised::new(ErrorCode::InvalidArgument, message));

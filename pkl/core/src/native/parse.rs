@@ -142,7 +142,9 @@ impl Maker {
     }
 
     fn dynamic(&mut self, vm: &mut Vm<'_>, members: Vec<Member>) -> Result<Value> {
-        let (mut properties, mut entries, mut elements) = (Vec::new(), Vec::new(), Vec::new());
+        let mut properties = Vec::new();
+        let mut entries = Vec::new();
+        let mut elements = Vec::new();
         for member in members {
             let (key, tree) = match member {
                 Member::Property(name, tree) if !self.converts_keys || self.converters.is_none() => {

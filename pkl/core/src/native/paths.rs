@@ -9,7 +9,8 @@ use crate::vm::Vm;
 pub(super) static METHODS: Table = &[("pkl.EvaluatorSettings#located", located)];
 
 fn located(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
-    let (path, uri) = (vm.str(args[0]), vm.str(args[1]));
+    let path = vm.str(args[0]);
+    let uri = vm.str(args[1]);
     check_uri("Resource", uri)?;
     let rest = uri.strip_prefix("file:").unwrap_or(uri);
     let (host, file) = match rest.strip_prefix("//") {

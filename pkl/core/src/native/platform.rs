@@ -60,10 +60,12 @@ fn current_platform(vm: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
     const MODULE: &str = "pkl:platform";
     let version = vm.heap.string(LANGUAGE_VERSION);
     let language = make(vm, MODULE, "Language", &[("version", version)])?;
-    let (name, version) = (vm.heap.string(IMPLEMENTATION.0), vm.heap.string(IMPLEMENTATION.1));
+    let name = vm.heap.string(IMPLEMENTATION.0);
+    let version = vm.heap.string(IMPLEMENTATION.1);
     let runtime = make(vm, MODULE, "Runtime", &[("name", name), ("version", version)])?;
     let machine = make(vm, MODULE, "VirtualMachine", &[("name", name), ("version", version)])?;
-    let (name, version) = (vm.heap.string(operating_system()), vm.heap.string(operating_system_version()));
+    let name = vm.heap.string(operating_system());
+    let version = vm.heap.string(operating_system_version());
     let system = make(vm, MODULE, "OperatingSystem", &[("name", name), ("version", version)])?;
     let architecture = vm.heap.string(architecture());
     let processor = make(vm, MODULE, "Processor", &[("architecture", architecture)])?;

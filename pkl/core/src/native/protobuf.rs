@@ -133,13 +133,15 @@ impl<'ir> Vm<'ir> {
         let Some(ty) = code.ty else { return Ok(FieldType::default()) };
         let ty = bare(code, ty);
         // Only the first argument of a collection is the type of elements; maps are never wrapped.
-        let (of_value, mut of_elements) = (self.alternatives(code, ty)?, Vec::new());
+        let of_value = self.alternatives(code, ty)?;
+        let mut of_elements = Vec::new();
         if let Ty::Named { args, .. } = &code.types[ty as usize]
             && let [element] = args[..]
         {
             of_elements = self.alternatives(code, element)?;
         }
-        let (is_union, has_union_elements) = (of_value.len() > 1, of_elements.len() > 1);
+        let is_union = of_value.len() > 1;
+        let has_union_elements = of_elements.len() > 1;
         Ok(FieldType {
             is_union,
             has_union_elements,

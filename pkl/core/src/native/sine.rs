@@ -63,13 +63,15 @@ fn reduced(x: f64) -> Option<(u32, Angle)> {
         return None;
     }
     let count = (x * FRAC_2_PI + 0.5).floor();
-    let (mut rest, mut tail) = (x - count * HALF_PI[0].0, count * HALF_PI[0].1);
+    let mut rest = x - count * HALF_PI[0].0;
+    let mut tail = count * HALF_PI[0].1;
     if count >= 32.0 || high_word(x) == high_word(count * FRAC_PI_2) {
         for ((piece, after), most_lost) in HALF_PI[1..].iter().zip([16, 49]) {
             if (high_word(x) >> 20).saturating_sub(high_word(rest - tail) >> 20) <= most_lost {
                 break;
             }
-            let (before, part) = (rest, count * piece);
+            let before = rest;
+            let part = count * piece;
             rest = before - part;
             tail = count * after - ((before - rest) - part);
         }
@@ -84,7 +86,8 @@ fn polynomial(coefficients: &[f64], square: f64) -> f64 {
 
 fn near_sine((x, tail): Angle) -> f64 {
     let square = x * x;
-    let (cube, higher) = (square * x, polynomial(&SINE[1..], square));
+    let cube = square * x;
+    let higher = polynomial(&SINE[1..], square);
     match tail {
         None => x + cube * (SINE[0] + square * higher),
         Some(tail) => x - ((square * (0.5 * tail - cube * higher) - tail) - cube * SINE[0]),

@@ -65,7 +65,8 @@ fn duration_is_positive(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Val
 }
 
 fn duration_is_between(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let (start, end) = (duration(vm, args[0]), duration(vm, args[1]));
+    let start = duration(vm, args[0]);
+    let end = duration(vm, args[1]);
     Ok(Value::boolean(duration(vm, this).is_between(start, end)))
 }
 
@@ -97,7 +98,8 @@ fn is_decimal_unit(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn data_size_is_between(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let (start, end) = (data_size(vm, args[0]), data_size(vm, args[1]));
+    let start = data_size(vm, args[0]);
+    let end = data_size(vm, args[1]);
     Ok(Value::boolean(data_size(vm, this).is_between(start, end)))
 }
 

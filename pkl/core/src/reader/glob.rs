@@ -159,7 +159,8 @@ fn class(pattern: &str, characters: &mut std::iter::Peekable<std::str::Chars<'_>
 fn matches(mut pattern: &[Token], mut name: &str) -> bool {
     while let [before @ .., Token::Char(last)] = pattern {
         let Some(rest) = name.strip_suffix(*last) else { return false };
-        (pattern, name) = (before, rest);
+        pattern = before;
+        name = rest;
     }
     match pattern {
         [Token::AnyDeep] => true,

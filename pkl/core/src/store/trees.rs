@@ -128,7 +128,9 @@ impl Trees {
         let (outline, tree) = split(self.bytes(hash)?)?;
         let end = self.places.get(hash)?.range.end;
         let tree = end - tree.len()..end;
-        let (text, source, interner) = (Arc::clone(&self.text), Arc::clone(source), Arc::clone(interner));
+        let text = Arc::clone(&self.text);
+        let source = Arc::clone(source);
+        let interner = Arc::clone(interner);
         let parse = move || {
             let parsed = parse_module(&source, &interner);
             (parsed.ast, parsed.root)
@@ -143,7 +145,8 @@ impl Trees {
         modules: impl Iterator<Item = (SourceHash, &'a Syntax)>,
         interner: &Interner,
     ) -> Option<Vec<u8>> {
-        let (mut entries, mut trees) = (Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut trees = Vec::new();
         let mut add = |source: SourceHash, bytes: &[u8]| {
             let length = u32::try_from(bytes.len()).ok()?;
             entries.push(Entry { source, length, sum: crc32fast::hash(bytes) });
@@ -151,7 +154,8 @@ impl Trees {
             (trees.len() <= LARGEST).then_some(trees.len())
         };
         let mut used = rustc_hash::FxHashSet::default();
-        let (mut size, mut room) = (0, bitcode::Buffer::new());
+        let mut size = 0;
+        let mut room = bitcode::Buffer::new();
         for (source, syntax) in modules {
             if used.insert(source) {
                 size = match self.bytes(&source) {

@@ -187,7 +187,8 @@ impl<'ir> Vm<'ir> {
             frame.env
         };
         let parent_object = self.heap.object(parent);
-        let (class, check) = (parent_object.class, None);
+        let class = parent_object.class;
+        let check = None;
         if self.heap.class(class).modifiers.contains(ModifierKind::External) {
             return Err(self.not_instantiable(class));
         }
@@ -219,7 +220,8 @@ impl<'ir> Vm<'ir> {
     /// may be checked to another type.
     fn stays_itself(&mut self, object: ObjectId) -> Result<bool> {
         let record = self.heap.object(object);
-        let (class, role) = (record.class, record.role);
+        let class = record.class;
+        let role = record.role;
         if self.heap.class(class).modifiers.contains(ModifierKind::External) {
             return Ok(false);
         }
@@ -244,7 +246,8 @@ impl<'ir> Vm<'ir> {
         if kind != ObjectKind::Dynamic {
             self.check_body(kind, class, body)?;
         }
-        let (parent_shape, parent_slots) = (self.heap.object(parent).shape, self.heap.object(parent).slots);
+        let parent_shape = self.heap.object(parent).shape;
+        let parent_slots = self.heap.object(parent).slots;
         let shape = self.heap.shapes.grow(parent_shape, from_ref(body).addr(), &body.keys);
         let old_len = self.heap.shapes.get(parent_shape).len();
         let slots = self.heap.inherit_slots(parent_slots, old_len);
@@ -382,7 +385,8 @@ impl<'ir> Vm<'ir> {
             generated,
             ..
         } = building;
-        let (parent_shape, parent_slots) = (self.heap.object(parent).shape, self.heap.object(parent).slots);
+        let parent_shape = self.heap.object(parent).shape;
+        let parent_slots = self.heap.object(parent).slots;
         let shape = self.heap.shapes.grow_once(parent_shape, properties.iter().map(|(key, _)| *key));
         let old_len = self.heap.shapes.get(parent_shape).len();
         let slots = self.heap.inherit_slots(parent_slots, old_len);
@@ -417,7 +421,8 @@ impl<'ir> Vm<'ir> {
         if current.shape == shape {
             return;
         }
-        let (old_len, old_slots) = (self.heap.shapes.get(current.shape).len(), current.slots);
+        let old_len = self.heap.shapes.get(current.shape).len();
+        let old_slots = current.slots;
         let added = self.heap.shapes.get(shape).len() - old_len;
         let slots = self.heap.inherit_slots(old_slots, old_len);
         let filler = slot(self.store.given(), object, None);

@@ -42,7 +42,8 @@ impl<'ir> Vm<'ir> {
         scope: &Arc<Scope>,
         annotation: &ast::Annotation,
     ) -> Result<Value> {
-        let (ir, place) = (self.module(module).ir, (module, annotation.span.start));
+        let ir = self.module(module).ir;
+        let place = (module, annotation.span.start);
         if let Some(&known) = self.checks.annotations.get(&place) {
             return Ok(known);
         }

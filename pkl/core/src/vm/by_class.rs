@@ -55,7 +55,8 @@ impl Vm<'_> {
 
     /// Whether a value is of the class that is named at a site; `None` if that can't be told.
     fn is_instance(&self, value: Value, site: Site) -> Option<bool> {
-        let (actual, wanted) = (self.made_class_of(value)?, self.named_class(site)?);
+        let actual = self.made_class_of(value)?;
+        let wanted = self.named_class(site)?;
         (!mutant!(SubclassRefused)).then(|| actual == wanted || self.is_subclass(actual, wanted))
     }
 

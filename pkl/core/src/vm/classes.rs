@@ -252,7 +252,8 @@ impl<'ir> Vm<'ir> {
         inherited: ClassProperty<'ir>,
     ) -> Result<()> {
         for kind in [ModifierKind::Fixed, ModifierKind::Const] {
-            let (before, now) = (inherited.modifiers.contains(kind), member.modifiers.contains(kind));
+            let before = inherited.modifiers.contains(kind);
+            let now = member.modifiers.contains(kind);
             if before == now {
                 continue;
             }
@@ -313,7 +314,8 @@ impl<'ir> Vm<'ir> {
                 match self.find_own_type(target, name)? {
                     Some(found) => Ok(found),
                     None => {
-                        let (name, module) = (self.text_of(name), &self.module(target).ir.name);
+                        let name = self.text_of(name);
+                        let module = &self.module(target).ir.name;
                         let message = format!("Cannot find type `{name}` in module `{module}`.");
                         Err(Raised::new(ErrorCode::UnknownType, message)
                             .with_detail(Detail::UnknownType { name }))

@@ -116,7 +116,8 @@ impl<'ir> Vm<'ir> {
         let class = self.class_of(receiver)?;
         let object = match receiver {
             Value::Object(object) if self.is_reference(object) => {
-                let (name, ty) = (self.text_of(name), self.type_name(receiver)?);
+                let name = self.text_of(name);
+                let ty = self.type_name(receiver)?;
                 let message = format!("Cannot find property `{name}` in object of type `{ty}`.");
                 let owner = Owner { name: ty.into(), is_module: false };
                 return Ok(with_similar(
@@ -138,8 +139,8 @@ impl<'ir> Vm<'ir> {
 
     fn unknown_property_in(&self, object: Option<ObjectId>, class: ClassId, name: Symbol) -> Failure {
         let text = self.text_of(name);
-        let (class_name, is_module) =
-            (self.class_name(class), self.heap.class(class).kind == ClassKind::Module);
+        let class_name = self.class_name(class);
+        let is_module = self.heap.class(class).kind == ClassKind::Module;
         let place = if is_module {
             format!("module `{class_name}`")
         } else {

@@ -62,7 +62,8 @@ impl Vm<'_> {
                     return Ok(true);
                 }
                 self.check_stack()?;
-                let (a, b) = (self.heap.list(a).to_vec(), self.heap.list(b).to_vec());
+                let a = self.heap.list(a).to_vec();
+                let b = self.heap.list(b).to_vec();
                 self.same_items(&a, &b)?
             }
             (Value::Set(a), Value::Set(b)) => {
@@ -184,7 +185,8 @@ impl Vm<'_> {
                 MemberKey::Element(position) => self.find_item(b, Value::Int(position.into()))?,
             };
             let Some(other) = other else { return Ok(false) };
-            let (value, other) = (self.force(a, place)?, self.force(b, other)?);
+            let value = self.force(a, place)?;
+            let other = self.force(b, other)?;
             if !self.same(value, other)? && !mutant!(EqualityIgnoresValues) {
                 return Ok(false);
             }

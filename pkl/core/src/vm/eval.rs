@@ -26,7 +26,8 @@ impl<'ir> Vm<'ir> {
     /// callers hold is older, so they need not tell what that is.
     #[inline(never)]
     fn eval_in_region(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
-        let (region, types) = (self.heap.begin_region(), self.checks.mark());
+        let region = self.heap.begin_region();
+        let types = self.checks.mark();
         let result = self.eval_inner(code, ix, frame);
         if let Some(value) = self.heap.end_region(&region, result.as_ref().ok().copied()) {
             self.checks.release(types);
@@ -117,7 +118,7 @@ impl<'ir> Vm<'ir> {
     }
 
     #[inline(never)]
-    #[expect(clippy::too_many_lines, reason = "one arm for each kind of expression")]
+    #[allow(clippy::too_many_lines, reason = "one arm for each kind of expression")]
     fn eval_rare(
         &mut self,
         code: &'ir Code,
@@ -319,7 +320,8 @@ impl<'ir> Vm<'ir> {
     /// The receiver and the definer so many objects outward.
     #[inline]
     pub(crate) fn at_level(&self, frame: &Frame<'ir>, level: u32) -> (Value, ObjectId) {
-        let (mut this, mut owner) = (frame.this, frame.owner);
+        let mut this = frame.this;
+        let mut owner = frame.owner;
         for _ in 0..level {
             let object = self.heap.object(owner);
             this = object.enclosing_this;

@@ -16,7 +16,8 @@ impl Vm<'_> {
         items: impl IntoIterator<Item = T>,
         mut round: impl FnMut(&mut Self, Value, T) -> Result<Value>,
     ) -> Result<Value> {
-        let (mut region, mut types) = (self.heap.begin_region(), self.checks.mark());
+        let mut region = self.heap.begin_region();
+        let mut types = self.checks.mark();
         let mut due = self.frees_from;
         let result = items.into_iter().try_fold(initial, |before, item| {
             self.tick()?;
@@ -28,7 +29,8 @@ impl Vm<'_> {
             let Some(copy) = self.heap.keep_only(&region, list) else {
                 // All that exists stays, and a later round may find that its list needs nothing newer.
                 self.heap.end_region(&region, None);
-                (region, types) = (self.heap.begin_region(), self.checks.mark());
+                region = self.heap.begin_region();
+                types = self.checks.mark();
                 due = due.max(size_of_val(self.heap.list(list)) * GARBAGE_PER_BYTE);
                 return Ok(result);
             };

@@ -63,7 +63,8 @@ impl<'ir> Vm<'ir> {
             }
             Op::Spread { value, nullable, member } => {
                 let member = &body.members[*member as usize];
-                let (frame, span) = (building.frame, member.span);
+                let frame = building.frame;
+                let span = member.span;
                 let value = self.eval(&body.code, *value, &frame)?;
                 if *nullable && value.is_null() {
                     return Ok(());

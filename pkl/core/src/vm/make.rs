@@ -124,9 +124,16 @@ impl<'ir> Vm<'ir> {
     /// An object that is as another one was before any of its members was evaluated.
     pub(crate) fn unevaluated_copy(&mut self, object: ObjectId) -> ObjectId {
         let original = self.heap.object(object);
-        let (class, shape, slots, items) = (original.class, original.shape, original.slots, original.items);
-        let (enclosing_this, enclosing_owner) = (original.enclosing_this, original.enclosing_owner);
-        let (check, env, body, role) = (original.check, original.env, original.body, original.role);
+        let class = original.class;
+        let shape = original.shape;
+        let slots = original.slots;
+        let items = original.items;
+        let enclosing_this = original.enclosing_this;
+        let enclosing_owner = original.enclosing_owner;
+        let check = original.check;
+        let env = original.env;
+        let body = original.body;
+        let role = original.role;
         let len = self.heap.shapes.get(shape).len();
         let slots = self.heap.inherit_slots(slots, len);
         let items = items.map(|items| {
@@ -172,9 +179,15 @@ impl<'ir> Vm<'ir> {
     /// An object that is as another one is, of which no member was read.
     pub(crate) fn twin(&mut self, object: ObjectId) -> ObjectId {
         let original = self.heap.object(object);
-        let (class, parent, shape, slots) = (original.class, original.parent, original.shape, original.slots);
-        let (enclosing_this, enclosing_owner) = (original.enclosing_this, original.enclosing_owner);
-        let (env, body, role) = (original.env, original.body, original.role);
+        let class = original.class;
+        let parent = original.parent;
+        let shape = original.shape;
+        let slots = original.slots;
+        let enclosing_this = original.enclosing_this;
+        let enclosing_owner = original.enclosing_owner;
+        let env = original.env;
+        let body = original.body;
+        let role = original.role;
         debug_assert!(original.items.is_none(), "elements would have to be copied");
         let len = self.heap.shapes.get(shape).len();
         let slots = self.heap.inherit_slots(slots, len);

@@ -280,7 +280,8 @@ impl<'ir> Vm<'ir> {
 
     /// Runs `work` and, if it fails, restores what it left behind.
     pub(crate) fn attempt<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
-        let (depth, top) = (self.depth, self.stack.len());
+        let depth = self.depth;
+        let top = self.stack.len();
         let result = work(self);
         self.depth = depth;
         self.stack.truncate(top);

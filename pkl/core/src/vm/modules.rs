@@ -219,7 +219,8 @@ impl<'ir> Vm<'ir> {
     fn let_base_be_a_module(&mut self, class: ClassId, object: ObjectId) -> Result<()> {
         let superclass = self.known(super::Known::Module)?;
         let inherited = self.heap.class(superclass);
-        let (parent, mut display) = (inherited.prototype, inherited.display.to_vec());
+        let parent = inherited.prototype;
+        let mut display = inherited.display.to_vec();
         let mut methods = inherited.methods.clone();
         let record = self.heap.class_mut(class);
         display.push(class);
@@ -250,7 +251,9 @@ impl<'ir> Vm<'ir> {
     fn amend_module(&mut self, id: ModuleId, ir: &'ir ModuleIr, base: ModuleId) -> Result<()> {
         let parent = self.module_object(base)?;
         let parent_object = self.heap.object(parent);
-        let (class, shape, slots) = (parent_object.class, parent_object.shape, parent_object.slots);
+        let class = parent_object.class;
+        let shape = parent_object.shape;
+        let slots = parent_object.slots;
         let members = self.store.class_members(ir, &ir.class);
         let len = self.heap.shapes.get(shape).len();
         let slots = self.heap.inherit_slots(slots, len);
@@ -360,8 +363,10 @@ impl<'ir> Vm<'ir> {
         module: bool,
     ) -> ObjectId {
         let parent = self.heap.object(prototype);
-        let (shape, slots, this, owner) =
-            (parent.shape, parent.slots, parent.enclosing_this, parent.enclosing_owner);
+        let shape = parent.shape;
+        let slots = parent.slots;
+        let this = parent.enclosing_this;
+        let owner = parent.enclosing_owner;
         let len = self.heap.shapes.get(shape).len();
         let slots = self.heap.inherit_slots(slots, len);
         self.heap.add_object(Object {

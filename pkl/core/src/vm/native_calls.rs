@@ -55,7 +55,8 @@ impl<'ir> Vm<'ir> {
         else {
             return self.find_and_call(class, receiver, call, frame);
         };
-        let (mut args, mut admitted) = ([Value::NULL; MOST_PARAMETERS], true);
+        let mut args = [Value::NULL; MOST_PARAMETERS];
+        let mut admitted = true;
         let args = &mut args[..call.args.len()];
         for ((value, &arg), param) in args.iter_mut().zip(call.args).zip(&declared.params) {
             *value = self.eval_argument(call.code, arg, frame)?;
@@ -90,7 +91,8 @@ impl<'ir> Vm<'ir> {
             && !method.annotated
             && method.arity <= MOST_PARAMETERS
         {
-            let (name, declared) = (method.name, self.store.method_code(method));
+            let name = method.name;
+            let declared = self.store.method_code(method);
             self.native_calls.0[position(class, name)] = Some(NativeCall { class, name, native, declared });
         }
     }

@@ -142,7 +142,8 @@ impl Vm<'_> {
                 _ => comparison(op, Some(compare_utf16(self.heap.text(a), self.heap.text(b)))),
             },
             (Value::Duration(a), Value::Duration(b)) => {
-                let (a, b) = (*self.heap.duration(a), *self.heap.duration(b));
+                let a = *self.heap.duration(a);
+                let b = *self.heap.duration(b);
                 match op {
                     BinaryOp::Add => Some(Value::Duration(self.heap.add_duration(a.plus(b)))),
                     BinaryOp::Subtract => Some(Value::Duration(self.heap.add_duration(a.minus(b)))),
@@ -152,7 +153,8 @@ impl Vm<'_> {
                 }
             }
             (Value::DataSize(a), Value::DataSize(b)) => {
-                let (a, b) = (*self.heap.data_size(a), *self.heap.data_size(b));
+                let a = *self.heap.data_size(a);
+                let b = *self.heap.data_size(b);
                 match op {
                     BinaryOp::Add => Some(Value::DataSize(self.heap.add_data_size(a.plus(b)))),
                     BinaryOp::Subtract => Some(Value::DataSize(self.heap.add_data_size(a.minus(b)))),
@@ -310,22 +312,26 @@ impl Vm<'_> {
 
     pub(crate) fn invalid_operand(&mut self, op: &str, value: Value) -> Result<Failure> {
         let class = self.class_of(value)?;
-        let (name, shown) = (self.class_name(class), self.show_shallow(value)?);
+        let name = self.class_name(class);
+        let shown = self.show_shallow(value)?;
         let message = format!("Operator `{op}` is not defined for operand type `{name}`.\nOperand: {shown}");
         Ok(wrong_operands(message, op, vec![name]))
     }
 
     pub(crate) fn invalid_left_operand(&mut self, op: &str, value: Value) -> Result<Failure> {
         let class = self.class_of(value)?;
-        let (name, shown) = (self.class_name(class), self.show_shallow(value)?);
+        let name = self.class_name(class);
+        let shown = self.show_shallow(value)?;
         let message =
             format!("Operator `{op}` is not defined for left operand type `{name}`.\nLeft operand: {shown}");
         Ok(wrong_operands(message, op, vec![name]))
     }
 
     pub(crate) fn invalid_operands(&mut self, op: &str, left: Value, right: Value) -> Result<Failure> {
-        let (left_name, right_name) = (self.type_name(left)?, self.type_name(right)?);
-        let (left, right) = (self.show_shallow(left)?, self.show_shallow(right)?);
+        let left_name = self.type_name(left)?;
+        let right_name = self.type_name(right)?;
+        let left = self.show_shallow(left)?;
+        let right = self.show_shallow(right)?;
         let message = format!(
             "Operator `{op}` is not defined for operand types `{left_name}` and `{right_name}`.\nLeft operand : {left}\nRight operand: {right}"
         );

@@ -24,7 +24,8 @@ const TYPE: usize = 3;
 
 pub(crate) static METHODS: Table = &[
     ("pkl.ref#Reference", |vm, _, args| {
-        let (path, referent) = (vm.heap.add_list(Vec::new()), vm.bare_referent(args::class(args[1])));
+        let path = vm.heap.add_list(Vec::new());
+        let referent = vm.bare_referent(args::class(args[1]));
         vm.make_reference([args[0], args[2], Value::List(path)], referent)
     }),
     ("pkl.ref#Reference.getDomain", |vm, this, _| vm.part(args::object(this), DOMAIN)),
@@ -160,7 +161,8 @@ impl<'ir> Vm<'ir> {
         frame: &Frame<'ir>,
     ) -> Result<()> {
         let wanted = self.reference_arguments(code, args, frame)?;
-        let (domain, referent) = (self.part(reference, DOMAIN)?, self.referent_of(reference)?);
+        let domain = self.part(reference, DOMAIN)?;
+        let referent = self.referent_of(reference)?;
         let is_of_domain = match self.attempt(|vm| vm.check(domain, code, args[0], frame)) {
             Err(error) if !is_negative(&error) => return Err(error),
             checked => checked.is_ok(),
@@ -200,8 +202,9 @@ impl<'ir> Vm<'ir> {
         reference: ObjectId,
         mut show: impl FnMut(&mut Self, Value) -> Result<String>,
     ) -> Result<String> {
-        let (domain, data, referent) =
-            (self.part(reference, DOMAIN)?, self.part(reference, DATA)?, self.referent_of(reference)?);
+        let domain = self.part(reference, DOMAIN)?;
+        let data = self.part(reference, DATA)?;
+        let referent = self.referent_of(reference)?;
         let referent = self.referent_text(&referent);
         let mut text = format!("Reference({}, {referent}, {})", show(self, domain)?, show(self, data)?);
         let path = args::list(self.part(reference, PATH)?);
@@ -222,7 +225,8 @@ impl<'ir> Vm<'ir> {
         reference: ObjectId,
         format: Option<&str>,
     ) -> Result<Failure> {
-        let (shown, format) = (self.show_shallow(Value::Object(reference))?, format.unwrap_or("this format"));
+        let shown = self.show_shallow(Value::Object(reference))?;
+        let format = format.unwrap_or("this format");
         let message = format!("Cannot render value of type `pkl.ref#Reference` as {format}.\nValue: {shown}");
         Ok(Raised::new(ErrorCode::Render, message)
             .with_hint("Add the converter `[ref.Reference] = (it) -> it.toString()`."))

@@ -126,7 +126,8 @@ impl<'ir> Vm<'ir> {
         args: &[TyIx],
         frame: &Frame<'ir>,
     ) -> Result<Vec<Referent>> {
-        let (mut all, mut constrained) = (Vec::new(), false);
+        let mut all = Vec::new();
+        let mut constrained = false;
         for &ty in args {
             constrained = false;
             all.push(self.referent(code, ty, frame, &mut constrained)?);

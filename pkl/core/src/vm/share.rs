@@ -40,11 +40,13 @@ impl Vm<'_> {
     pub(super) fn share(&mut self, object: ObjectId, index: u32, value: Value) {
         let first = *self.heap.slot(index);
         let record = self.heap.object(object);
-        let (class, position) = (record.class, index - record.slots);
+        let class = record.class;
+        let position = index - record.slots;
         let mut current = Some(object);
         while let Some(id) = current {
             let record = self.heap.object(id);
-            let (slots, parent) = (record.slots, record.parent);
+            let slots = record.slots;
+            let parent = record.parent;
             // Shapes grow at their ends, so that a property that both have is at one position.
             if record.class != class || position as usize >= self.heap.shapes.get(record.shape).len() {
                 return;

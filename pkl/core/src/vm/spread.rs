@@ -89,7 +89,8 @@ impl<'ir> Vm<'ir> {
 
     fn cannot_spread(&mut self, class: ClassId, value: Value, kind: &str) -> Result<Failure> {
         let from = self.class_of(value)?;
-        let (from, into) = (self.class_name(from), self.class_name(class));
+        let from = self.class_name(from);
+        let into = self.class_name(class);
         let detail = Detail::MisplacedSpread { from: Arc::clone(&from), into: Arc::clone(&into) };
         if let Value::Object(_) = value {
             let message = format!("Cannot spread object containing {kind} into object of type `{into}`.");

@@ -123,7 +123,8 @@ fn nth_char(text: &str, index: usize) -> Option<String> {
 /// An index that nothing is at.
 pub(crate) fn out_of_range(what: &str, index: i64, len: usize) -> Failure {
     let last = i64::try_from(len).unwrap_or(i64::MAX) - 1;
-    let (index, last) = (grouped(index), grouped(last));
+    let index = grouped(index);
+    let last = grouped(last);
     let message = format!("{what} index `{index}` is out of range `0`..`{last}`.");
     Raised::new(ErrorCode::OutOfRange, message)
 }

@@ -195,7 +195,8 @@ impl<'ir> Vm<'ir> {
             }
             Ty::Nothing => {
                 let class = self.class_of(value)?;
-                let (name, shown) = (self.class_name(class), self.show_shallow(value)?);
+                let name = self.class_name(class);
+                let shown = self.show_shallow(value)?;
                 let message = format!(
                     "Expected `nothing`, but got type `{name}`.\n\n`nothing` is typically used as the return type of functions that throw errors.\nValue: {shown}"
                 );
@@ -267,7 +268,8 @@ impl<'ir> Vm<'ir> {
             }
             other => {
                 let class = self.class_of(other)?;
-                let (name, shown) = (self.class_name(class), self.show_shallow(other)?);
+                let name = self.class_name(class);
+                let shown = self.show_shallow(other)?;
                 let message = format!(
                     "Expected value of type `Boolean` or `Function`, but got type `{name}`.\nValue: {shown}"
                 );
@@ -306,7 +308,8 @@ impl<'ir> Vm<'ir> {
     ) -> Result<(&'ir Code, Frame<'ir>)> {
         self.check_stack()?;
         let record = self.heap.alias(alias);
-        let (ir, module) = (record.ir, record.module);
+        let ir = record.ir;
+        let module = record.module;
         let target = self.store.alias_type(ir);
         let object = self.module_object(module)?;
         let owner = self.module(module).definer.unwrap_or(object);
@@ -361,7 +364,8 @@ impl<'ir> Vm<'ir> {
                 if admits(self.heap.map_keys(id), args[0]) && admits(self.heap.map_values(id), value_type) {
                     return Ok(value);
                 }
-                let (keys, values) = (self.heap.map_keys(id).to_vec(), self.heap.map_values(id).to_vec());
+                let keys = self.heap.map_keys(id).to_vec();
+                let values = self.heap.map_values(id).to_vec();
                 let checked_keys = self.check_all(&keys, code, args[0], frame, Mode::Eager)?;
                 let checked_values = self.check_all(&values, code, value_type, frame, mode)?;
                 if checked_keys.is_none() && checked_values.is_none() {
@@ -487,7 +491,8 @@ impl<'ir> Vm<'ir> {
     /// A value of a class was expected.
     #[cold]
     pub(crate) fn mismatch(&mut self, expected: ClassId, value: Value) -> Result<Failure> {
-        let (name, actual) = (self.class_name(expected), self.class_of(value)?);
+        let name = self.class_name(expected);
+        let actual = self.class_of(value)?;
         if name != self.class_name(actual) {
             return self.mismatch_text(&name, value);
         }
@@ -496,7 +501,8 @@ impl<'ir> Vm<'ir> {
             let word = if record.kind == ClassKind::Module { "by" } else { "in" };
             format!("`{name}` defined {word} module `{}`", self.module(record.module).ir.uri)
         };
-        let (expected, actual) = (place(expected), place(actual));
+        let expected = place(expected);
+        let actual = place(actual);
         let message =
             format!("Module version conflict: Expected value of type {expected}, but got type {actual}.");
         Ok(Raised::new(ErrorCode::TypeMismatch, message))
@@ -507,7 +513,8 @@ impl<'ir> Vm<'ir> {
             let message = format!("Expected value of type `{expected}`, but got `null`.");
             return Ok(wrong_type(message, expected, "Null".into()));
         }
-        let (name, shown) = (self.type_name(value)?, self.show_shallow(value)?);
+        let name = self.type_name(value)?;
+        let shown = self.show_shallow(value)?;
         let message = format!("Expected value of type `{expected}`, but got type `{name}`.\nValue: {shown}");
         Ok(wrong_type(message, expected, name.into()))
     }

@@ -22,13 +22,15 @@ impl<'ir> Vm<'ir> {
             && matches!(mode, Mode::Lazy { .. })
             && self.is_ambiguous(code, members, &mut Vec::new())?;
         let tried = if decided_by_members { Mode::Eager } else { mode };
-        let (class, mut reasons) = (self.class_of(value)?, Vec::new());
+        let class = self.class_of(value)?;
+        let mut reasons = Vec::new();
         for &member in if mutant!(UnionFirstOnly) { &members[..1] } else { members } {
             // The error that a check would word, with the value in it, is of use to nobody.
             if matches!(code.types[member as usize], Ty::Named { .. }) && self.is_plain(code, member, class) {
                 continue;
             }
-            let (depth, top) = (self.depth, self.stack.len());
+            let depth = self.depth;
+            let top = self.stack.len();
             match self.check_in(value, code, member, frame, tried) {
                 Ok(_) if decided_by_members => return self.check_in(value, code, member, frame, mode),
                 Ok(checked) => return Ok(checked),
@@ -87,7 +89,8 @@ impl<'ir> Vm<'ir> {
         let source = &self.store.module(code.module).source;
         let text = code.type_spans[ty as usize].text(source);
         let class = self.class_of(value)?;
-        let (name, shown) = (self.class_name(class), self.show_shallow(value)?);
+        let name = self.class_name(class);
+        let shown = self.show_shallow(value)?;
         let message =
             format!("Expected value of type `{text}`, but got a different `{name}`.\nValue: {shown}");
         let told: Vec<String> = reasons
@@ -114,7 +117,8 @@ impl<'ir> Vm<'ir> {
         let module = self.store.module(code.module);
         let text = code.type_spans[ty as usize].text(&module.source).to_owned();
         let class = self.class_of(value)?;
-        let (name, shown) = (self.class_name(class), self.show_shallow(value)?);
+        let name = self.class_name(class);
+        let shown = self.show_shallow(value)?;
         let got = match &code.types[ty as usize] {
             Ty::Union { .. } if value.is_null() => "`null`".to_owned(),
             _ => format!("type `{name}`"),

@@ -57,7 +57,8 @@ impl<'ir> Vm<'ir> {
             return Ok(());
         }
         self.check_stack()?;
-        let (ir, module) = (self.heap.alias(alias).ir, self.heap.alias(alias).module);
+        let ir = self.heap.alias(alias).ir;
+        let module = self.heap.alias(alias).module;
         let code = self.store.alias_type(ir);
         let mut pending = Vec::from_iter(code.ty);
         way.push(alias);

@@ -35,7 +35,8 @@ fn an_error_leaves_the_session_usable() {
 #[test]
 fn classes_are_named_with_their_module() {
     let classes = with("class Bird\na = new Bird {}\nb = 1", |session| {
-        let (a, b) = (session.property(session.module(), "a")?, session.property(session.module(), "b")?);
+        let a = session.property(session.module(), "a")?;
+        let b = session.property(session.module(), "b")?;
         Ok((session.class_of(a)?, session.class_of(b)?, session.class_of(session.module())?))
     });
     assert_eq!(classes.0, ClassName::new("birds", "Bird").into());
@@ -47,7 +48,8 @@ fn classes_are_named_with_their_module() {
 fn functions_and_methods_are_called() {
     let value = with("add = (a, b) -> a + b\nfunction twice(x) = x + x", |session| {
         let add = session.property(session.module(), "add")?;
-        let (a, b) = (session.string("a"), session.string("b"));
+        let a = session.string("a");
+        let b = session.string("b");
         let sum = session.call(add, &[a, b])?;
         let twice = session.call_method(session.module(), "twice", &[sum])?;
         session.export(twice)

@@ -32,7 +32,8 @@ fn declarations(inventory: &str) -> String {
 fn diff(expected: &str, ours: &str) -> Vec<String> {
     let (expected, ours): (Vec<&str>, Vec<&str>) = (expected.lines().collect(), ours.lines().collect());
     let mut differing = Vec::new();
-    let (mut left, mut right) = (0, 0);
+    let mut left = 0;
+    let mut right = 0;
     while left < expected.len() || right < ours.len() {
         match (expected.get(left), ours.get(right)) {
             (Some(a), Some(b)) if a == b => {

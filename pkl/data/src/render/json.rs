@@ -253,7 +253,8 @@ fn key_error(walk: &Walk<'_>, owner: &Tree, key: Key<'_>) -> RenderError {
 
 /// The bytes that surely stand for themselves in a string.
 const PLAIN: [bool; 256] = {
-    let (mut plain, mut byte) = ([false; 256], b' ');
+    let mut plain = [false; 256];
+    let mut byte = b' ';
     while byte <= b'~' {
         plain[byte as usize] = byte != b'"' && byte != b'\\';
         byte += 1;

@@ -364,7 +364,8 @@ impl<'a> Writer<'a> {
 
     fn attributes(&mut self, element: Element<'_>) -> Result<(), RenderError> {
         let attributes = element.attributes.map_err(|other| {
-            let (class, shown) = (other.class_name(), excerpt(other));
+            let class = other.class_name();
+            let shown = excerpt(other);
             let message =
                 format!("Expected value of type `Mapping`, but got type `{class}`.\nValue: {shown}");
             self.walk.error(RenderErrorCode::UnsupportedValue, message)

@@ -202,7 +202,8 @@ fn replace_literal(which: Which, text: &str, literal: &str, replacement: &str) -
         Which::All if literal.is_empty() => text.replace(literal, replacement),
         // The standard library studies a pattern first, which takes longer than searching a short text.
         Which::All => {
-            let (mut replaced, mut rest) = (String::with_capacity(text.len()), text);
+            let mut replaced = String::with_capacity(text.len());
+            let mut rest = text;
             while let Some(start) = memchr::memmem::find(rest.as_bytes(), literal.as_bytes()) {
                 replaced.push_str(&rest[..start]);
                 replaced.push_str(replacement);

@@ -170,9 +170,10 @@ fn numbers_that_are_none_compare_as_in_the_oracle() {
     let mut cases: Vec<(String, Ours)> = Vec::new();
     let values = [f64::NAN, 0.0, -0.0, 1.0, f64::NEG_INFINITY, f64::INFINITY];
     for (a, b) in values.into_iter().flat_map(|a| values.map(|b| (a, b))) {
-        let (left, right) =
-            (DataSize::new(a, DataSizeUnit::Megabytes), DataSize::new(b, DataSizeUnit::Kilobytes));
-        let (a, b) = (float_literal(a), float_literal(b));
+        let left = DataSize::new(a, DataSizeUnit::Megabytes);
+        let right = DataSize::new(b, DataSizeUnit::Kilobytes);
+        let a = float_literal(a);
+        let b = float_literal(b);
         let order = left.compare(right);
         for (operator, holds) in [
             ("==", left == right),

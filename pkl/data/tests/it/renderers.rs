@@ -19,7 +19,8 @@ struct Variant {
 
 macro_rules! variant {
     ($module:ident, $source:expr, $options:expr) => {{
-        let (for_value, for_document) = ($options, $options);
+        let for_value = $options;
+        let for_document = $options;
         Variant {
             source: $source.to_string(),
             value: Box::new(move |tree| $module::value(tree, &for_value)),

@@ -170,7 +170,8 @@ impl Builder<'_> {
     /// Whether a line ended between two arguments.
     pub(super) fn are_on_lines(&self, args: &[ExprId]) -> bool {
         args.windows(2).any(|pair| {
-            let (left, right) = (self.ast[pair[0]].span, self.ast[pair[1]].span);
+            let left = self.ast[pair[0]].span;
+            let right = self.ast[pair[1]].span;
             self.newline_between(left.end, right.start)
         })
     }

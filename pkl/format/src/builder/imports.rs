@@ -119,7 +119,8 @@ impl Statement<'_> {
 
 /// Compares texts without regard to case, runs of digits by their value.
 fn natural(left: &str, right: &str) -> Ordering {
-    let (mut left, mut right) = (left, right);
+    let mut left = left;
+    let mut right = right;
     loop {
         let (left_run, left_rest) = run(left);
         let (right_run, right_rest) = run(right);
@@ -131,7 +132,8 @@ fn natural(left: &str, right: &str) -> Ordering {
         if order != Ordering::Equal {
             return order;
         }
-        (left, right) = (left_rest, right_rest);
+        left = left_rest;
+        right = right_rest;
     }
 }
 
@@ -147,7 +149,8 @@ fn is_digits(text: &str) -> bool {
 }
 
 fn by_value(left: &str, right: &str) -> Ordering {
-    let (left, right) = (left.trim_start_matches('0'), right.trim_start_matches('0'));
+    let left = left.trim_start_matches('0');
+    let right = right.trim_start_matches('0');
     left.len().cmp(&right.len()).then_with(|| left.cmp(right))
 }
 

@@ -206,7 +206,8 @@ impl<'s> Builder<'s> {
             self.space_before_comment();
             self.comment(token);
         }
-        (gap.on_new_line, gap.after_blank_line) = (false, false);
+        gap.on_new_line = false;
+        gap.after_blank_line = false;
         gap.after_block_comment = token.kind == TokenKind::BlockComment;
     }
 
@@ -257,7 +258,8 @@ impl<'s> Builder<'s> {
                 TokenKind::LineComment if newlines > 0 => {
                     self.push(if newlines > 1 { Piece::BlankLine } else { Piece::HardLine });
                     self.comment(token);
-                    (self.at, newlines) = (index + 1, 0);
+                    self.at = index + 1;
+                    newlines = 0;
                 }
                 kind if is_comment(kind) => return,
                 _ => {}

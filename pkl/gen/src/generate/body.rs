@@ -33,7 +33,8 @@ impl Generator<'_> {
 
     /// The same, with what is known of the object that is amended, if one is.
     pub(super) fn body_of(&mut self, kind: Kind, amended: Option<Known>, depth: usize) -> String {
-        let (amends, known) = (amended.is_some(), amended.unwrap_or_default());
+        let amends = amended.is_some();
+        let known = amended.unwrap_or_default();
         let mut scope = Scope::new(ScopeKind::Object);
         if let Kind::Instance(class) = kind {
             scope.inherited = self.members_of(class);
@@ -228,7 +229,8 @@ impl Generator<'_> {
             2 => {
                 self.forget_elements();
                 let condition = self.outside(|this| this.nested(Kind::Bool, 1));
-                let (yes, no) = (self.plain_element(kind, depth), self.plain_element(kind, depth));
+                let yes = self.plain_element(kind, depth);
+                let no = self.plain_element(kind, depth);
                 format!("when ({condition}) {{ {yes} }} else {{ {no} }}")
             }
             3 => {

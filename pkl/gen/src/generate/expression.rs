@@ -91,12 +91,14 @@ impl Generator<'_> {
     fn control(&mut self, kind: Kind, depth: usize) -> String {
         match self.choices.below(6) {
             0 => {
-                let (condition, yes) = (self.nested(Kind::Bool, depth), self.nested(kind, depth));
+                let condition = self.nested(Kind::Bool, depth);
+                let yes = self.nested(kind, depth);
                 format!("(if ({condition}) {yes} else {})", self.nested(kind, depth))
             }
             1 => {
                 let of = self.choices.pick(&[Kind::Int, Kind::Text, Kind::Ints]);
-                let (name, value) = (self.variable(), self.nested(of, depth));
+                let name = self.variable();
+                let value = self.nested(of, depth);
                 let annotation =
                     if self.choices.chance(30) { format!(": {}", of.type_name()) } else { String::new() };
                 let inner = self.with_variables(&[(name, of)], |this| this.nested(kind, depth));
@@ -104,7 +106,8 @@ impl Generator<'_> {
             }
             2 if kind != Kind::Function => format!("({} as {})", self.nested(kind, depth), kind.type_name()),
             3 => {
-                let (name, value) = (self.variable(), self.nested(Kind::Int, depth));
+                let name = self.variable();
+                let value = self.nested(Kind::Int, depth);
                 let inner = self.with_variables(&[(name, Kind::Int)], |this| this.nested(kind, depth));
                 format!("({value} |> (({name}) -> {inner}))")
             }
@@ -147,7 +150,8 @@ impl Generator<'_> {
                 format!("{}.length", self.nested(of, depth))
             }
             5 => {
-                let (list, start) = (self.nested(Kind::Ints, depth), self.nested(Kind::Int, depth));
+                let list = self.nested(Kind::Ints, depth);
+                let start = self.nested(Kind::Int, depth);
                 let inner = self.with_variables(&[("acc", Kind::Int), ("x", Kind::Int)], |this| {
                     this.nested(Kind::Int, depth)
                 });
@@ -160,7 +164,8 @@ impl Generator<'_> {
                 self.nested(Kind::Int, depth)
             ),
             7 => {
-                let (mapping, key) = (self.nested(Kind::IntMapping, depth), self.key());
+                let mapping = self.nested(Kind::IntMapping, depth);
+                let key = self.key();
                 if self.may_fail() {
                     format!("{mapping}[{key}]")
                 } else {

@@ -23,7 +23,8 @@ impl Checker<'_> {
     /// Imports, classes, type aliases and properties share their names; methods have theirs.
     pub(super) fn module_names(&mut self, module: &Module) {
         let ast = self.ast;
-        let (mut values, mut methods) = (FxHashSet::default(), FxHashSet::default());
+        let mut values = FxHashSet::default();
+        let mut methods = FxHashSet::default();
         for import in &ast[module.imports] {
             let Some((symbol, span)) = self.imported_name(import) else { continue };
             self.define(&mut values, symbol, span);
@@ -48,7 +49,8 @@ impl Checker<'_> {
 
     pub(super) fn class_names(&mut self, members: List<ClassMember>) {
         let ast = self.ast;
-        let (mut properties, mut methods) = (FxHashSet::default(), FxHashSet::default());
+        let mut properties = FxHashSet::default();
+        let mut methods = FxHashSet::default();
         for member in &ast[members] {
             match *member {
                 ClassMember::Property(property) => self.define_name(&mut properties, ast[property].name),
@@ -61,8 +63,10 @@ impl Checker<'_> {
     /// generator, and keys beside one or beside keys that aren't constant, are looked at when the object is made.
     pub(super) fn object_names(&mut self, body: &Body) {
         let ast = self.ast;
-        let (mut properties, mut locals) = (FxHashSet::default(), FxHashSet::default());
-        let (mut methods, mut keys) = (FxHashSet::default(), FxHashSet::default());
+        let mut properties = FxHashSet::default();
+        let mut locals = FxHashSet::default();
+        let mut methods = FxHashSet::default();
+        let mut keys = FxHashSet::default();
         let keys_are_known = ast[body.members].iter().all(|member| match member.kind {
             ObjectMemberKind::Entry { key, .. } => constant_key(ast, key).is_some(),
             ObjectMemberKind::Predicate { .. } => false,

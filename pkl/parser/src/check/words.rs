@@ -73,7 +73,8 @@ impl Checker<'_> {
     }
 
     fn of_module(&self, inside_out: impl Iterator<Item = Region>) -> Option<String> {
-        let (mut member, mut constant) = (None, None);
+        let mut member = None;
+        let mut constant = None;
         for region in inside_out {
             match region {
                 Region::Class => return Some("Cannot reference `module` within a class body.".to_owned()),

@@ -182,7 +182,8 @@ impl Parser<'_> {
     /// `name`, `name: T` or `_`
     pub(super) fn parameter(&mut self) -> Parameter {
         let start = self.start();
-        let (mut name, mut ty) = (None, None);
+        let mut name = None;
+        let mut ty = None;
         if !self.eat(TokenKind::Underscore) {
             name = self.name();
             if self.eat(TokenKind::Colon) {

@@ -134,7 +134,8 @@ fn check(source: &str) {
     let parsed = parse_module(source, &interner);
     check_module(source, &parsed, &interner, Origin::User);
     for diagnostic in &parsed.diagnostics {
-        let (start, end) = (diagnostic.span.start as usize, diagnostic.span.end as usize);
+        let start = diagnostic.span.start as usize;
+        let end = diagnostic.span.end as usize;
         assert!(start <= end && source.get(start..end).is_some(), "{diagnostic:?}");
     }
     parse_expression(source, &interner);

@@ -23,7 +23,8 @@ thread_local! {
 impl Parser<'_> {
     /// What `read` makes of the class or escape that comes next, which does not depend on what follows it.
     pub(super) fn remembered(&mut self, read: impl FnOnce(&mut Self) -> Result<Node>) -> Result<Node> {
-        let (start, flags) = (self.at, self.flags);
+        let start = self.at;
+        let flags = self.flags;
         let spelling = |token: &Token| (token.character, token.is_quoted);
         let is_next = |recent: &&Recent| {
             let next = self.tokens[start..].iter().take(recent.written.len());

@@ -122,7 +122,8 @@ fn reports_and_files_are_those_of_the_official_command() {
     let Some(binary) = named_oracle() else { return };
     let mut wrong = Vec::new();
     for Scenario { name, states } in SCENARIOS {
-        let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let one = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
         for (step, state) in states.iter().enumerate() {
             let [first, second] = [&one, &other].map(|directory| {
                 let module = directory.path().join(format!("{name}.pkl"));

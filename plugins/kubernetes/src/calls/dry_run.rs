@@ -57,7 +57,8 @@ pub(crate) async fn dry_run(
             update(session, &identity, request.prior_properties.as_ref(), declared, &mut opinion).await
         }
     };
-    let (of, sent) = (declared.identity.of, request.properties.expose());
+    let of = declared.identity.of;
+    let sent = request.properties.expose();
     match tried {
         Ok(None) => {}
         Ok(Some(Answer { body, warnings })) => {

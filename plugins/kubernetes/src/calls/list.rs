@@ -45,7 +45,8 @@ pub(crate) async fn list(session: &Session, of: Type, request: &ListRequest) -> 
         token => Some(format!("{namespace}/{token}")),
     };
 
-    let (mut result, mut bytes) = (ListResult::page(Vec::new(), next), 0);
+    let mut result = ListResult::page(Vec::new(), next);
+    let mut bytes = 0;
     for live in page["items"].as_array_mut().into_iter().flatten().filter(|it| it.is_object()) {
         let id = complete(kind, live);
         if !wanted.as_ref().map_or_else(|| !is_system(live), |ids| ids.contains(id.as_str())) {

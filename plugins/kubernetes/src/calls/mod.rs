@@ -85,7 +85,8 @@ async fn resolve(session: &Session, identity: &Identity) -> Result<Route, Failur
     let mut resources = items(&document["resources"]).iter();
     let found = resources.find(|it| it["kind"] == **kind && !text(&it["name"]).contains('/'));
     let found = found.ok_or_else(|| no_kind(session, identity))?;
-    let (plural, namespaced) = (text(&found["name"]).to_owned(), found["namespaced"] == true);
+    let plural = text(&found["name"]).to_owned();
+    let namespaced = found["namespaced"] == true;
     let api = Route { api_version: api_version.clone(), plural, namespaced };
     session.apis().insert(key, api.clone());
     Ok(api)
@@ -144,7 +145,8 @@ async fn find_in_version(session: &Session, identity: &Identity) -> Result<Optio
 
 /// The metadata of all objects of an API in one namespace, or in all if that is empty.
 async fn list_all(session: &Session, api: &Route, namespace: &str) -> Result<Vec<Json>, Failure> {
-    let (mut all, mut parameters) = (Vec::new(), ListParams::default().limit(PAGE));
+    let mut all = Vec::new();
+    let mut parameters = ListParams::default().limit(PAGE);
     loop {
         let mut page = session.send(collection(api, namespace).list_metadata(&parameters)).await?.body;
         if let Some(Json::Array(items)) = page.get_mut("items") {

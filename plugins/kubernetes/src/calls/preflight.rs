@@ -40,7 +40,8 @@ pub(crate) async fn preflight(
     of: Type,
     properties: &Json,
 ) -> Result<Option<String>, Failure> {
-    let (declared, need) = (schema::any_minor(text(&config["ApiVersion"])), newest_use(of, properties));
+    let declared = schema::any_minor(text(&config["ApiVersion"]));
+    let need = newest_use(of, properties);
     let Some(highest) = declared.max(need.as_ref().map(|need| need.minor)) else { return Ok(None) };
     // The cluster may have been upgraded since it was asked.
     let known = *session.known_minor();

@@ -37,8 +37,8 @@ struct Wait {
 
 impl Wait {
     fn new(operation: Operation, id: NativeId, live: &Json) -> Self {
-        let (api_version, uid) =
-            (text(&live["apiVersion"]).to_owned(), text(&live["metadata"]["uid"]).to_owned());
+        let api_version = text(&live["apiVersion"]).to_owned();
+        let uid = text(&live["metadata"]["uid"]).to_owned();
         Self { since: now(), operation, id, api_version, uid }
     }
 

@@ -119,7 +119,8 @@ pub(crate) async fn update(
     prior: &Json,
     declared: &mut Declared,
 ) -> Result<Json, Failure> {
-    let (started, mut conflicts) = (Instant::now(), 0);
+    let started = Instant::now();
+    let mut conflicts = 0;
     loop {
         let outcome = async {
             let mut found = updatable(session, identity, declared).await?;

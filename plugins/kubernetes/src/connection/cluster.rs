@@ -71,19 +71,22 @@ impl Cluster {
         let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
         let host = format!("{}{port}", url.host().unwrap_or_default());
         let user = &mut config.auth_info;
-        let (mut identity, mut renew_at) = (tls::identity_of(user)?, oidc::renew_at(user));
+        let mut identity = tls::identity_of(user)?;
+        let mut renew_at = oidc::renew_at(user);
         // As for kubectl, credentials in the kubeconfig itself come first.
         let has_own = identity.is_some() || user.token.is_some() || user.username.is_some();
         if let Some(exec) = user.exec.take().filter(|_| !has_own) {
             let credentials = program::run(&exec).await?;
             user.token = credentials.token.map(|token| token.expose().as_str().into());
-            (identity, renew_at) = (credentials.identity, credentials.renew_at);
+            identity = credentials.identity;
+            renew_at = credentials.renew_at;
         }
         // This reads files, and the `gcp` provider runs a program.
         let client = tokio::task::spawn_blocking(move || client(&config, identity.as_ref())).await;
         let client =
             client.map_err(|_| Failure::new(Cause::Credentials, "the credentials are malformed"))??;
-        let (permits, is_rejected) = (Semaphore::new(PARALLEL), AtomicBool::new(false));
+        let permits = Semaphore::new(PARALLEL);
+        let is_rejected = AtomicBool::new(false);
         Ok(Self {
             client,
             host,

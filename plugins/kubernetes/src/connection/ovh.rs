@@ -61,7 +61,8 @@ type Headers = Vec<(&'static str, String)>;
 impl Account {
     /// The variable `OVH_KEY`, or else the key in a section of the files.
     fn setting(&self, section: &str, key: &str) -> Option<String> {
-        let (mut current, mut found) = ("", None);
+        let mut current = "";
+        let mut found = None;
         for line in self.files.expose().lines().map(str::trim) {
             if let Some(name) = line.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
                 current = name;
@@ -154,8 +155,8 @@ impl Account {
         let unavailable = |reason: &str| Failure { cause: Cause::Unavailable, ..failed(reason) };
         let response =
             self.client.exchange(request, limits).await.map_err(|it| unavailable(&with_causes(&it)))?;
-        let (status, answer) =
-            (response.status(), serde_json::from_slice::<Json>(response.body()).unwrap_or_default());
+        let status = response.status();
+        let answer = serde_json::from_slice::<Json>(response.body()).unwrap_or_default();
         if status.is_success() {
             return Ok(Secret::new(answer));
         }

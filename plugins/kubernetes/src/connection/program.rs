@@ -93,7 +93,8 @@ pub(super) async fn finish(
 
 /// Reads a program's messages. Those of a slow program are also logged: one may be the code of a device login.
 async fn relay(name: &str, mut stderr: impl AsyncRead + Unpin) -> io::Result<Vec<u8>> {
-    let (mut messages, mut shown) = (Vec::new(), 0);
+    let mut messages = Vec::new();
+    let mut shown = 0;
     let mut next = Instant::now() + QUIET;
     loop {
         if let Ok(read) = timeout_at(next, stderr.read_buf(&mut messages)).await {
@@ -105,7 +106,8 @@ async fn relay(name: &str, mut stderr: impl AsyncRead + Unpin) -> io::Result<Vec
             {
                 eprintln!("{name}: {line}");
             }
-            (shown, next) = (messages.len(), Instant::now() + QUIET / 4);
+            shown = messages.len();
+            next = Instant::now() + QUIET / 4;
         }
     }
 }

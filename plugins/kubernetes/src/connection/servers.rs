@@ -43,7 +43,8 @@ mod tests {
 
     #[test]
     fn only_another_operation_may_reach_another_server() {
-        let (servers, config) = (Servers::default(), Secret::new(Json::Null));
+        let servers = Servers::default();
+        let config = Secret::new(Json::Null);
         let reaches = |operation: &str, host: &str| {
             servers.demand_same(Some(&OperationId::from(operation)), &config, host).is_ok()
         };

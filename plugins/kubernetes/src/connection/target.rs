@@ -87,7 +87,8 @@ impl Target {
 
     fn endpoint(auth: &Json) -> Result<Self, Failure> {
         let server = server(auth)?;
-        let (certificate, key) = (pem(auth, "ClientCertificate")?, pem(auth, "ClientKey")?);
+        let certificate = pem(auth, "ClientCertificate")?;
+        let key = pem(auth, "ClientKey")?;
         if certificate.is_some() != key.is_some() {
             return Err(unusable("the target needs both `clientCertificate` and `clientKey`, or neither"));
         }

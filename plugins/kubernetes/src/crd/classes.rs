@@ -32,7 +32,8 @@ impl Classes {
             .any(|flag| schema[flag] == true);
         let fields = schema["properties"].as_object().filter(|fields| !fields.is_empty() && !is_open)?;
         let wanted = class_name(word);
-        let (mut body, mut bare) = (String::new(), String::new());
+        let mut body = String::new();
+        let mut bare = String::new();
         for (index, (name, field)) in fields.iter().enumerate() {
             let is_required =
                 schema["required"].as_array().is_some_and(|all| all.iter().any(|it| it == name));

@@ -47,8 +47,8 @@ pub fn modules(crd: &Manifest, minor: u32) -> Result<Vec<Module>, Problem> {
         found.ok_or_else(|| problem(&format!("`{path}` is missing or is not a valid name")))
     };
     let spec = &crd.object["spec"];
-    let (group, kind) =
-        (word(&spec["group"], "spec.group")?, word(&spec["names"]["kind"], "spec.names.kind")?);
+    let group = word(&spec["group"], "spec.group")?;
+    let kind = word(&spec["names"]["kind"], "spec.names.kind")?;
     let mut modules = Vec::new();
     for served in spec["versions"].as_array().into_iter().flatten().filter(|it| it["served"] != false) {
         let version = word(&served["name"], "spec.versions.name")?;
@@ -71,7 +71,8 @@ pub fn modules(crd: &Manifest, minor: u32) -> Result<Vec<Module>, Problem> {
 pub fn served(api: &OpenApi, minor: u32, is_wanted: &dyn Fn(&str) -> bool) -> Vec<Module> {
     let mut modules = Vec::new();
     for served in api.kinds().filter(|it| kinds::by_manifest(&it.api_version, &it.kind).is_none()) {
-        let (api_version, kind) = (served.api_version.clone(), served.kind.as_str());
+        let api_version = served.api_version.clone();
+        let kind = served.kind.as_str();
         if is_wanted(group_of(&api_version)) && api_version.split('/').chain([kind]).all(kinds::is_word) {
             let path = format!("{api_version}/{kind}.pkl");
             let schema = &api.inlined(served);

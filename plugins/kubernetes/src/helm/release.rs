@@ -113,7 +113,8 @@ pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<
 /// An object that outlives its release is adopted if it exists, as after an earlier installation.
 fn staying(manifest: &Manifest, stays: bool) -> Document {
     let mut document = Document::rendered(manifest.clone());
-    (document.options.retain, document.options.adopt) = (stays.then_some(true), stays.then_some(true));
+    document.options.retain = stays.then_some(true);
+    document.options.adopt = stays.then_some(true);
     document
 }
 
@@ -136,7 +137,9 @@ pub(super) fn gather_hooks(documents: Vec<Document>) -> Vec<Document> {
     let position = |stage: Stage| {
         rest.iter().position(|(it, _)| phase::is_declared(it) && it["spec"]["stage"] == json!(stage))
     };
-    let (before, after, count) = (position(Stage::Before), position(Stage::After), rest.len());
+    let before = position(Stage::Before);
+    let after = position(Stage::After);
+    let count = rest.len();
     let first = before.filter(|_| hooks.iter().any(|(hook, _)| Stage::Before.holds(hook)));
     for (at, (object, document)) in rest.iter_mut().enumerate() {
         let stage = [(before, Stage::Before), (after, Stage::After)].into_iter().find(|it| it.0 == Some(at));

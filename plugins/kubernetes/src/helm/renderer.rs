@@ -86,7 +86,8 @@ impl Charts {
         request: &Request<'_>,
         capabilities: &Capabilities,
     ) -> Result<Rendered, Box<Diagnostic>> {
-        let (settings, label) = (Settings::of(request)?, request.label);
+        let settings = Settings::of(request)?;
+        let label = request.label;
         let values = request
             .settings
             .at(&Path::of(["values"]))

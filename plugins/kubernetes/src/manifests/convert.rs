@@ -52,11 +52,13 @@ pub struct Converted {
 pub fn convert(manifests: Vec<Manifest>, options: &Options) -> Result<Converted, Vec<Problem>> {
     let scopes: HashMap<(String, String), bool> =
         manifests.iter().filter_map(|it| defined_scope(&it.object)).collect();
-    let (mut converted, mut mistakes) = (Converted::default(), Vec::new());
+    let mut converted = Converted::default();
+    let mut mistakes = Vec::new();
     let mut places: HashMap<(String, String), Place> = HashMap::new();
     let mut unfollowed = Unfollowed::new();
     for manifest in manifests {
-        let (place, metadata) = (manifest.place.clone(), &manifest.object["metadata"]);
+        let place = manifest.place.clone();
+        let metadata = &manifest.object["metadata"];
         let Some(name) = metadata["name"].as_str().filter(|name| !name.is_empty()) else {
             mistakes.push(place.problem(format!("the {} has no `metadata.name`", manifest.kind)));
             continue;
@@ -96,7 +98,8 @@ pub fn convert(manifests: Vec<Manifest>, options: &Options) -> Result<Converted,
         if let Some(meant) = meant {
             converted.warnings.push(problem(&format!("its kind has no class: did you mean `{meant}`?")));
         } else if let (None, Some(known)) = (kind, other_version()) {
-            let (used, newer) = (&manifest.api_version, known.api_version);
+            let used = &manifest.api_version;
+            let newer = known.api_version;
             converted.warnings.push(problem(&format!(
                 "it is untyped, and the cluster may not serve `{used}`: convert it to `{newer}`"
             )));

@@ -99,7 +99,11 @@ fn not_an_object(place: &Place, reason: &str) -> Problem {
 
 /// Splits a text before each `---`, and returns each part with the number of lines before it.
 pub(super) fn documents(text: &str) -> Vec<(usize, &str)> {
-    let (mut parts, mut first_line, mut start, mut end, mut has_directive) = (Vec::new(), 0, 0, 0, false);
+    let mut parts = Vec::new();
+    let mut first_line = 0;
+    let mut start = 0;
+    let mut end = 0;
+    let mut has_directive = false;
     for (number, line) in text.split_inclusive('\n').enumerate() {
         let is_marker = line
             .strip_prefix("---")
@@ -107,7 +111,8 @@ pub(super) fn documents(text: &str) -> Vec<(usize, &str)> {
         has_directive |= line.starts_with("%YAML");
         if is_marker && !std::mem::take(&mut has_directive) {
             parts.push((first_line, &text[start..end]));
-            (first_line, start) = (number, end);
+            first_line = number;
+            start = end;
         }
         end += line.len();
     }

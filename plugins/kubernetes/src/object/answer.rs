@@ -155,7 +155,8 @@ fn project(live: &Json, prior: Option<Json>, is_adoption: bool, extra: &Extra) -
         only_known: is_foreign,
     };
     let prior = if is_foreign { last_applied(live) } else { prior };
-    let (mut owned, all) = (union(owners), union(entries));
+    let mut owned = union(owners);
+    let all = union(entries);
     // A client-side apply also owns the defaults that the server added to its manifest.
     if is_adoption && projection.owns_defaults {
         owned = within(&owned, &last_applied(live).unwrap_or_default());

@@ -6,7 +6,9 @@ use formwork_core_model::{Json, Path, as_text};
 
 /// The longest start of a field's path that a manifest has.
 pub(super) fn find(field: &str, manifest: &Json) -> Path {
-    let (mut path, mut value, mut rest) = (Path::root(), manifest, field);
+    let mut path = Path::root();
+    let mut value = manifest;
+    let mut rest = field;
     loop {
         rest = rest.strip_prefix('.').unwrap_or(rest);
         let (step, after) = match rest.strip_prefix('[').and_then(|inner| inner.split_once(']')) {
@@ -17,7 +19,8 @@ pub(super) fn find(field: &str, manifest: &Json) -> Path {
             return path;
         }
         if let Some(member) = value.get(step) {
-            (path, value) = (path.key(step), member);
+            path = path.key(step);
+            value = member;
         } else if let Some(index) = position(step, items(value)) {
             (path, value) = (path.index(index), &value[index]);
         } else {

@@ -49,7 +49,8 @@ fn copy(segments: &[Segment], live: &Json, manifest: &mut Json, conceal: &mut dy
             members.shift_remove(&**name);
         }
         ([Segment::Key(name), rest @ ..], Json::Object(members)) => {
-            let (live, is_new) = (&live[&**name], !members.contains_key(&**name));
+            let live = &live[&**name];
+            let is_new = !members.contains_key(&**name);
             if !(is_new && live.is_null()) {
                 let member = members.entry(&**name).or_insert_with(|| Json::Object(serde_json::Map::new()));
                 copy(rest, live, member, conceal);

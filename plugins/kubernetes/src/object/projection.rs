@@ -38,7 +38,8 @@ pub(super) struct Guide<'a> {
 
 impl<'a> Guide<'a> {
     fn child(self, key: &str, prior: Option<&'a Json>) -> Self {
-        let (owned, all) = (self.owned.and_then(|it| it.get(key)), self.all.and_then(|it| it.get(key)));
+        let owned = self.owned.and_then(|it| it.get(key));
+        let all = self.all.and_then(|it| it.get(key));
         Self { owned, all, prior: prior.filter(|it| !it.is_null()), is_atomic: self.is_atomic }
     }
 

@@ -22,7 +22,8 @@ fn nanos(text: &str) -> Option<i128> {
         (0, suffix.strip_prefix(['e', 'E'])?.parse::<i32>().ok()?.checked_add(9)?)
     };
     let tens = tens.checked_sub(i32::try_from(fraction.len()).ok()?)?;
-    let (value, scale) = (digits.checked_mul(1 << twos)?, 10_i128.checked_pow(tens.unsigned_abs())?);
+    let value = digits.checked_mul(1 << twos)?;
+    let scale = 10_i128.checked_pow(tens.unsigned_abs())?;
     if tens >= 0 { value.checked_mul(scale) } else { (value % scale == 0).then_some(value / scale) }
 }
 

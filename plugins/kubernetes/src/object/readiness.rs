@@ -25,7 +25,8 @@ pub(crate) fn readiness(live: &Json) -> Readiness {
 }
 
 fn of_kind(live: &Json) -> Readiness {
-    let (spec, status) = (&live["spec"], &live["status"]);
+    let spec = &live["spec"];
+    let status = &live["status"];
     let is_observed = count(&status["observedGeneration"]) >= count(&live["metadata"]["generation"]);
     match (group_of(text(&live["apiVersion"])), text(&live["kind"])) {
         ("apps", "Deployment") if spec["paused"] == true => Ready,
@@ -68,7 +69,8 @@ fn of_kind(live: &Json) -> Readiness {
 }
 
 fn deployment(live: &Json) -> Readiness {
-    let (spec, status) = (&live["spec"], &live["status"]);
+    let spec = &live["spec"];
+    let status = &live["status"];
     let wanted = count(&spec["replicas"]);
     let cannot_create = reason(status, "ReplicaFailure", "True");
     if let Some(late) = reason(status, "Progressing", "False") {
@@ -141,7 +143,8 @@ pub(crate) fn pod_trouble(pod: &Json) -> Option<String> {
     let containers =
         items(&status["initContainerStatuses"]).iter().chain(items(&status["containerStatuses"]));
     let mut troubles = containers.filter_map(|container| {
-        let (name, state) = (text(&container["name"]), &container["state"]);
+        let name = text(&container["name"]);
+        let state = &container["state"];
         if let Some(code) = state["terminated"]["exitCode"].as_i64().filter(|code| *code != 0) {
             return Some(format!(
                 "container `{name}` exited with {code}: {}",

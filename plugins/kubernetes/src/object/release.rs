@@ -36,7 +36,8 @@ pub(crate) fn released(live: &Json, prior: &Json, desired: &Json) -> Option<Vec<
     }
     // The server rejects another strategy while the default one's parameters are there, and nobody owns those.
     for field in ["strategy", "updateStrategy"] {
-        let (wanted, parameters) = (&desired["spec"][field], &live["spec"][field]["rollingUpdate"]);
+        let wanted = &desired["spec"][field];
+        let parameters = &live["spec"][field]["rollingUpdate"];
         let is_other = wanted["type"] == "Recreate" || wanted["type"] == "OnDelete";
         if live["apiVersion"] == "apps/v1"
             && is_other

@@ -55,7 +55,8 @@ pub fn fetch<'a>(
 }
 
 async fn read(session: &Session, is_wanted: &(dyn Fn(&str) -> bool + Sync)) -> Result<Fetched, Failure> {
-    let (host, minor) = (session.host().to_owned(), live_minor(session).await?);
+    let host = session.host().to_owned();
+    let minor = live_minor(session).await?;
     let mut fetched = Fetched { host, minor, api: OpenApi::default(), unread: Vec::new() };
     let index = match session.get("/openapi/v3").await {
         // Servers before 1.24 have only version 2, and may deny a path that they do not know.

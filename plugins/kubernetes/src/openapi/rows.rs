@@ -61,7 +61,8 @@ impl Rows {
                 let Some(minors) = earlier(&field.minors) else { continue };
                 let kept = rows.classes.entry((*name).to_owned()).or_default();
                 class.description.clone_into(&mut kept.description);
-                let (shape, description) = (field.shape.to_string(), field.description.to_owned());
+                let shape = field.shape.to_string();
+                let description = field.description.to_owned();
                 let row = Field { minors, shape, required: field.required, description };
                 kept.fields.entry(field.name.to_owned()).or_default().push(row);
             }
@@ -80,7 +81,8 @@ impl Rows {
         api: &'a OpenApi,
         kinds: impl Iterator<Item = &'a Served>,
     ) {
-        let (mut seen, mut waiting) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut waiting = Vec::new();
         for Served { api_version, kind, plural, namespaced, schema } in kinds {
             let row = self.kinds.entry(columns(api_version, kind, plural, *namespaced));
             let (minors, _) = row.or_insert_with(|| (minor..=minor, class_name(schema)));
@@ -96,7 +98,8 @@ impl Rows {
 
     /// Adds a class, and puts the classes of its fields into `waiting`.
     fn add_class<'a>(&mut self, minor: u32, id: &str, api: &'a OpenApi, waiting: &mut Vec<&'a str>) {
-        let (schema, name) = (api.schema(id), class_name(id));
+        let schema = api.schema(id);
+        let name = class_name(id);
         let is_kind = !schema[KIND_KEY].is_null();
         let is_metadata = name == "meta.ObjectMeta";
         let class = self.classes.entry(name).or_default();

@@ -39,7 +39,8 @@ pub fn describe(type_name: &str, version: &str) -> Option<ResourceDescriptor> {
     };
     if resource.has_parent() {
         PARENT.clone_into(&mut descriptor.schema.parent);
-        let (parent_property, child_property) = ("metadata.name".to_owned(), "metadata.namespace".to_owned());
+        let parent_property = "metadata.name".to_owned();
+        let child_property = "metadata.namespace".to_owned();
         descriptor.schema.parent_mappings.push(ParentMapping { parent_property, child_property });
     }
     let properties = resource.properties(api);

@@ -44,7 +44,8 @@ static BUILT_IN: LazyLock<Users> = LazyLock::new(|| {
 fn add_users(users: &mut Users, table: &'static Table, up_to: u32, since: u32) {
     for kind in kinds::all() {
         let Some(row) = table.row(kind).filter(|row| *row.minors.start() <= up_to) else { continue };
-        let (mut reached, mut waiting) = (HashSet::new(), vec![row.class]);
+        let mut reached = HashSet::new();
+        let mut waiting = vec![row.class];
         while let Some(class) = waiting.pop() {
             let fields = table.classes[class].fields.iter().filter(|field| *field.minors.start() <= up_to);
             waiting.extend(fields.filter_map(|field| match field.shape.innermost() {
@@ -78,7 +79,8 @@ impl Layout {
         }
         let mut classes: Vec<_> = users.iter().collect();
         classes.sort_by_key(|(_, kinds)| kinds.values().min().copied());
-        let (mut taken, mut renamed) = (HashSet::new(), HashMap::new());
+        let mut taken = HashSet::new();
+        let mut renamed = HashMap::new();
         for (class, kinds) in classes {
             let home = kinds.keys().next().copied().filter(|_| kinds.len() == 1);
             let (group, _) = class.split_once('.').unwrap_or_default();

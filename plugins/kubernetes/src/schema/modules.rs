@@ -39,8 +39,10 @@ const ALSO_MAPPINGS: [&str; 2] = ["core.Lifecycle", "core.PersistentVolumeSpec"]
 
 /// The modules of a version: each one's path in the package, and its text.
 pub(super) fn tree(api: Api) -> Vec<(String, String)> {
-    let (layout, minor) = (&Layout::of(api), api.minor);
-    let (mut shared, mut files) = (BTreeSet::new(), Vec::new());
+    let layout = &Layout::of(api);
+    let minor = api.minor;
+    let mut shared = BTreeSet::new();
+    let mut files = Vec::new();
     for resource in Resource::all().filter(|it| it.is_in(api)) {
         let (others, own): (Vec<_>, Vec<_>) =
             layout::classes_of(resource, api).into_iter().partition(|class| layout.is_shared(class));
@@ -58,7 +60,8 @@ pub(super) fn tree(api: Api) -> Vec<(String, String)> {
 /// A doc comment of one paragraph, wrapped; nothing for an empty description.
 pub(crate) fn doc_comment(description: &str, indent: &str) -> String {
     const WIDTH: usize = 120;
-    let (mut text, mut column) = (String::new(), WIDTH);
+    let mut text = String::new();
+    let mut column = WIDTH;
     for word in
         description.split(|it: char| it.is_whitespace() || is_invisible(it)).filter(|it| !it.is_empty())
     {
@@ -99,8 +102,11 @@ impl Module<'_> {
     }
 
     fn resource_module(&mut self, resource: Resource, own: &[&'static str], shared: &[&'static str]) {
-        let (name, type_name, minor) = (resource.class(), resource.type_name(), self.api.minor);
-        let (identifier, discoverable) = (descriptor::IDENTIFIER, descriptor::is_discoverable(resource));
+        let name = resource.class();
+        let type_name = resource.type_name();
+        let minor = self.api.minor;
+        let identifier = descriptor::IDENTIFIER;
+        let discoverable = descriptor::is_discoverable(resource);
         let parent = resource.has_parent().then(|| {
             format!(
                 "  parent = \"{}\"\n  parentRefs = new formae.ParentRef {{ \
@@ -149,7 +155,8 @@ impl Module<'_> {
     }
 
     fn resolvable(&mut self, resource: Resource) {
-        let (name, type_name) = (resource.class(), resource.type_name());
+        let name = resource.class();
+        let type_name = resource.type_name();
         let base = if resource.is_secret() { "MapSecretResolvable" } else { "Resolvable" };
         _ = write!(
             self.text,
@@ -176,7 +183,8 @@ impl Module<'_> {
 
     fn nested_class(&mut self, class: &'static str) {
         let modifier = if [METADATA, CLAIM_RESOURCES].contains(&class) { "open " } else { "" };
-        let (layout, classes) = (self.layout, &self.api.table.classes);
+        let layout = self.layout;
+        let classes = &self.api.table.classes;
         // Before 1.29, claims have the container's class itself.
         let extends_claim = class == CONTAINER_RESOURCES && classes.contains_key(CLAIM_RESOURCES);
         let base = if extends_claim { layout.name(CLAIM_RESOURCES) } else { "formae.SubResource" };

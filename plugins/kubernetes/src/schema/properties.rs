@@ -127,7 +127,8 @@ impl Resource {
                 "metadata" => "The object's name, namespace, labels and annotations.",
                 _ => continue,
             };
-            (property.description, property.required) = (description, true);
+            property.description = description;
+            property.required = true;
         }
         let description =
             "Set this to `false` to go on without waiting for the object to become ready or to be deleted.";

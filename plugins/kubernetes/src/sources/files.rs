@@ -59,11 +59,13 @@ pub(super) struct Files;
 
 impl Renderer for Files {
     fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>> {
-        let (roots, excluded) = (texts(request, "path"), texts(request, "exclude"));
+        let roots = texts(request, "path");
+        let excluded = texts(request, "exclude");
         if roots.is_empty() {
             return Err(vec![error("", format!("The source `{}` has no `path`", request.label))]);
         }
-        let (mut rendered, mut mistakes) = (Rendered::default(), Vec::new());
+        let mut rendered = Rendered::default();
+        let mut mistakes = Vec::new();
         let (mut unused, mut seen): (Vec<&String>, _) = (excluded.iter().collect(), HashSet::new());
         for root in roots.iter().map(|it| request.directory.join(it)) {
             let listed =
@@ -112,7 +114,8 @@ fn read(path: &Path, into: &mut Rendered) -> Result<(), Diagnostic> {
     if !path.metadata().map_err(|cause| unreadable(path, &cause))?.is_file() {
         return Err(unreadable(path, &io::Error::other("it is not a regular file")));
     }
-    let (name, text) = (shown(path), text::read(path).map_err(|cause| unreadable(path, &cause))?);
+    let name = shown(path);
+    let text = text::read(path).map_err(|cause| unreadable(path, &cause))?;
     if text.trim().is_empty() {
         let empty = warning("", "This file is empty").hint("restore it, delete it or add it to `exclude`");
         into.warnings.push(located(empty, &Place { file: name.clone(), line: 1 }, true));

@@ -197,7 +197,8 @@ fn located(diagnostic: Diagnostic, place: &Place, is_file: bool) -> Diagnostic {
     if !is_file {
         return diagnostic.note(format!("in: {place}"));
     }
-    let (file, line) = (place.file.as_str().into(), u32::try_from(place.line).unwrap_or(u32::MAX));
+    let file = place.file.as_str().into();
+    let line = u32::try_from(place.line).unwrap_or(u32::MAX);
     diagnostic.at(Some(formwork_core_model::Place { file, line, column: 1, end_line: line, end_column: 2 }))
 }
 

@@ -286,7 +286,8 @@ pub(super) fn with_helms_annotations(mut documents: Vec<Document>) -> Result<Vec
         if let Some(events) = annotations::events(&object)
             && !annotations::runs_at(&object, &["-install", "-upgrade"])
         {
-            let (name, events) = (text(&object["metadata"]["name"]), events.join(", "));
+            let name = text(&object["metadata"]["name"]);
+            let events = events.join(", ");
             let mistake = error("", format!("`{name}` is a Helm hook ({events}), and would run at once"))
                 .hint("leave it out with a rule that has `omit = true`, or include the chart with `@k8s/helm.pkl`");
             mistakes.push(located(mistake, &document.place, document.is_file));
@@ -305,9 +306,12 @@ pub(super) fn resources(
     let mut leaves = Leaves::default();
     let mut objects = Object::all(documents, request.minor, &mut leaves);
     super::autoscaled::mark(objects.iter_mut().map(|object| &mut object.manifest).collect());
-    let (scopes, prefix) = (scopes(&objects), request.text("labelPrefix").unwrap_or_default());
-    let (mut resources, mut mistakes) = (Vec::new(), Vec::new());
-    let (mut files, mut places) = (HashMap::new(), HashMap::new());
+    let scopes = scopes(&objects);
+    let prefix = request.text("labelPrefix").unwrap_or_default();
+    let mut resources = Vec::new();
+    let mut mistakes = Vec::new();
+    let mut files = HashMap::new();
+    let mut places = HashMap::new();
     for object in &objects {
         warnings.extend(object.remark());
         // An object of unknown scope has its namespace already, unless a CRD that is left out has said that it needs none.

@@ -231,8 +231,8 @@ fn a_mistake_is_reported_at_its_line() {
 
 #[test]
 fn a_version_without_a_schema_leaves_unknown_fields_to_the_cluster() {
-    let (files, settings) =
-        ([("a.yaml", &*WEB.replace("replicas", "future"))], json!({ "path": "in" }).into());
+    let files = [("a.yaml", &*WEB.replace("replicas", "future"))];
+    let settings = json!({ "path": "in" }).into();
     assert!(expanded_with(&files, &settings, "v1.34").is_err());
     assert_eq!(plain(&expanded_with(&files, &settings, "v1.99").expect("valid")[0])["spec"]["future"], 1);
 }

@@ -24,8 +24,8 @@ fn container(deployment: &Json) -> &Json {
 }
 
 async fn a_create_takes_over_only_its_own_earlier_attempt(fixture: &Fixture) {
-    let (first, second) =
-        (fixture.config_map("a", &json!({"by": "1"})), fixture.config_map("a", &json!({"by": "2"})));
+    let first = fixture.config_map("a", &json!({"by": "1"}));
+    let second = fixture.config_map("a", &json!({"by": "2"}));
     let type_name = type_of(&first);
     let calls = fixture.calls(&type_name);
     let made = calls.create(&first, Some(ClientToken([1; 32]))).await.unwrap().succeeded().unwrap();
@@ -165,7 +165,8 @@ async fn an_autoscaler_decides_the_count_while_it_exists(fixture: &Fixture) {
 }
 
 async fn the_strategy_can_become_recreate(fixture: &Fixture) {
-    let (ours, theirs) = (fixture.deployment("a", json!({})), fixture.deployment("b", json!({})));
+    let ours = fixture.deployment("a", json!({}));
+    let theirs = fixture.deployment("b", json!({}));
     fixture.cluster.kubectl_on("create", &theirs.to_string()).unwrap();
     for (name, mut made) in [("a", fixture.create(&ours).await), ("b", fixture.adopt(&theirs).await)] {
         let mut declared = fixture.deployment(name, json!({}));

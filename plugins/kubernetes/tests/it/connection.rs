@@ -58,8 +58,10 @@ fn exec(script: &str, output: &str) -> Json {
 async fn every_way_to_authenticate_leads_to_the_same_scope() {
     let (Some(fixture), Some(other)) = (Fixture::new(34).await, Fixture::new(30).await) else { return };
     let expected = Scope::new(fixture.get("namespace/kube-system")["metadata"]["uid"].as_str().unwrap());
-    let (token, directory) = (fixture.cluster.token(), tempfile::tempdir().unwrap());
-    let (certificate, key) = (fixture.file("client.crt"), fixture.file("client.key"));
+    let token = fixture.cluster.token();
+    let directory = tempfile::tempdir().unwrap();
+    let certificate = fixture.file("client.crt");
+    let key = fixture.file("client.key");
     for (name, text) in [("token", &format!("{token}\n")), ("client.crt", &certificate), ("client.key", &key)]
     {
         fs::write(directory.path().join(name), text).unwrap();
@@ -149,7 +151,8 @@ async fn a_failure_to_connect_is_certain_and_quotes_no_credential() {
 async fn a_changed_kubeconfig_is_read_again() {
     let Some(mut fixture) = Fixture::new(34).await else { return };
     fixture.kubectl("create serviceaccount nobody");
-    let (token, directory) = (fixture.kubectl("create token nobody"), tempfile::tempdir().unwrap());
+    let token = fixture.kubectl("create token nobody");
+    let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("config");
     let auth = json!({"Kubeconfig": file});
     fixture.kubeconfig(&file, &json!({"nobody": {"token": token}}));

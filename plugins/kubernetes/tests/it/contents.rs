@@ -80,9 +80,11 @@ async fn a_replaced_stateful_set_leaves_its_claims_and_the_pods_that_fit() {
             set["waitForReady"] = false.into();
             set
         };
-        let (prior, desired) = (set("db", "1Gi"), set(service, "2Gi"));
+        let prior = set("db", "1Gi");
+        let desired = set(service, "2Gi");
         let made = fixture.create(&prior).await;
-        let (claim, pod) = (format!("pvc/data-{name}-0"), format!("pod/{name}-0"));
+        let claim = format!("pvc/data-{name}-0");
+        let pod = format!("pod/{name}-0");
         until(|| {
             fixture.get(&claim)["metadata"]["ownerReferences"].is_array() && !fixture.get(&pod).is_null()
         })
@@ -91,7 +93,8 @@ async fn a_replaced_stateful_set_leaves_its_claims_and_the_pods_that_fit() {
         let mut deleted = object(&made, Fate::Deleted);
         let lost = contents(&fixture, vec![deleted.clone()]).await.unmanaged;
         assert_eq!(lost, [format!("PersistentVolumeClaim `{}/data-{name}-0`", fixture.namespace)]);
-        (deleted.prior_properties, deleted.desired_properties) = (prior.clone(), desired.clone());
+        deleted.prior_properties = prior.clone();
+        deleted.desired_properties = desired.clone();
         let found = contents(&fixture, vec![deleted]).await;
         let promise = format!("its claims: `data-{name}-0`");
         assert!(found.unmanaged.is_empty() && found.warnings[0].contains(&promise), "{found:?}");

@@ -29,7 +29,8 @@ fn prove(cluster: &Cluster, minor: u8) {
     assert_eq!(cases.len(), IMMUTABLE.len());
     let mut objects =
         vec![json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": "case" } })];
-    let (mut changed, mut patches) = (Vec::new(), Vec::new());
+    let mut changed = Vec::new();
+    let mut patches = Vec::new();
     for (mut case, (name, paths)) in cases.into_iter().zip(IMMUTABLE) {
         let changes = case.object.as_object_mut().unwrap().remove("changes").unwrap();
         let changes = changes.as_object().unwrap();

@@ -68,7 +68,8 @@ async fn a_credential_program_runs_once_for_all_calls() {
 #[tokio::test]
 async fn a_version_1_client_certificate_is_accepted_but_not_with_another_key() {
     let Some(fixture) = Fixture::new(34).await else { return };
-    let (directory, own) = (tempfile::tempdir().unwrap(), fixture.cluster.directory());
+    let directory = tempfile::tempdir().unwrap();
+    let own = fixture.cluster.directory();
     let script = "openssl req -new -key \"$0/client.key\" -subj /O=system:masters/CN=old -out request \
         && { openssl req -in request -x509v1 -CA \"$0/ca.crt\" -CAkey \"$0/ca.key\" -days 1 -out old.crt \
         || openssl x509 -req -in request -CA \"$0/ca.crt\" -CAkey \"$0/ca.key\" -set_serial 7 -days 1 -out old.crt; } \
@@ -128,7 +129,8 @@ fn tunnel(connection: &mut Connection<'_>) -> io::Result<()> {
 #[tokio::test]
 async fn a_cluster_is_reached_through_its_proxy() {
     let Some(fixture) = Fixture::new(34).await else { return };
-    let (socks, tunnel) = (Server::raw(None, socks), Server::raw(None, tunnel));
+    let socks = Server::raw(None, socks);
+    let tunnel = Server::raw(None, tunnel);
     for (scheme, proxy) in [("socks5", &socks), ("http", &tunnel)] {
         let cluster = json!({"proxy-url": format!("{scheme}://ada:p%40w@{}", proxy.address())});
         assert!(!scope(&fixture, cluster, &admin(&fixture)).await.unwrap().is_empty(), "{scheme}");
@@ -171,7 +173,8 @@ async fn a_throttled_read_waits_as_long_as_the_server_asks() {
 #[tokio::test]
 async fn a_throttled_write_hands_its_wait_to_the_engine() {
     // The wait is longer than the call may take, so no read before the write can sit it out.
-    let (server, plugin) = (Server::answering(|_| throttled("300")), KubernetesPlugin::new());
+    let server = Server::answering(|_| throttled("300"));
+    let plugin = KubernetesPlugin::new();
     let object =
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "b", "namespace": "a"}});
     let create = CreateRequest {

@@ -41,7 +41,8 @@ async fn a_rollout_is_awaited_also_by_a_restarted_plugin(fixture: &Fixture) {
     let waiting = fixture.follow(&type_name, fixture.start(&declared).await, is_scheduled).await;
     assert_eq!(waiting.operation_status, OperationStatus::InProgress, "{waiting:?}");
     report(fixture, &json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}));
-    let (target, namespace) = (fixture.target.clone(), fixture.namespace.clone());
+    let target = fixture.target.clone();
+    let namespace = fixture.namespace.clone();
     let restarted = Fixture { cluster: fixture.cluster, plugin: KubernetesPlugin::new(), target, namespace };
     let done = restarted.follow(&type_name, waiting, |_| false).await;
     assert_eq!(done.resource_properties.unwrap()["spec"], declared["spec"]);
@@ -87,7 +88,8 @@ async fn a_load_balancer_is_awaited_until_it_has_an_address(fixture: &Fixture) {
         "a",
         json!({"spec": {"type": "LoadBalancer", "ports": [{"port": 8080}]}}),
     );
-    let (type_name, waiting) = (type_of(&declared), fixture.start(&declared).await);
+    let type_name = type_of(&declared);
+    let waiting = fixture.start(&declared).await;
     let status = json!({"status": {"loadBalancer": {"ingress": [{"hostname": "a.example.com"}]}}});
     fixture.kubectl(&format!("patch service/a --subresource=status --type=merge -p {status}"));
     let done = fixture.follow(&type_name, waiting, |_| false).await;
@@ -109,7 +111,8 @@ async fn a_resource_can_opt_out(fixture: &Fixture) {
     declared["metadata"]["finalizers"] = json!(["example.com/hold"]);
     let created = fixture.start(&declared).await;
     assert_eq!(created.resource_properties.unwrap()["metadata"], declared["metadata"]);
-    let (resource_type, native_id) = (type_of(&declared), created.native_id.unwrap());
+    let resource_type = type_of(&declared);
+    let native_id = created.native_id.unwrap();
     let request = DeleteRequest { resource_type, native_id, target_config: fixture.config() };
     let deleted = fixture.plugin.delete(&context(), request).await.unwrap();
     assert_eq!(deleted.operation_status, OperationStatus::Success);

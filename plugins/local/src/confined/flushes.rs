@@ -79,7 +79,8 @@ pub(super) fn shared(directory: Identity, flush: impl FnOnce() -> Result<(), Err
     };
     let mut progress = lock(&flushes.progress);
     // A flush that is running may have missed this caller's change.
-    let (running, needed) = (progress.ended + 1, progress.started + 1);
+    let running = progress.ended + 1;
+    let needed = progress.started + 1;
     while progress.ended < needed && (progress.is_gathering || progress.started > progress.ended) {
         progress = flushes.ended.wait(progress).unwrap_or_else(PoisonError::into_inner);
     }

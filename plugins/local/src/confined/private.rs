@@ -88,7 +88,8 @@ fn is_at(path: &Path, directory: &OwnedFd, name: &str) -> bool {
 
 /// A directory and all those above it.
 fn up_from(directory: &OwnedFd) -> rustix::io::Result<Vec<Stat>> {
-    let (mut way, mut up) = (vec![rustix::fs::fstat(directory)?], PathBuf::new());
+    let mut way = vec![rustix::fs::fstat(directory)?];
+    let mut up = PathBuf::new();
     while way.len() <= DEEPEST {
         up.push("..");
         let above = rustix::fs::statat(directory, &up, AtFlags::empty())?;

@@ -55,7 +55,8 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
     };
     let mut found = Listing::default();
     let Some(first) = frame(root, &start, query.after)? else { return Ok(found) };
-    let (mut stack, mut visited) = (vec![first], 0);
+    let mut stack = vec![first];
+    let mut visited = 0;
     while let Some(Frame { directory, left }) = stack.last_mut() {
         let Some(entry) = left.pop() else {
             stack.pop();
@@ -78,7 +79,8 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
             match frame(root, &path, query.after) {
                 Ok(frame) => stack.extend(frame),
                 Err(fault) => {
-                    let (path, reason) = (path.as_str(), fault.message.as_str());
+                    let path = path.as_str();
+                    let reason = fault.message.as_str();
                     tracing::warn!(path, reason, "skipping a directory in a listing");
                 }
             }
@@ -151,7 +153,8 @@ mod tests {
     }
 
     fn pages(root: &Root, kind: Kind, scope: &Scope, limit: usize) -> Vec<String> {
-        let (mut found, mut after) = (Vec::new(), None::<String>);
+        let mut found = Vec::new();
+        let mut after = None::<String>;
         loop {
             let query = Query { kind, scope: scope.clone(), after: after.as_deref(), limit };
             let page = list(root, &query).unwrap();

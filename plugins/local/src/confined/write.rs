@@ -139,7 +139,8 @@ impl Directory {
     /// `ALREADY_EXISTS` if something has the name.
     pub(crate) fn make_directory(&self, name: &str, attributes: Attributes) -> Result<(), Fault> {
         self.ensure_free(name)?;
-        let (temporary, descriptor) = (temporary_name(), &self.descriptor);
+        let temporary = temporary_name();
+        let descriptor = &self.descriptor;
         let rename =
             || rustix::fs::renameat_with(descriptor, &temporary, descriptor, name, RenameFlags::NOREPLACE);
         if self.make_directory_in_place(&temporary, attributes).is_ok() && rename().is_ok() {

@@ -238,7 +238,8 @@ fn was_secret(prior: &Json) -> bool {
 }
 
 fn digest_of(file: &mut File) -> Result<String, Fault> {
-    let (mut digest, mut chunk) = (Sha256::new(), vec![0; 64 << 10]);
+    let mut digest = Sha256::new();
+    let mut chunk = vec![0; 64 << 10];
     let mut file = file.take(MOST_DIGESTED);
     loop {
         match file.read(&mut chunk).map_err(|error| Fault::io(&error, "read the file"))? {

@@ -25,7 +25,8 @@ struct Declared {
 }
 
 fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
-    let (path, attributes) = (location(fields), attributes(fields, Needed::Enter));
+    let path = location(fields);
+    let attributes = attributes(fields, Needed::Enter);
     Some(Declared { path: path?, attributes })
 }
 

@@ -29,8 +29,9 @@ struct Declared {
 }
 
 fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
-    let (path, content, attributes) =
-        (location(fields), Content::declared(fields), attributes(fields, Needed::Read));
+    let path = location(fields);
+    let content = Content::declared(fields);
+    let attributes = attributes(fields, Needed::Read);
     Some(Declared { path: path?, content: content?, attributes })
 }
 
@@ -137,7 +138,8 @@ impl LocalType for FileType {
         let mut others = properties.as_object().cloned().unwrap_or_default();
         others.retain(|name, _| Spelling::ALL.iter().all(|spelling| spelling.property() != name));
         let (path, attributes) = fields::read("a file", &others.into(), |fields: &mut Fields<'_>| {
-            let (path, attributes) = (location(fields), attributes(fields, Needed::Read));
+            let path = location(fields);
+            let attributes = attributes(fields, Needed::Read);
             Some((path?, attributes))
         })?;
         unmoved(&path, id)?;

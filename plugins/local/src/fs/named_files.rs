@@ -25,7 +25,8 @@ pub(super) fn page(site: &Site, ids: &Json, page: Page<'_>) -> Result<ListResult
     }
     let start = page.after.map_or(Ok(0), str::parse::<usize>);
     let start = start.map_err(|_| Fault::invalid(format!("the page token is not one for `{NATIVE_IDS}`")))?;
-    let (mut files, mut bytes) = (Vec::new(), 0);
+    let mut files = Vec::new();
+    let mut bytes = 0;
     for (position, id) in ids.into_iter().enumerate().skip(start) {
         if position - start == page.limit || bytes >= PAGE_BYTES {
             return Ok(ListResult::detailed_page(files, Some(position.to_string())));

@@ -26,7 +26,8 @@ pub(super) fn describe(root: &Root, page: &mut ListResult) {
 
 /// A file's status, if its own mode or that of a directory between it and the root keeps all other users out.
 fn owner_only(root: &Root, path: &FilePath) -> Option<Status> {
-    let (mut directory, mut is_closed) = (root.directory(&FilePath::root()).ok()?, false);
+    let mut directory = root.directory(&FilePath::root()).ok()?;
+    let mut is_closed = false;
     for name in path.parent().names() {
         directory = directory.enter(name).ok()?;
         is_closed |= directory.own_status().ok()?.mode & SEARCHABLE == 0;

@@ -112,7 +112,8 @@ impl<M: Maker + 'static> LocalType for Kept<M> {
     }
 
     fn create(&self, site: &Site, declared: &Json, token: Option<ClientToken>) -> Result<Object, Fault> {
-        let (shelf, id) = (Self::shelf(site), Self::new_id(token));
+        let shelf = Self::shelf(site);
+        let id = Self::new_id(token);
         if let Some(record) = shelf.get(&id)? {
             return self.repeated(site, id, &record, declared);
         }

@@ -36,7 +36,8 @@ async fn paths_that_lead_elsewhere_are_refused() {
 
 #[tokio::test]
 async fn no_symbolic_link_is_followed() {
-    let (site, outside) = (Site::new(), tempfile::tempdir().unwrap());
+    let site = Site::new();
+    let outside = tempfile::tempdir().unwrap();
     fs::write(outside.path().join("theirs"), "theirs").unwrap();
     symlink(outside.path(), site.path("way")).unwrap();
     symlink(outside.path().join("theirs"), site.path("file")).unwrap();
@@ -66,13 +67,15 @@ async fn no_symbolic_link_is_followed() {
 /// A directory of the root is swapped for a link to outside, back and forth, while calls go on.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_link_that_is_swapped_in_during_calls_leads_nowhere() {
-    let (site, outside) = (Site::new(), tempfile::tempdir().unwrap());
+    let site = Site::new();
+    let outside = tempfile::tempdir().unwrap();
     fs::create_dir(site.path("d")).unwrap();
     symlink(outside.path(), site.path("link")).unwrap();
     fs::write(outside.path().join("theirs"), "theirs").unwrap();
     let stop = Arc::new(AtomicBool::new(false));
     let swapping = std::thread::spawn({
-        let (stop, root) = (stop.clone(), site.path(""));
+        let stop = stop.clone();
+        let root = site.path("");
         move || {
             let dir = fs::File::open(&root).unwrap();
             while !stop.load(Ordering::Relaxed) {

@@ -141,7 +141,8 @@ impl Site {
 
     /// All ids of a type.
     pub(crate) async fn ids(&self, type_name: &str, parameters: &[(&str, Json)]) -> Vec<String> {
-        let (mut ids, mut after) = (Vec::new(), None::<String>);
+        let mut ids = Vec::new();
+        let mut after = None::<String>;
         loop {
             let page = self.list(type_name, after.as_deref(), 2, parameters).await.unwrap();
             ids.extend(page.native_ids.iter().map(ToString::to_string));

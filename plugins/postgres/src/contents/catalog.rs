@@ -43,7 +43,8 @@ pub(super) async fn members(call: &Call, of: &Address) -> Result<Option<Vec<Name
     let sql = format!("{OBJECTS}{condition} ORDER BY keyword <> 'TABLE', 1, 2, 3, 4 LIMIT {MAX_OBJECTS}");
     let mut members = Vec::new();
     for row in session.rows(&sql, &[&of.object.schema.as_str(), &of.object.name.as_str()]).await? {
-        let (keyword, schema) = (row.try_get(0)?, row.try_get(1)?);
+        let keyword = row.try_get(0)?;
+        let schema = row.try_get(1)?;
         members.push(Named { keyword, schema, name: row.try_get(2)?, arguments: row.try_get(3)? });
     }
     if of.kind == "Database" {

@@ -23,7 +23,9 @@ struct Remaining<'a> {
 
 /// The contents of each deleted object. It fails if the catalog cannot be read and a remaining object depends on it.
 pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<Vec<Contents>, Failure> {
-    let (mut deleted, mut remaining, mut managed) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let mut deleted = Vec::new();
+    let mut remaining = Vec::new();
+    let mut managed = BTreeSet::new();
     for (index, object) in request.objects.iter().enumerate() {
         let Some(address) = Address::of(object) else { continue };
         if address.kind != "Grant" {

@@ -232,7 +232,8 @@ impl Granting {
         if now == wanted {
             return Ok(());
         }
-        let (object, grantee) = (&self.object, self.grantee.as_str());
+        let object = &self.object;
+        let grantee = self.grantee.as_str();
         let words = |set: &BTreeSet<Privilege>| match set.len() {
             0 => "nothing".to_owned(),
             _ => set.iter().map(|privilege| privilege.0.as_str()).collect::<Vec<_>>().join(", "),

@@ -197,7 +197,8 @@ impl Kind for Database {
         session.pool().close_idle(template);
         if declared.is_one_statement(session).await? {
             let owner = declared.owner.as_ref().map(|owner| format!(" OWNER {}", owner.quoted()));
-            let (create, options) = (declared.create_as(&declared.name), declared.options(&[]));
+            let create = declared.create_as(&declared.name);
+            let options = declared.options(&[]);
             session.create_alone(&format!("{create}{}{options}", owner.unwrap_or_default())).await?;
         } else {
             declared.create_staged(session, change).await?;

@@ -82,7 +82,9 @@ struct Found {
 impl Found {
     /// Finds what an id names.
     async fn find(session: &Session, id: &Id) -> Result<Result<Self, String>, Failure> {
-        let (owner_name, schema_name, role) = (id.part(1), id.part(2), id.part(4));
+        let owner_name = id.part(1);
+        let schema_name = id.part(2);
+        let role = id.part(4);
         let kind = ObjectType::of(id.part(3))?;
         let name = |text: &str| Name::try_from(text.to_owned()).map_err(Failure::invalid);
         if owner_name == EVERYBODY {
@@ -190,7 +192,8 @@ impl Kind for DefaultPrivileges {
 
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
-        let (id, wanted) = (declared.id(), declared.held()?);
+        let id = declared.id();
+        let wanted = declared.held()?;
         let missing = |what| Failure::new(OperationErrorCode::NotFound, format!("{what} does not exist"));
         let found = Found::find(session, &id).await?.map_err(missing)?;
         found.alone(session).await?;

@@ -193,7 +193,8 @@ impl Kind for Grant {
 
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
-        let (key, wanted) = (declared.key()?, declared.held()?);
+        let key = declared.key()?;
+        let wanted = declared.held()?;
         let missing = |what| Failure::new(OperationErrorCode::NotFound, format!("{what} does not exist"));
         let found = key.find(session).await?.map_err(missing)?;
         found.prepare(session).await?;

@@ -67,7 +67,9 @@ struct Object {
 
 impl Found {
     async fn find(session: &Session, id: &Id) -> Result<Result<Self, String>, Failure> {
-        let (schema, kind, role) = (id.part(1), object_type(id.part(2))?, id.part(3));
+        let schema = id.part(1);
+        let kind = object_type(id.part(2))?;
+        let role = id.part(3);
         let schemas = session.column("SELECT oid FROM pg_namespace WHERE nspname = $1", &[&schema]).await?;
         let Some(&schema) = schemas.first() else { return Ok(Err(format!("the schema `{schema}`"))) };
         let Some(grantee) = grantee_oid(session, role).await? else {
@@ -187,7 +189,8 @@ impl Kind for GrantOnAll {
     /// Shows the privileges on the first object that differs from the caller's model, so that any difference is drift.
     async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
         let Ok(found) = Found::find(session, id).await? else { return Ok(None) };
-        let (model, letter) = (known.first().copied(), found.kind.letter());
+        let model = known.first().copied();
+        let letter = found.kind.letter();
         let objects = found.objects(session).await?;
         // A delete of the grant would have left its mark on the objects, so they are all newer than it.
         let holds_vacuously = objects.iter().all(|object| object.is_untouched) && model.is_some();

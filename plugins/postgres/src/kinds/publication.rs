@@ -257,7 +257,8 @@ fn drops(object: &str, current: &Json) -> Result<Vec<String>, Failure> {
         |text: Option<&str>| Name::try_from(text.unwrap_or_default().to_owned()).map_err(Failure::invalid);
     let mut sql = Vec::new();
     for table in current.get("tables").and_then(Json::as_array).into_iter().flatten() {
-        let (schema, table) = (name(text_of(Some(table), "schema"))?, name(text_of(Some(table), "name"))?);
+        let schema = name(text_of(Some(table), "schema"))?;
+        let table = name(text_of(Some(table), "name"))?;
         sql.push(format!("ALTER {object} DROP TABLE {}", qualified(&schema, &table)));
     }
     for schema in current.get("schemas").and_then(Json::as_array).into_iter().flatten() {

@@ -212,7 +212,8 @@ impl Kind for Role {
         {
             found["validUntil"] = "infinity".into();
         }
-        let (one, other) = (found.get("validUntil"), declared.get("validUntil").and_then(Json::as_str));
+        let one = found.get("validUntil");
+        let other = declared.get("validUntil").and_then(Json::as_str);
         if let (Some(one), Some(other)) = (one.and_then(Json::as_str), other)
             && one != other
             && session

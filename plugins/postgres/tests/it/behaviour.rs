@@ -330,7 +330,8 @@ async fn many_calls_at_once_do_not_get_in_each_others_way() {
         });
         fixture.create(GRANT, declared)
     };
-    let (mut done, mut calls) = (0, Vec::new());
+    let mut done = 0;
+    let mut calls = Vec::new();
     for number in 0..20 {
         calls.push(Box::pin(grant(number)));
     }

@@ -69,7 +69,8 @@ async fn wrong_credentials_are_denied_and_nobody_there_is_unavailable() {
     // A port that is ours and does not listen, and a name that is too long to be sent to a resolver.
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let (port, no_host) = (closed.local_addr().unwrap().port(), format!("{}.invalid", "x".repeat(64)));
+    let port = closed.local_addr().unwrap().port();
+    let no_host = format!("{}.invalid", "x".repeat(64));
     for (target, code) in [
         (json!({ "SslMode": "disable", "Password": "wrong horse" }), OperationErrorCode::AccessDenied),
         (json!({ "SslMode": "disable", "User": "nobody" }), OperationErrorCode::AccessDenied),
@@ -225,7 +226,8 @@ async fn a_database_that_was_made_has_an_unknown_outcome_if_reading_it_fails() {
     let Some(shared) = Fixture::new().await else { return };
     // One of its own: what is locked and killed here is the whole server's.
     let server = tokio::task::spawn_blocking(|| Server::start().unwrap()).await.unwrap();
-    let (plugin, target) = (PostgresPlugin::new(), server.socket());
+    let plugin = PostgresPlugin::new();
+    let target = server.socket();
     let fixture = Fixture { plugin, target, database: "postgres".to_owned(), ..shared };
     let database = "POSTGRES::Server::Database";
     // Reading a database waits for whoever holds what comments are kept in.

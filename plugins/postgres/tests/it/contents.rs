@@ -38,7 +38,8 @@ async fn each_type_names_what_its_drop_would_take_or_fail_on() {
         .await;
     let prefix = format!("{}/", fixture.database.replace(' ', "%20"));
     let id = |kind: &str, rest: &str| if kind == ROLE { rest.to_owned() } else { format!("{prefix}{rest}") };
-    let (on_table, on_sequence) = ("TABLE/app/t//contents_group", "SEQUENCE/app/t_id_seq//public");
+    let on_table = "TABLE/app/t//contents_group";
+    let on_sequence = "SEQUENCE/app/t_id_seq//public";
     let on_function = "FUNCTION/app/f/integer/public";
     let existing = [
         (TABLE, "app/t"),

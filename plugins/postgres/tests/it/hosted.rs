@@ -17,7 +17,8 @@ fn neon(socket: PathBuf) -> u16 {
     std::thread::spawn(move || {
         for mut client in listener.incoming().flatten() {
             let mut server = UnixStream::connect(&socket).unwrap();
-            let (mut from, mut to) = (server.try_clone().unwrap(), client.try_clone().unwrap());
+            let mut from = server.try_clone().unwrap();
+            let mut to = client.try_clone().unwrap();
             std::thread::spawn(move || io::copy(&mut from, &mut to));
             std::thread::spawn(move || {
                 let mut buffer = [0; 16_000];
@@ -41,7 +42,8 @@ fn neon(socket: PathBuf) -> u16 {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_rejects_verifiers_gets_the_password_once_the_target_allows_it() {
     let Some(mut fixture) = Fixture::new().await else { return };
-    let (server, password) = (fixture.server, "it's \\ plain");
+    let server = fixture.server;
+    let password = "it's \\ plain";
     let role = json!({ "name": "on_neon", "login": true, "password": password });
     let port = neon(server.directory.join(format!(".s.PGSQL.{}", server.port)));
     fixture.target = json!({ "Host": "127.0.0.1", "Port": port, "User": "admin", "SslMode": "disable" });

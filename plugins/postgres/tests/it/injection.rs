@@ -63,7 +63,8 @@ async fn names_and_texts_are_only_that() {
                 continue;
             }
             assert_eq!(made.operation_status, OperationStatus::Success, "{kind}: {:?}", made.status_message);
-            let (id, shown) = (made.native_id.unwrap(), made.resource_properties.unwrap());
+            let id = made.native_id.unwrap();
+            let shown = made.resource_properties.unwrap();
             assert_eq!((&shown["name"], &shown["comment"]), (&json!(name), &json!(evil)));
             assert_eq!(fixture.seen(kind, &id, Some(&shown)).await, shown, "{id}");
             let deleted = fixture.delete(kind, &id).await;

@@ -57,7 +57,8 @@ impl Bouncer {
             skip("PgBouncer is not installed");
             return None;
         };
-        let (directory, server) = (fixture.server.directory.display(), fixture.server.port);
+        let directory = fixture.server.directory.display();
+        let server = fixture.server.port;
         let base = format!("{directory}/bouncer{port}");
         std::fs::write(format!("{base}.users"), format!("\"admin\" \"{PASSWORD}\"\n")).unwrap();
         let settings = format!(

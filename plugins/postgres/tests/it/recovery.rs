@@ -9,7 +9,8 @@ use serde_json::json;
 /// Starts a create in a plugin of its own, and kills that plugin once a statement of it waits for a lock: its
 /// connections close without a cancel request.
 async fn kill_during(fixture: &Fixture, kind: &'static str, declared: Json, statement: &str) {
-    let (target, database) = (fixture.target.clone(), fixture.database.clone());
+    let target = fixture.target.clone();
+    let database = fixture.database.clone();
     let doomed = Fixture { server: fixture.server, plugin: PostgresPlugin::new(), target, database };
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     runtime.spawn(async move { doomed.create(kind, declared).await });

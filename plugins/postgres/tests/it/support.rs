@@ -228,7 +228,8 @@ fn user_for(directory: &Path) -> Result<Option<(u32, u32)>, String> {
     let fields =
         users.lines().map(|line| line.split(':').collect::<Vec<_>>()).find(|user| user[0] == "postgres");
     let fields = fields.ok_or("there is no user `postgres`")?;
-    let (uid, gid) = (fields[2].parse().map_err(text)?, fields[3].parse().map_err(text)?);
+    let uid = fields[2].parse().map_err(text)?;
+    let gid = fields[3].parse().map_err(text)?;
     chown(directory, Some(uid), Some(gid)).map_err(text)?;
     Ok(Some((uid, gid)))
 }

@@ -82,7 +82,8 @@ impl Bridge {
         let (message, is_answered) = match answer {
             Ok(Applied { mut object, errors }) if !object.state.is_null() => {
                 let taken_over_in = if start.existed { job.step.clone() } else { None };
-                let (token, sent) = (Some(job.token), object.notes.sent.clone());
+                let token = Some(job.token);
+                let sent = object.notes.sent.clone();
                 object.notes = Notes { sent, token, taken_over_in, ..declared.notes(&object.state) };
                 // A lookup that has failed does not show that there was no object.
                 if !start.existed && (exists.is_none() || relies_on_identity && start.absent.is_none()) {
@@ -160,7 +161,8 @@ impl Bridge {
                 }
             };
         if errors.is_empty() && !object.state.is_null() {
-            let (token, sent) = (Some(job.token), object.notes.sent.clone());
+            let token = Some(job.token);
+            let sent = object.notes.sent.clone();
             let Notes { taken_over_in, maybe_taken_over_in, .. } = prior.notes;
             object.notes =
                 Notes { sent, token, taken_over_in, maybe_taken_over_in, ..declared.notes(&object.state) };

@@ -112,7 +112,8 @@ impl Job {
     ) -> Result<(Start, Result<Applied, Failure>), Failure> {
         let wanted = self.want(session).await?;
         let process = Arc::clone(&session.process);
-        let (mut canceled, mut closing) = (self.canceled.subscribe(), self.bridge.0.jobs.closing.subscribe());
+        let mut canceled = self.canceled.subscribe();
+        let mut closing = self.bridge.0.jobs.closing.subscribe();
         let _permit = tokio::select! {
             biased;
             _ = canceled.wait_for(|canceled| *canceled) => return Err(Failure::rejected("canceled before it was sent")),
@@ -150,7 +151,8 @@ impl Job {
     /// Registers the change with a process, to which the session moves. If the session's own was retired since the plan,
     /// a cancel may have stopped it, so another is started.
     async fn want(&self, session: &mut Session) -> Result<Wanted, Failure> {
-        let (pool, key) = (&self.bridge.0.pool, self.bridge.target(&self.target_config)?.key);
+        let pool = &self.bridge.0.pool;
+        let key = self.bridge.target(&self.target_config)?.key;
         let mut found = pool.want(key, &session.process, self.operation.as_ref());
         if found.is_none() {
             let other = self.bridge.session(Arc::clone(&session.kind), &self.target_config).await?;
@@ -168,7 +170,8 @@ impl Job {
     async fn record_start(&self, start: Start) -> io::Result<()> {
         let written = async {
             self.receipt.write_start(start)?;
-            let (receipt, receipts) = (Arc::clone(&self.receipt), Arc::clone(&self.receipts));
+            let receipt = Arc::clone(&self.receipt);
+            let receipts = Arc::clone(&self.receipts);
             self.durably(move || receipt.flush().and_then(|()| receipts.flush_names())).await
         };
         written.await.inspect_err(|_| drop(self.receipt.clear()))
@@ -207,7 +210,8 @@ impl Bridge {
     pub(super) async fn submit(&self, context: &CallContext, change: Change) -> Outcome {
         let operation = change.operation();
         let token = context.token.unwrap_or_else(random_token);
-        let (soon, latest) = (Instant::now() + FIRST_WAIT, Instant::now() + self.0.options.limits.call());
+        let soon = Instant::now() + FIRST_WAIT;
+        let latest = Instant::now() + self.0.options.limits.call();
         let unsent = |message| failed(operation, Code::InvalidRequest, message);
         let receipts = match self.receipts() {
             Ok(receipts) => receipts,

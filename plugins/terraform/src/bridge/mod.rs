@@ -122,10 +122,12 @@ impl Bridge {
 
     /// A session with the provider of a target, which is started if necessary.
     async fn session(&self, kind: Arc<Kind>, target_config: &Secret<Json>) -> Result<Session, Failure> {
-        let (target, limit) = (self.target(target_config)?, self.0.options.limits.call());
+        let target = self.target(target_config)?;
+        let limit = self.0.options.limits.call();
         let installed = Arc::clone(&self.0.installed);
         let start = || {
-            let (installed, withheld) = (Arc::clone(&installed), self.0.options.withheld.clone());
+            let installed = Arc::clone(&installed);
+            let withheld = self.0.options.withheld.clone();
             Arc::clone(&target).start(self.launch(target.directory.as_ref()), installed, withheld, limit)
         };
         let process = self.0.pool.get(target.key, start).await?;

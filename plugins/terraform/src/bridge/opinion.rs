@@ -157,7 +157,8 @@ fn shown_changes(
 /// Once a default tag has changed, the provider reads the old one into `tags`, and plans to remove it there. The properties
 /// that were `seen` never had it, and the change of `tags_all` says all that happens.
 fn drop_default_tags(changes: &mut Vec<PropertyChange>, seen: Option<&Json>) {
-    let (own, all) = (Path::of(["tags"]), Path::of(["tags_all"]));
+    let own = Path::of(["tags"]);
+    let all = Path::of(["tags_all"]);
     let Some(seen) = seen.filter(|_| changes.iter().any(|it| all.contains(&it.path))) else { return };
     let is_set = |value: &&Json| !value.is_null() && value.as_object().is_none_or(|it| !it.is_empty());
     changes.retain(|it| {

@@ -67,7 +67,8 @@ const RECIPES: &[Recipe] = &[
 impl Bridge {
     /// The scope of a target; empty if it cannot be told.
     pub(crate) async fn scope_of(&self, config: &Secret<Json>) -> Result<Scope, Failure> {
-        let (block, provider) = (self.provider_block()?, self.settings().provider_name());
+        let block = self.provider_block()?;
+        let provider = self.settings().provider_name();
         // All targets are one place if the provider has no configuration, or keeps its objects only in the state.
         let has_no_settings = block.attributes.is_empty() && block.blocks.is_empty();
         if has_no_settings && self.target(config)?.directory.is_none()

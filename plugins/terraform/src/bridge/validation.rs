@@ -18,7 +18,8 @@ const UNCONFIGURED: Key = [0; 32];
 impl Bridge {
     /// Validates a resource or a data source, or a target's configuration if the type is that of targets.
     pub(super) async fn validation(&self, request: &ValidateRequest) -> Result<(), Failure> {
-        let (properties, secret_paths) = (request.properties.expose(), &request.secret_paths);
+        let properties = request.properties.expose();
+        let secret_paths = &request.secret_paths;
         let directory = self.0.options.directory.clone().unwrap_or_default();
         private_files::check(&self.0.host, &directory, properties)?;
         let mut unknown = Vec::new();
@@ -36,7 +37,8 @@ impl Bridge {
         }
         let kind = self.kind(&request.resource_type)?;
         let declared = Declared::new(&kind, properties, &unknown, secret_paths)?;
-        let (installed, process) = (Arc::clone(&self.0.installed), self.unconfigured().await?);
+        let installed = Arc::clone(&self.0.installed);
+        let process = self.unconfigured().await?;
         let mut session =
             Session { installed, kind, process, directory, limit, secrets, warnings: Vec::new() };
         // As in a plan, an unknown value inside a dynamic one is first taken for a string.
@@ -51,7 +53,8 @@ impl Bridge {
     }
 
     async fn unconfigured(&self) -> Result<Arc<Process>, Failure> {
-        let (capabilities, limit) = (self.0.installed.index.capabilities, self.0.options.limits.call());
+        let capabilities = self.0.installed.index.capabilities;
+        let limit = self.0.options.limits.call();
         let start = || {
             let launch = self.launch(None);
             async move { Ok(Arc::new(Target::start_process(&launch, capabilities, limit).await?)) }

@@ -64,7 +64,8 @@ impl Answers<'_> {
             let chosen = diagnostics.iter().filter(|diagnostic| diagnostic.is_error() == is_error);
             chosen.take(MOST_DIAGNOSTICS).map(problem).collect()
         };
-        let (errors, warnings) = (of_severity(true), of_severity(false));
+        let errors = of_severity(true);
+        let warnings = of_severity(false);
         for warning in warnings {
             let text = Failure::Rejected(vec![warning]).to_string();
             if !self.warnings.contains(&text) {

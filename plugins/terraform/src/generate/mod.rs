@@ -89,7 +89,8 @@ fn project(settings: &Settings) -> String {
     let Settings { plugin, version, .. } = settings;
     let uri = syntax::string(&format!("package://formwork.invalid/pkl/{plugin}"));
     let zip = syntax::string(&format!("https://formwork.invalid/pkl/{plugin}@{version}.zip"));
-    let (name, version) = (syntax::string(plugin), syntax::string(version));
+    let name = syntax::string(plugin);
+    let version = syntax::string(version);
     format!(
         "amends \"pkl:Project\"\n\npackage {{\n  name = {name}\n  version = {version}\n  baseUri = {uri}\n  \
          packageZipUrl = {zip}\n}}\n\ndependencies {{\n  \

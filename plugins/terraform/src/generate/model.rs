@@ -309,7 +309,8 @@ impl Classes {
         if let Some(index) = self.by_members.get(&members) {
             return Shape::Object(*index);
         }
-        let (short, long) = (pascal_case(key), pascal_case(&format!("{owner}_{key}")));
+        let short = pascal_case(key);
+        let long = pascal_case(&format!("{owner}_{key}"));
         let numbered = (2..=self.class_names.len() + 2).map(|number| format!("{long}{number}"));
         let mut names = [short, long.clone()].into_iter().chain(numbered);
         let name = names.find(|name| !self.class_names.contains(name)).unwrap_or_default();

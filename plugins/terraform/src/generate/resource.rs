@@ -38,7 +38,8 @@ pub(super) struct Writer<'a> {
 
 impl Writer<'_> {
     fn resource(&mut self, names: &TypeNames, discoverable: bool) {
-        let (class, classes) = (names.class(), self.classes);
+        let class = names.class();
+        let classes = self.classes;
         self.source.push('\n');
         self.heading("", &classes.doc, classes.is_deprecated.then_some(""));
         let _ = writeln!(self.source, "@formae.ResourceHint {{\n  type = {}", string(&names.type_name));
@@ -188,7 +189,8 @@ impl Writer<'_> {
         for Output { key, name, doc, kind, is_sensitive } in &self.classes.outputs {
             self.source.push_str(if doc.is_empty() { "" } else { "\n" });
             doc_comment(&mut self.source, "  ", doc);
-            let (name, key) = (identifier(name), string(key));
+            let name = identifier(name);
+            let key = string(key);
             let (class, function) = match kind {
                 OutputKind::Scalar if *is_sensitive => ("SecretValue", "secret"),
                 OutputKind::Scalar => {

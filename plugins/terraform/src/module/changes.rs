@@ -179,7 +179,8 @@ pub(super) fn of_objects(
         if matches!(action, InnerAction::Delete | InnerAction::Forget | InnerAction::Move) {
             continue;
         }
-        let (change, block) = (&planned["change"], block_of(text("provider_name"), text("type")));
+        let change = &planned["change"];
+        let block = block_of(text("provider_name"), text("type"));
         let all =
             Values { before: &change["before"], after: &change["after"], unknown: &change["after_unknown"] };
         for name in keys([all.before, all.after, all.unknown]) {
@@ -253,7 +254,8 @@ pub(super) fn of_outputs(
     stored: &BTreeMap<String, Output>,
     planned: &BTreeMap<String, Output>,
 ) -> Vec<Change> {
-    let (mut found, none) = (Vec::new(), Output::default());
+    let mut found = Vec::new();
+    let none = Output::default();
     for name in stored.keys().chain(planned.keys()).collect::<BTreeSet<_>>() {
         let [before, after] = [stored, planned].map(|it| it.get(name).unwrap_or(&none));
         let unknown = &plan["output_changes"][format!("{VALUE}{name}")]["after_unknown"];
@@ -318,8 +320,8 @@ pub(super) fn of_declaration(old: &Call, new: &Call) -> Vec<Change> {
     }
     let change = |path: Path| {
         let [before, after] = [old, new].map(|it| path.get(&it.properties).cloned().unwrap_or_default());
-        let (is_unknown, is_secret) =
-            (new.is_unknown_at(&path), old.is_secret_at(&path) || new.is_secret_at(&path));
+        let is_unknown = new.is_unknown_at(&path);
+        let is_secret = old.is_secret_at(&path) || new.is_secret_at(&path);
         let is_same =
             same(&before, &after) || path.segments().len() == 1 && is_blank(&before) && is_blank(&after);
         (is_unknown || !is_same).then_some(Change {
@@ -450,7 +452,8 @@ mod tests {
 
     #[test]
     fn an_adopted_object_may_be_updated_but_not_replaced() {
-        let (found, declared) = (json!({ "size": 1 }), json!({ "size": 2 }));
+        let found = json!({ "size": 1 });
+        let declared = json!({ "size": 2 });
         let shown = approval(&planned(&["create"], &Json::Null, &declared, &json!({})));
         let adopted = BTreeMap::from([("a_b.c".to_owned(), "id".to_owned())]);
         let refusal =

@@ -156,9 +156,11 @@ impl Runner {
     }
 
     async fn start(&self, request: Request<'_>) -> Result<Answer, Failure> {
-        let (journal, latest) = (self.journal()?, Instant::now() + LOCK_WAIT);
+        let journal = self.journal()?;
+        let latest = Instant::now() + LOCK_WAIT;
         let (held, earlier) = loop {
-            let (held, earlier) = (journal.try_lock(&request.id)?, journal.read(&request.id)?);
+            let held = journal.try_lock(&request.id)?;
+            let earlier = journal.read(&request.id)?;
             match (held, earlier) {
                 (_, Some(own)) if own.stored.run == request.run => return Ok(in_progress(&request.id, &own)),
                 (Some(held), earlier) => break (held, earlier),
@@ -188,7 +190,8 @@ impl Runner {
             None => self.prepare_destroy(&request, subject).await?,
         };
         job.record.continues = continues;
-        (job.record.stored.run, job.record.stored.saves) = (request.run.clone(), 0);
+        job.record.stored.run = request.run.clone();
+        job.record.stored.saves = 0;
         lock(&job.creates).update(&mut job.record.stored);
         journal.write(&job.id, &job.record)?;
         journal.reset_tally(&job.id, false).unwrap_or_else(|failure| tracing::warn!("{failure}"));
@@ -335,8 +338,10 @@ impl Runner {
         mut orders: watch::Receiver<Order>,
     ) -> Result<(), Failure> {
         let Job { id, record, root, workspace, arguments, creates, set_aside, .. } = job;
-        let (program, tally, workspace, creates) =
-            (self.program(&root.directory).await?, journal.tally(id), &*workspace, &*creates);
+        let program = self.program(&root.directory).await?;
+        let tally = journal.tally(id);
+        let workspace = &*workspace;
+        let creates = &*creates;
         // A provisioner inherits the program's variables, and a `terraform` that it ran would attach to this run's providers.
         let proxy = if root.module.as_ref().is_some_and(|module| module.mentions(&["provisioner"])) {
             None
@@ -405,7 +410,9 @@ impl Runner {
     pub(super) async fn poll(&self, request_id: &str) -> Result<Answer, Failure> {
         let ticket =
             Ticket::parse(request_id).ok_or_else(|| Failure::rejected("the request id is not a module's"))?;
-        let (journal, id, until) = (self.journal()?, &ticket.id, Instant::now() + STATUS_WAIT);
+        let journal = self.journal()?;
+        let id = &ticket.id;
+        let until = Instant::now() + STATUS_WAIT;
         if let Some(switch) = lock(&self.0.jobs.running).get(&ticket.run) {
             if_waiting(switch, Order::Go);
         }

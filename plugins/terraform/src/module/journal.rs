@@ -147,7 +147,8 @@ mod tests {
     fn planned_creates_stay_in_doubt_unless_the_tally_shows_that_the_record_missed_nothing() {
         let directory = tempfile::tempdir().expect("a directory");
         let journal = Journal::new(directory.path().to_owned(), InstanceKey::from_bytes([1; 32]));
-        let (id, mut stored) = (NativeId::new("module-1"), Stored::new());
+        let id = NativeId::new("module-1");
+        let mut stored = Stored::new();
         stored.pending.insert("a_b.c".to_owned());
         let record =
             Record { operation: Operation::Create, continues: Vec::new(), stored, starts: 2, outcome: None };

@@ -193,7 +193,9 @@ impl ResourcePlugin for Runner {
     ) -> Answer<WithPrivate<ProgressResult>> {
         let run = run_of(context);
         let declared = Some((&request.properties, &request.secret_paths[..]));
-        let (operation, id, config) = (Operation::Create, id_for(&run), &request.target_config);
+        let operation = Operation::Create;
+        let id = id_for(&run);
+        let config = &request.target_config;
         Ok(self.submit(Request { operation, run, id, config, private: None, declared }).await)
     }
 
@@ -204,7 +206,9 @@ impl ResourcePlugin for Runner {
         private: Option<Private>,
     ) -> Answer<WithPrivate<ProgressResult>> {
         let declared = Some((&request.desired_properties, &request.secret_paths[..]));
-        let (operation, id, config) = (Operation::Update, request.native_id.clone(), &request.target_config);
+        let operation = Operation::Update;
+        let id = request.native_id.clone();
+        let config = &request.target_config;
         Ok(self.submit(Request { operation, run: run_of(context), id, config, private, declared }).await)
     }
 
@@ -214,7 +218,9 @@ impl ResourcePlugin for Runner {
         request: DeleteRequest,
         private: Option<Private>,
     ) -> Answer<WithPrivate<ProgressResult>> {
-        let (operation, id, config) = (Operation::Delete, request.native_id.clone(), &request.target_config);
+        let operation = Operation::Delete;
+        let id = request.native_id.clone();
+        let config = &request.target_config;
         Ok(self
             .submit(Request { operation, run: run_of(context), id, config, private, declared: None })
             .await)

@@ -160,7 +160,8 @@ impl Program {
         mut on_document: impl FnMut(Json) + Send,
         interrupt: impl Future<Output = ()> + Send,
     ) -> Report {
-        let (mut report, mut has_lost_provider) = (Report::default(), false);
+        let mut report = Report::default();
+        let mut has_lost_provider = false;
         let on_line = |line: &[u8]| {
             let Ok(mut document) = serde_json::from_slice::<Json>(line) else { return };
             if document["type"] != "diagnostic" {
@@ -214,7 +215,8 @@ impl Program {
             None => stdout,
         };
         let lines = async {
-            let (mut stdout, mut line) = (BufReader::new(stdout.take(MOST_OUTPUT)), Vec::new());
+            let mut stdout = BufReader::new(stdout.take(MOST_OUTPUT));
+            let mut line = Vec::new();
             while stdout.read_until(b'\n', &mut line).await.is_ok_and(|count| count > 0) {
                 on_line(&line);
                 line.clear();

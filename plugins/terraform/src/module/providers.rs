@@ -70,7 +70,8 @@ impl Installation {
         let found = file.metadata()?;
         let stamp = format!("{}:{}.{}", found.len(), found.mtime(), found.mtime_nsec());
         if stamp != self.stamp {
-            let (mut digest, mut buffer) = (Sha256::new(), vec![0; 1 << 18]);
+            let mut digest = Sha256::new();
+            let mut buffer = vec![0; 1 << 18];
             while let count @ 1.. = file.read(&mut buffer)? {
                 digest.update(&buffer[..count]);
             }
@@ -109,7 +110,8 @@ impl Provider {
 
     /// Checks that its program is the one that was installed. That comes before each start of it.
     pub(super) async fn check(self: &Arc<Self>) -> Result<(), Failure> {
-        let (provider, path) = (Arc::clone(self), self.installed.binary());
+        let provider = Arc::clone(self);
+        let path = self.installed.binary();
         let checked = move || lock(&provider.installation).is_at(&provider.installed.binary());
         let why = match tokio::task::spawn_blocking(checked).await.unwrap_or_else(|it| Err(it.into())) {
             Ok(true) => return Ok(()),

@@ -181,7 +181,8 @@ impl Runner {
 
     /// The latest state of a call: the stored one, or a later one that has not reached the store.
     pub(super) fn latest(&self, id: &NativeId, private: Option<&Private>) -> Result<Stored, Failure> {
-        let (stored, record) = (private.map(Stored::parse).transpose()?, self.journal()?.read(id)?);
+        let stored = private.map(Stored::parse).transpose()?;
+        let record = self.journal()?.read(id)?;
         match (stored, record) {
             (Some(stored), Some(record)) if record.supersedes(&stored) => Ok(record.stored),
             (Some(stored), _) => Ok(stored),
@@ -245,7 +246,8 @@ impl Runner {
             if target.provider.is_bare() {
                 continue;
             }
-            let (name, now) = (target.key(), target.scope(&self.0.directory).await?);
+            let name = target.key();
+            let now = target.scope(&self.0.directory).await?;
             let before = stored.places.get(&name).filter(|_| used.contains(&name));
             if let Some(before) = before.filter(|before| **before != now.as_str()) {
                 return Err(Failure::rejected(format!(

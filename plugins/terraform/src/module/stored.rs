@@ -209,7 +209,8 @@ impl Stored {
         root: impl Fn(&str) -> Json,
     ) -> BTreeMap<String, Output> {
         let providers = &providers.in_versions(&self.providers);
-        let (document, mut copied) = (self.document(), Vec::new());
+        let document = self.document();
+        let mut copied = Vec::new();
         for object in objects(&document) {
             let block = object.block(providers);
             for (name, value) in object.attributes() {
@@ -257,7 +258,8 @@ impl Stored {
     /// The properties, and the stand-ins for secret attributes by address and name.
     fn rendered(&self, providers: &Providers, reveals: bool) -> (Json, Json) {
         let providers = &providers.in_versions(&self.providers);
-        let (document, secrets) = (self.document(), self.secrets(providers));
+        let document = self.document();
+        let secrets = self.secrets(providers);
         let mut resources = Map::new();
         let mut stand_ins = Json::Null;
         for object in objects(&document) {
@@ -447,7 +449,8 @@ mod tests {
         let resources = [object("long", "HUNTER22".into()), object("pin", 4711.into())];
         let stored = Stored { state: json!({ "resources": resources }).to_string(), ..Stored::new() };
         let outputs = vec![manifest::Output { name: "o".to_owned(), sensitive: false }];
-        let (manifest, providers) = (Manifest { outputs, ..Manifest::default() }, Providers::new(Vec::new()));
+        let manifest = Manifest { outputs, ..Manifest::default() };
+        let providers = Providers::new(Vec::new());
         let is_secret = |value: Json| {
             stored.outputs_from(&manifest, (&providers, Secrets::default()), |_| value.clone())["o"].is_secret
         };

@@ -33,7 +33,8 @@ impl Creates {
 
     /// Takes note of a line that the program printed.
     pub(super) fn note(&mut self, event: &Json) {
-        let (hook, starts) = (&event["hook"], event["type"] == "apply_start");
+        let hook = &event["hook"];
+        let starts = event["type"] == "apply_start";
         self.starts += usize::from(starts);
         let address = inner_address(hook["resource"]["addr"].as_str().unwrap_or_default());
         if (starts || event["type"] == "apply_complete")
@@ -74,7 +75,8 @@ impl Creates {
             adopted.map(|(address, id)| (address.clone(), Some(id.clone()))).chain(begun).collect();
         let pending: BTreeSet<_> = self.planned.iter().filter(|it| !self.is_saved(it)).cloned().collect();
         let has_news = unsaved != stored.unsaved || pending != stored.pending;
-        (stored.unsaved, stored.pending) = (unsaved, pending);
+        stored.unsaved = unsaved;
+        stored.pending = pending;
         has_news
     }
 }

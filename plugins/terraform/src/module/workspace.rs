@@ -191,7 +191,8 @@ fn install_providers(root: &Root, path: &Path) -> io::Result<()> {
     };
     let mut locks = String::new();
     for needed in &root.providers {
-        let (address, settings) = (&needed.address, &needed.provider.installed.settings);
+        let address = &needed.address;
+        let settings = &needed.provider.installed.settings;
         let _ = writeln!(locks, "provider \"{address}\" {{\n  version = \"{}\"\n}}", settings.version);
         let directory =
             path.join(format!(".terraform/providers/{address}/{}/{system}_{processor}", settings.version));
@@ -257,7 +258,8 @@ fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     }
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        let (found, destination) = (entry.metadata()?, to.join(entry.file_name()));
+        let found = entry.metadata()?;
+        let destination = to.join(entry.file_name());
         if found.is_dir() {
             copy_tree(&entry.path(), &destination)?;
             continue;

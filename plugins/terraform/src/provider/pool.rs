@@ -96,7 +96,8 @@ impl Pool {
         own: &Arc<Process>,
         operation: Option<&OperationId>,
     ) -> Option<(Arc<Process>, Wanted)> {
-        let (slots, earlier) = (lock(&self.slots), lock(&self.earlier));
+        let slots = lock(&self.slots);
+        let earlier = lock(&self.earlier);
         let renewed = earlier.iter().filter(|(of, _)| *of == key).filter_map(|(_, it)| it.upgrade());
         let mut all = renewed.chain(slots.get(&key).and_then(Slot::process).cloned());
         let process =

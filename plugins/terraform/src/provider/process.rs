@@ -148,7 +148,8 @@ impl Process {
     {
         let collecting = async {
             let mut stream = self.connection.stream::<Q, A>(&method.path(self.protocol), request).await?;
-            let (mut messages, mut bytes) = (Vec::new(), 0);
+            let mut messages = Vec::new();
+            let mut bytes = 0;
             while let Some(message) = stream.message().await? {
                 bytes += message.encoded_len();
                 if messages.len() == most || bytes > super::LARGEST_MESSAGE {
@@ -179,14 +180,16 @@ impl Process {
             Ok(Err(status)) => Err(self.explain(method, &status).await),
             Err(limit) => {
                 self.retire();
-                let (name, call) = (self.name.clone(), method.name(self.protocol));
+                let name = self.name.clone();
+                let call = method.name(self.protocol);
                 Err(ProviderError::Timeout { name, call, seconds: limit.as_secs() })
             }
         }
     }
 
     async fn explain(&self, method: Method, status: &Status) -> ProviderError {
-        let (name, call) = (self.name.clone(), method.name(self.protocol));
+        let name = self.name.clone();
+        let call = method.name(self.protocol);
         match status.code() {
             Code::Unimplemented => return ProviderError::Unsupported { name, call },
             Code::OutOfRange | Code::ResourceExhausted if status.message().contains("large") => {

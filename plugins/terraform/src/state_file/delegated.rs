@@ -77,7 +77,8 @@ fn declares(part: Typed<'_>, whole: Typed<'_>, name: &str) -> bool {
     if is_elsewhere && !part.mentions(name) {
         return false;
     }
-    let (all, chosen) = (part.values(true), part.values(false));
+    let all = part.values(true);
+    let chosen = part.values(false);
     elements.iter().any(|element| {
         let Json::Object(fields) = element else { return !scalars(element).is_disjoint(&chosen) };
         let fields: Vec<_> = fields.values().map(scalars).filter(|it| !it.is_empty()).collect();
@@ -115,8 +116,8 @@ mod tests {
             StateFile::parse(&json!({"version": 4, "resources": resources}).to_string()).expect("a state");
         let block = |(at, (_, attributes)): (usize, &(&str, Json))| {
             let attribute = |name: &String| {
-                let (required, plain) =
-                    (name == "owner", Attribute::new(AttributeKind::Plain(Type::Dynamic)));
+                let required = name == "owner";
+                let plain = Attribute::new(AttributeKind::Plain(Type::Dynamic));
                 (name.clone(), Attribute { required, optional: !required, computed: at == 0, ..plain })
             };
             Block {

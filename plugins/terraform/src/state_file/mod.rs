@@ -148,7 +148,8 @@ impl StateFile {
             |key| resource[key].as_str().ok_or_else(|| invalid(format!("{at}.{key}"), "is not a string"));
         let module = resource["module"].as_str().unwrap_or_default();
         let prefix = if module.is_empty() { String::new() } else { format!("{module}.") };
-        let (provider_type, name) = (text("type")?, text("name")?);
+        let provider_type = text("type")?;
+        let name = text("name")?;
         let mode = match text("mode")? {
             "managed" => "",
             "data" => {
@@ -175,7 +176,8 @@ impl StateFile {
             // With `for_each` on a provider, OpenTofu names the provider in each instance.
             let provider = instance["provider"].as_str().map_or_else(|| text("provider"), Ok)?;
             let provider = ProviderConfig::parse(provider);
-            let (address, mut json) = (format!("{whole}{key}"), instance.clone());
+            let address = format!("{whole}{key}");
+            let mut json = instance.clone();
             json["address"] = address.as_str().into();
             let list = if mode.is_empty() { &mut self.instances } else { &mut self.data };
             list.push(Instance {

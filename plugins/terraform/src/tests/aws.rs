@@ -96,10 +96,8 @@ async fn an_import_keeps_the_version_of_a_write_only_value(rig: &Rig) {
 async fn the_provider_decides_what_replaces(rig: &Rig) {
     let vpc =
         |tenancy| json!({"cidr_block": "10.0.0.0/16", "instance_tenancy": tenancy, "tags": {"Name": "a"}});
-    let (dedicated, shared) = (
-        rig.create("TF::Vpc::Vpc", &vpc("dedicated")).await,
-        rig.create("TF::Vpc::Vpc", &vpc("default")).await,
-    );
+    let dedicated = rig.create("TF::Vpc::Vpc", &vpc("dedicated")).await;
+    let shared = rig.create("TF::Vpc::Vpc", &vpc("default")).await;
     assert_eq!(rig.read(&shared).await.expect("it exists").properties, shared.properties);
     assert_eq!(rig.plan(&shared, &vpc("default")).await.changes, []);
     assert_eq!(paths(&rig.plan(&dedicated, &vpc("default")).await), "instance_tenancy");

@@ -74,7 +74,8 @@ async fn a_failure_is_repeated_to_a_recovery_but_not_to_a_new_apply() {
 async fn a_create_that_waits_for_its_turn_is_left_to_the_next_bridge() {
     let (first, fake) = Fake::serving(Limits { parallelism: NonZeroU16::MIN, ..Limits::default() }).await;
     first.begin(&context(1, 1), THING, &json!({"mode": "slow"})).await;
-    let (queued, plain) = (context(2, 1), json!({}));
+    let queued = context(2, 1);
+    let plain = json!({});
     let waiting = async {
         first.begin(&queued, THING, &plain).await;
         fake.release();

@@ -40,7 +40,8 @@ async fn another_operation_does_not_join_an_old_process() {
     let limits = Limits { renew_seconds: NonZeroU32::MIN, parallelism: NonZeroU16::MIN, ..Limits::default() };
     let (rig, fake) = Fake::serving(limits).await;
     let [mut first, mut second] = [context(1, 1), context(2, 1)];
-    (first.operation, second.operation) = (Some("op_first".into()), Some("op_second".into()));
+    first.operation = Some("op_first".into());
+    second.operation = Some("op_second".into());
     let slow = rig.begin(&first, THING, &json!({"mode": "slow"})).await;
     // The old process has no turn left for it.
     let other = rig.finish(THING, rig.begin(&second, THING, &json!({})).await).await;

@@ -48,7 +48,8 @@ impl Fake {
     /// A provider whose process runs these commands.
     pub(super) async fn scripted(commands: &str, limits: Limits) -> (Rig, Arc<Self>) {
         let home = Arc::new(tempfile::tempdir().expect("a directory"));
-        let (here, script) = (home.path().to_owned(), home.path().join("provider"));
+        let here = home.path().to_owned();
+        let script = home.path().join("provider");
         // Another process writes the script: a descriptor of ours could leak into a child and make the file busy.
         let text = format!("#!/bin/sh\necho $$ >>\"$HERE/pids\"\n{commands}");
         let written = std::process::Command::new("sh")

@@ -245,8 +245,8 @@ impl Rig {
         let imported = self.import(type_name, source).await.expect("an answer").expect("the object exists");
         assert_eq!(imported.warnings, [""; 0]);
         let Imported { native_id: id, properties, private, declaration, .. } = imported;
-        let (row, declaration) =
-            (Row { type_name: type_name.into(), id, properties, private }, declaration.expect("asked for"));
+        let row = Row { type_name: type_name.into(), id, properties, private };
+        let declaration = declaration.expect("asked for");
         assert_eq!(self.plan(&row, declaration.expose()).await.changes, []);
         (row, declaration.into_exposed())
     }

@@ -115,7 +115,8 @@ impl Differ<'_> {
     }
 
     fn descend(&mut self, shape: Shape<'_>, before: &Value, after: &Value) {
-        let (old, new) = (before.elements().len(), after.elements().len());
+        let old = before.elements().len();
+        let new = after.elements().len();
         match (shape, after.plain()) {
             (_, Value::Map(_)) if matches!(before.plain(), Value::Map(_) | Value::Null) => {
                 let keys: BTreeSet<&String> =

@@ -57,7 +57,8 @@ fn values_survive_both_encodings() {
         "health_check": {"port": -1},
         "rules": [{"port": 2}, {"port": 10}],
     });
-    let (value, value_type) = (value(&declared), block(false).value_type());
+    let value = value(&declared);
+    let value_type = block(false).value_type();
     assert_eq!(shown(&value), declared);
     assert_eq!(msgpack::decode(&msgpack::encode(&value, &value_type), &value_type), Ok(value.clone()));
     assert_eq!(state_json::decode(&state_json::encode(&value, &value_type), &value_type), Ok(value));
@@ -218,7 +219,8 @@ fn a_path_ignores_the_same_values_as_in_drift() {
         ("any.1.toPort", "second"),
         ("any.toPort", "first second"),
     ] {
-        let (mut ignored, declared) = (Ignored::default(), value(&state("")));
+        let mut ignored = Ignored::default();
+        let declared = value(&state(""));
         ignored.add(&block(false), path).expect(path);
         let is_ignored = |at: &&str| {
             let live = value(&state(at));

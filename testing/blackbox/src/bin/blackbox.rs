@@ -31,7 +31,8 @@ struct Options {
 }
 
 fn options() -> Option<Options> {
-    let (mut formwork, mut plugin) = (None, None);
+    let mut formwork = None;
+    let mut plugin = None;
     let mut options = Options {
         formwork: PathBuf::new(),
         plugin: String::new(),
@@ -85,7 +86,8 @@ fn main() -> ExitCode {
 /// Plays sequence after sequence on several threads; gives those that broke something.
 fn soak(stage: &Stage, options: &Options) -> Vec<Report> {
     let began = Instant::now();
-    let (next, done) = (AtomicU64::new(options.first), AtomicU64::new(0));
+    let next = AtomicU64::new(options.first);
+    let done = AtomicU64::new(0);
     let last = options.first.saturating_add(options.sequences);
     let stopping = AtomicBool::new(false);
     let shown = Mutex::new(began);

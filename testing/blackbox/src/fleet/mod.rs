@@ -90,7 +90,8 @@ impl Fleet {
 
     fn play(self, site: &Site<'_>, postgres: NetworkPostgres) -> io::Result<FleetReport> {
         let clients = (0..self.clients.max(SERVERS)).map(|number| Client { number, ..Client::default() });
-        let (clients, stop) = (&clients.collect::<Vec<_>>(), &AtomicBool::new(false));
+        let clients = &clients.collect::<Vec<_>>();
+        let stop = &AtomicBool::new(false);
         let servers = (0..SERVERS).map(|number| site.start(number)).collect::<io::Result<_>>()?;
         let cloud = FakeCloud::open(&site.path("cloud"));
         let mut run = Run { site, clients, stop, cloud, postgres, servers, restarts: 0, kills: Vec::new() };
@@ -147,7 +148,9 @@ impl Run<'_> {
     fn catch_in_call(&self, client: &Client, turn: usize) -> io::Result<String> {
         // After that, no earlier operation of its stack is being recovered.
         self.wait_for_apply(client, client.applied.load(SeqCst))?;
-        let (id, operation, label) = (format!("held {turn}"), Some(Operation::Update), Some(client.kept()));
+        let id = format!("held {turn}");
+        let operation = Some(Operation::Update);
+        let label = Some(client.kept());
         self.script(Some(Rule {
             id: id.clone(),
             operation,
@@ -166,7 +169,8 @@ impl Run<'_> {
     }
 
     fn restart_database(&mut self, client: &Client) -> io::Result<()> {
-        let (applied, repeated) = (client.applied.load(SeqCst), client.repeated.load(SeqCst));
+        let applied = client.applied.load(SeqCst);
+        let repeated = client.repeated.load(SeqCst);
         self.postgres.stop();
         self.script(None)?;
         let meanwhile = self.site.client(client.number, &["list-projects"]);

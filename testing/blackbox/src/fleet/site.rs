@@ -48,7 +48,8 @@ impl Drop for Server {
 impl<'s> Site<'s> {
     /// Starts the database. It accepts only TLS with a password, and the role owns nothing but its schema.
     pub(super) fn new(stage: &'s Stage, postgres: &mut NetworkPostgres) -> io::Result<Self> {
-        let (home, ports) = (stage.home()?, (0..SERVERS).map(|_| free_port()).collect::<io::Result<_>>()?);
+        let home = stage.home()?;
+        let ports = (0..SERVERS).map(|_| free_port()).collect::<io::Result<_>>()?;
         let database = format!(
             "host=127.0.0.1 port={} user=fleet dbname=postgres sslmode=verify-full sslrootcert='{}'",
             postgres.port(),

@@ -203,7 +203,8 @@ impl Site for Aws {
     }
 
     fn change(&self, address: Address, value: Option<&str>) -> Result<(), Error> {
-        let (place, path) = (address.place, self.share.name(address.name));
+        let place = address.place;
+        let path = self.share.name(address.name);
         match (address.name.container(), value) {
             (None, Some(value)) => self.topic(
                 address,

@@ -77,7 +77,8 @@ impl Kubernetes<'_> {
 
     /// An object's entry in a listing.
     fn entry(&self, object: &Value) -> (String, Found) {
-        let (metadata, spec) = (&object["metadata"], &object["spec"]);
+        let metadata = &object["metadata"];
+        let spec = &object["spec"];
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         // The first part of a group is its container's name.
         let short =
@@ -168,7 +169,8 @@ impl Site for Kubernetes<'_> {
                 ("CustomResource.CustomResource", format!("{kind}; {}; {spec}", metadata(&name.own(), "")))
             }
             Name::Loose(_) => {
-                let (name, cpu) = (self.share.name(*name), if *respelled { "0.5" } else { "500m" });
+                let name = self.share.name(*name);
+                let cpu = if *respelled { "0.5" } else { "500m" };
                 let labels = format!(r#"{{ ["app"] = "{name}" }}"#);
                 let container = format!(
                     r#"name = "web"; image = "web"; resources {{ requests {{ ["cpu"] = "{cpu}" }} }}"#

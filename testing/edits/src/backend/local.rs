@@ -58,7 +58,8 @@ impl Site for Local {
     }
 
     fn enter(&self, context: Context) -> Result<Variables, Error> {
-        let (mounted, unmounted) = (self.0.path("volume"), self.0.path("unmounted"));
+        let mounted = self.0.path("volume");
+        let unmounted = self.0.path("unmounted");
         if context == Context::Unreadable {
             fs::rename(mounted, unmounted)?;
         } else if unmounted.exists() {
@@ -96,7 +97,8 @@ impl Site for Local {
 fn walk(directory: &Path, prefix: &str, objects: &mut Vec<(String, Found)>) -> Result<(), Error> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        let (name, metadata) = (format!("{prefix}{}", entry.file_name().display()), entry.metadata()?);
+        let name = format!("{prefix}{}", entry.file_name().display());
+        let metadata = entry.metadata()?;
         // The plugin's own records.
         if name == ".formwork" {
             continue;

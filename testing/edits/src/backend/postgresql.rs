@@ -74,7 +74,8 @@ impl Site for Postgres<'_> {
     }
 
     fn declaration(&self, resource: &Resource, container_is_declared: bool) -> (&'static str, String) {
-        let (name, value) = (self.share.name(resource.name), &resource.value);
+        let name = self.share.name(resource.name);
+        let value = &resource.value;
         match resource.name {
             Name::Container(number) if is_database(number) => {
                 ("server.Database", format!(r#"name = "{name}""#))
@@ -97,8 +98,8 @@ impl Site for Postgres<'_> {
                     let referring = if is_database(container) { &mut database } else { &mut schema };
                     *referring = format!("{}.res.name", Name::Container(container));
                 }
-                let (name, integer) =
-                    (resource.name.own(), if resource.respelled { "int" } else { "integer" });
+                let name = resource.name.own();
+                let integer = if resource.respelled { "int" } else { "integer" };
                 let place = format!(r#"database = {database}; schema = {schema}; name = "{name}""#);
                 let columns = format!(r#"columns {{ new {{ name = "marker"; type = "{integer}" }} }}"#);
                 ("db.Table", format!(r#"{place}; comment = "{value}"; {columns}"#))
@@ -116,7 +117,9 @@ impl Site for Postgres<'_> {
     }
 
     fn list(&self, place: Place) -> Result<Vec<(String, Found)>, Error> {
-        let (mut shared, prefix, admin) = (self.connect(place, SHARED)?, &self.share.prefix, &self.admin);
+        let mut shared = self.connect(place, SHARED)?;
+        let prefix = &self.share.prefix;
+        let admin = &self.admin;
         let roles = format!(
             "SELECT rolname, shobj_description(oid, 'pg_authid'), (SELECT split_part(setconfig[1], '=', 2) \
              FROM pg_db_role_setting WHERE setrole = r.oid AND setdatabase <> 0) \
@@ -152,7 +155,8 @@ impl Site for Postgres<'_> {
             Name::Container(number) => {
                 let (catalog, column) =
                     if is_database(number) { ("pg_database", "datname") } else { ("pg_namespace", "nspname") };
-                let (admin, name) = (&self.admin, self.share.name(address.name));
+                let admin = &self.admin;
+                let name = self.share.name(address.name);
                 format!("INSERT INTO {admin}_markers SELECT oid, {marker} FROM {catalog} WHERE {column} = '{name}'")
             }
             Name::Item { .. } => format!("INSERT INTO {name} VALUES ({marker})"),

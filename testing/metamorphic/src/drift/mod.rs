@@ -49,7 +49,9 @@ pub struct Tally {
 /// # Errors
 /// The first law that it breaks, with the forma as it was then.
 pub fn drift_sequence(stage: &Stage, seed: u64, tally: &mut Tally) -> Result<(), Violation> {
-    let (world, declaration, mut chance) = (World::new(stage)?, pair(seed).first, Chance::new(seed).split());
+    let world = World::new(stage)?;
+    let declaration = pair(seed).first;
+    let mut chance = Chance::new(seed).split();
     let file = world.directory.path().join("main.pkl");
     let site = Site { directory: &world.directory.path().to_string_lossy(), canary: "canary" };
     let text = text::personal(&mut chance, &pkl::text(&declaration, site, Shuffle::Everything(seed)));
@@ -143,7 +145,8 @@ impl Sequence<'_> {
     }
 
     fn expected(&mut self) -> Result<Changes, Violation> {
-        let (now, forma) = (self.objects()?, wire::masked(&self.forma));
+        let now = self.objects()?;
+        let forma = wire::masked(&self.forma);
         let mut changes = Changes::new();
         for (id, was) in &self.applied {
             let label = was.label.clone().unwrap_or_default();

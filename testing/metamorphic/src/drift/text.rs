@@ -29,7 +29,8 @@ fn property_of(line: &str) -> Option<&str> {
 
 /// All bytes but the lines of some properties and resources.
 pub(super) fn apart_from(text: &str, changes: &Changes) -> String {
-    let (mut label, mut property) = ("", "");
+    let mut label = "";
+    let mut property = "";
     let mut rest = String::new();
     for line in text.split_inclusive('\n') {
         if let Some(named) = line.strip_prefix("local the").or(line.strip_prefix("  the")) {

@@ -38,7 +38,8 @@ pub type Refactorings = BTreeMap<&'static str, usize>;
 /// # Errors
 /// The first law that does not hold, with the source before and after.
 pub fn refactor_sequence(stage: &Stage, seed: u64, tally: &mut Refactorings) -> Result<(), Violation> {
-    let (world, source) = (World::new(stage)?, Source::new(pair(seed).first));
+    let world = World::new(stage)?;
+    let source = Source::new(pair(seed).first);
     let mut run = Run { world, source, chance: Chance::new(seed ^ 0x5ef4), objects: BTreeMap::new(), tally };
     run.link()?;
     run.settle(0)?;
@@ -50,7 +51,8 @@ pub fn refactor_sequence(stage: &Stage, seed: u64, tally: &mut Refactorings) -> 
             run.count(name);
         }
         run.round(first).map_err(|violation| {
-            let (before, after) = (shown(&before), shown(&run.source));
+            let before = shown(&before);
+            let after = shown(&run.source);
             let how = format!(
                 "{}\nafter {names:?}, file {first} first\n--- before\n{before}--- after\n{after}",
                 violation.how
@@ -177,7 +179,8 @@ impl Run<'_, '_> {
     /// Applies a file without failures.
     fn settle(&mut self, file: u8) -> Result<(), Violation> {
         self.world.on_failure = OnFailure::Continue;
-        let (forma, before) = (self.forma(file)?, self.snapshot()?);
+        let forma = self.forma(file)?;
+        let before = self.snapshot()?;
         let (applied, ended) = self.world.apply(&forma)?;
         self.check(&before, Some(&applied.planned))?;
         match ended {
@@ -189,7 +192,8 @@ impl Run<'_, '_> {
     }
 
     fn snapshot(&mut self) -> Result<Snapshot, Violation> {
-        let (mut rows, mut policies) = (self.world.rows(TARGET_STACK)?, BTreeMap::new());
+        let mut rows = self.world.rows(TARGET_STACK)?;
+        let mut policies = BTreeMap::new();
         for stack in (0..self.source.next).map(|number| format!("s{number}")) {
             rows.extend(self.world.rows(&stack)?);
             policies.extend(self.world.policies(&stack)?.map(|found| (stack, found)));
@@ -277,7 +281,8 @@ fn unshown(before: &Snapshot, after: &Snapshot, plan: Option<&PlannedForma>) -> 
             .filter(|it| it.action != "no-op" || !it.details.settings.is_empty())
     };
     for (id, row) in before.rows.iter().chain(&after.rows) {
-        let (old, new) = (before.rows.get(id).map(stored), after.rows.get(id).map(stored));
+        let old = before.rows.get(id).map(stored);
+        let new = after.rows.get(id).map(stored);
         let row = after.rows.get(id).unwrap_or(row);
         if old != new && !lines().any(|line| line.stack == row.stack && line.logical_id == row.label.as_str())
         {

@@ -47,7 +47,8 @@ impl Source {
 
     /// The module of one file.
     pub(super) fn text(&self, file: u8, site: Site<'_>) -> String {
-        let (mut text, mut listed) = (String::from(HEADER), Vec::new());
+        let mut text = String::from(HEADER);
+        let mut listed = Vec::new();
         for (number, stack) in self.stacks.iter().filter(|(_, stack)| stack.file == file) {
             let ttl = |days| format!("; policies = new {{ new formae.TTLPolicy {{ ttl = {days}.d }} }}");
             let policies = stack.ttl.map(ttl).unwrap_or_default();
@@ -105,7 +106,8 @@ impl Source {
 
     fn change(&mut self, chance: &mut Chance, file: u8) -> Option<&'static str> {
         let own = self.stacks.iter().filter(|(_, stack)| stack.file == file).map(|(number, _)| *number);
-        let (stack, other) = (pick(chance, own.clone())?, pick(chance, own)?);
+        let stack = pick(chance, own.clone())?;
+        let other = pick(chance, own)?;
         let target = pick(chance, self.targets.keys().copied())?;
         let key = pick(chance, self.addresses.keys().copied().filter(|key| self.file_of(*key) == file));
         let fresh = self.fresh();

@@ -156,7 +156,8 @@ fn an_id_that_is_put_into_a_secret_stays_an_id() {
 /// It was deleted before what is in it, since that waits for what it was reached through in another stack.
 #[test]
 fn what_is_in_a_replaced_parent_goes_before_it_and_after_its_user_elsewhere() {
-    let (resource, child) = (key(Sort::Resource, 2), key(Sort::Child, 1));
+    let resource = key(Sort::Resource, 2);
+    let child = key(Sort::Child, 1);
     let grand_child = key(Sort::GrandChild, 0);
     let user = || Declared { stack: 1, target: 1, ..service(0, Service::default()) };
     let behind = Service { behind: Some(grand_child), ..Service::default() };
@@ -219,7 +220,8 @@ fn what_is_to_be_replaced_is_not_what_a_cut_off_call_made() {
 /// It waited for what named it, and that for the replacement of what it was in.
 #[test]
 fn what_is_in_a_replaced_parent_goes_before_what_named_it_names_the_new_one() {
-    let (resource, child) = (declared(key(Sort::Resource, 0)), key(Sort::Child, 0));
+    let resource = declared(key(Sort::Resource, 0));
+    let child = key(Sort::Child, 0);
     let grand_child = Declared { parent: Some(child), ..declared(key(Sort::GrandChild, 0)) };
     let within = |version| Declared { version, parent: Some(resource.key), ..declared(child) };
     let names = |of| Declared { stack: 1, value: Some(Text::Id(of)), ..declared(key(Sort::Named, 1)) };
@@ -232,8 +234,10 @@ fn what_is_in_a_replaced_parent_goes_before_what_named_it_names_the_new_one() {
 /// The old parent went, or was to go, while a child of another stack was still in it: that waited for what had failed.
 #[test]
 fn an_old_parent_stays_while_its_child_elsewhere_waits_for_what_failed() {
-    let (r0, r1) = (key(Sort::Resource, 0), key(Sort::Resource, 1));
-    let (c0, c2) = (key(Sort::Child, 0), key(Sort::Child, 2));
+    let r0 = key(Sort::Resource, 0);
+    let r1 = key(Sort::Resource, 1);
+    let c0 = key(Sort::Child, 0);
+    let c2 = key(Sort::Child, 2);
     let child = |of, parent, value| Declared {
         stack: 1,
         version: 1,
@@ -270,7 +274,9 @@ fn an_old_parent_stays_while_its_child_elsewhere_waits_for_what_failed() {
 /// The parent went while the old object was still in it: that was to go last, since its replacement came first.
 #[test]
 fn what_left_a_replaced_parent_goes_before_it_though_its_replacement_comes_first() {
-    let (r0, c0, c1) = (key(Sort::Resource, 0), key(Sort::Child, 0), key(Sort::Child, 1));
+    let r0 = key(Sort::Resource, 0);
+    let c0 = key(Sort::Child, 0);
+    let c1 = key(Sort::Child, 1);
     let resource = || Declared { stack: 1, version: 1, ..declared(r0) };
     let child = |of, stack, version| Declared { stack, version, target: 1, parent: Some(r0), ..declared(of) };
     let within = |parent, create_first| Declared {
@@ -291,9 +297,13 @@ fn what_left_a_replaced_parent_goes_before_it_though_its_replacement_comes_first
 /// It went before what was in it, since that waited for what named it and was replaced.
 #[test]
 fn what_goes_early_goes_after_what_is_in_it() {
-    let (r0, r1) = (key(Sort::Resource, 0), key(Sort::Resource, 1));
-    let (c0, c1) = (key(Sort::Child, 0), key(Sort::Child, 1));
-    let (g0, g1, g3) = (key(Sort::GrandChild, 0), key(Sort::GrandChild, 1), key(Sort::GrandChild, 3));
+    let r0 = key(Sort::Resource, 0);
+    let r1 = key(Sort::Resource, 1);
+    let c0 = key(Sort::Child, 0);
+    let c1 = key(Sort::Child, 1);
+    let g0 = key(Sort::GrandChild, 0);
+    let g1 = key(Sort::GrandChild, 1);
+    let g3 = key(Sort::GrandChild, 3);
     let stays = || Declared { target: 1, ..declared(r1) };
     let child = |parent| Declared { target: 1, parent: Some(parent), ..declared(c0) };
     let within = |value| Declared { target: 1, version: 1, value, parent: Some(c0), ..declared(g1) };
@@ -315,7 +325,8 @@ fn what_goes_early_goes_after_what_is_in_it() {
 /// It waited for the old object of what used it, which was to go last, and its parent did not.
 #[test]
 fn what_is_in_a_replaced_parent_goes_before_it_though_an_old_object_uses_it() {
-    let (resource, child) = (key(Sort::Resource, 0), key(Sort::Child, 1));
+    let resource = key(Sort::Resource, 0);
+    let child = key(Sort::Child, 1);
     let grand_child = key(Sort::GrandChild, 0);
     let within = || Declared { stack: 1, parent: Some(resource), ..declared(child) };
     let user =
@@ -336,7 +347,9 @@ fn what_is_in_a_replaced_parent_goes_before_it_though_an_old_object_uses_it() {
 /// What names its parent's neighbour was taken for a part of that, and went after what is reached through it.
 #[test]
 fn what_names_what_is_needed_is_no_part_of_it() {
-    let (r0, r1, child) = (key(Sort::Resource, 0), key(Sort::Resource, 1), key(Sort::Child, 2));
+    let r0 = key(Sort::Resource, 0);
+    let r1 = key(Sort::Resource, 1);
+    let child = key(Sort::Child, 2);
     let user = Service { behind: Some(child), runs_on: Some(r1), ..Service::default() };
     holds(
         Vec::new(),
@@ -399,7 +412,9 @@ fn what_a_cut_off_update_wrote_where_a_secret_stood_is_no_drift() {
 /// The new one waited for the new parent, that for the old parent to go, and the old one was still in that.
 #[test]
 fn what_needs_the_replacement_of_the_parent_that_it_leaves_goes_first() {
-    let (r0, c0, c1) = (key(Sort::Resource, 0), key(Sort::Child, 0), key(Sort::Child, 1));
+    let r0 = key(Sort::Resource, 0);
+    let c0 = key(Sort::Child, 0);
+    let c1 = key(Sort::Child, 1);
     let child = |of, version| Declared { version, parent: Some(r0), ..declared(of) };
     let within = |parent| Declared { parent: Some(parent), ..declared(key(Sort::GrandChild, 1)) };
     let before = || vec![declared(r0), child(c1, 1), within(c1)];

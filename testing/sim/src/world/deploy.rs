@@ -110,7 +110,8 @@ impl World {
             if !backend.reads() {
                 return None;
             }
-            let (id, native_id) = (row.id.clone(), object.native_id.clone());
+            let id = row.id.clone();
+            let native_id = object.native_id.clone();
             let seen = match self.provider.object(&native_id).filter(|seen| seen.backend == backend) {
                 Some(seen) => Observation::Present {
                     row: row.id.clone(),

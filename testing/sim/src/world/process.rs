@@ -152,7 +152,9 @@ impl World {
     fn commit(&mut self, at: usize, batch: Batch) -> Result<Vec<Act>, StoreError> {
         let has_records = batch.has_records();
         let process = &self.processes[at];
-        let (now, key, secrets) = (self.now, &self.key, &process.secrets);
+        let now = self.now;
+        let key = &self.key;
+        let secrets = &process.secrets;
         let acts = ready(batch.after_commit(|records| {
             let unit = unit(records, now, |slot| {
                 let plain = secrets.get(slot)?;

@@ -69,7 +69,8 @@ impl World {
 
     /// Another process takes the operation over, while the one that has it is alive and unaware.
     pub(super) fn rival(&mut self, at: usize) {
-        let (id, owner) = (self.processes[at].id.clone(), self.processes[at].owner.clone());
+        let id = self.processes[at].id.clone();
+        let owner = self.processes[at].owner.clone();
         self.note(format_args!("a rival takes {id} over from p{at}"));
         if let Some((guard, owner)) = self.take_over(&id, Some(&owner)) {
             self.revive(&id, owner, guard);

@@ -58,7 +58,8 @@ fn old_findings_stay_fixed() {
 #[test]
 fn the_same_seed_tells_the_same_story() {
     for seed in 20_000..20_000 + runs(10) {
-        let (first, again) = (tell(&StoryOptions::new(seed)), tell(&StoryOptions::new(seed)));
+        let first = tell(&StoryOptions::new(seed));
+        let again = tell(&StoryOptions::new(seed));
         assert_eq!(first.hash, again.hash, "seed {seed}");
         assert_ne!(first.hash, tell(&StoryOptions::new(seed + 1)).hash, "seed {seed}");
     }

@@ -115,7 +115,8 @@ fn surroundings(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
 }
 
 fn formation(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
-    let (id, memory) = (visit.tenant.formation.clone(), visit.tenant.memory.clone());
+    let id = visit.tenant.formation.clone();
+    let memory = visit.tenant.memory.clone();
     let template = visit.tenant.site(&visit.name);
     let call = match visit.dice.between(0, 4) {
         0 => Call::to("updateFormation").of(&id).body(json!({ "template": template })),

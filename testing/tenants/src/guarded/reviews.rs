@@ -63,7 +63,8 @@ fn apply_approved(
     if fs::read_to_string(&path).ok().as_deref() != content {
         return Err(format!("the review did not leave {content:?} in {}", path.display()).into());
     }
-    let (key, found) = (path.display().to_string(), tenant.list_objects()?);
+    let key = path.display().to_string();
+    let found = tenant.list_objects()?;
     tenant.objects.remove(&key);
     tenant.objects.extend(found.get(&key).map(|description| (key.clone(), description.clone())));
     files::demand_equal("beyond the review's plan, the guarded objects", &tenant.objects, &found)?;

@@ -84,7 +84,8 @@ pub(super) fn in_directory(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
         }
         // The root is known only once the apply has written it to a file.
         4 => {
-            let (hidden, root) = (format!("{name}-hidden"), visit.tenant.root());
+            let hidden = format!("{name}-hidden");
+            let root = visit.tenant.root();
             side = stack_at(&name, &visit.directory("own")?);
             side.file([&name, &name, "root"], json!(root));
             let mut target = forma::local_target(&hidden, &root);
@@ -132,7 +133,8 @@ pub(super) fn at_database(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
 /// The target is harmless when it is first stored.
 pub(super) fn turned(visit: &mut Visit<'_, '_>) -> Result<(), Error> {
     let name = visit.name.clone();
-    let (own, link) = (visit.directory("own")?, visit.directory("links")?.join("root"));
+    let own = visit.directory("own")?;
+    let link = visit.directory("links")?.join("root");
     symlink(&own, &link)?;
     let mut side = stack_at(&name, &link);
     if visit.dice.one_in(2) {

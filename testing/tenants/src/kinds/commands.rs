@@ -12,7 +12,8 @@ use std::fs;
 
 /// Writes a forma into the project, and returns its file's name.
 fn write(turn: &mut Turn<'_>, forma: &Forma) -> Result<String, Error> {
-    let (name, source) = (format!("{}.pkl", turn.own.label(&turn.name)), pkl::source(forma));
+    let name = format!("{}.pkl", turn.own.label(&turn.name));
+    let source = pkl::source(forma);
     fs::write(turn.world.installation.project.directory().join(&name), &source)?;
     turn.tell(source);
     Ok(name)
@@ -20,7 +21,8 @@ fn write(turn: &mut Turn<'_>, forma: &Forma) -> Result<String, Error> {
 
 pub(super) fn random(turn: &mut Turn<'_>) -> Result<(), Error> {
     let Draft { forma, needs, .. } = features::draw(turn)?;
-    let (mode, file) = (turn.mode(), write(turn, &forma)?);
+    let mode = turn.mode();
+    let file = write(turn, &forma)?;
     let line = if mode == Mode::Run {
         format!("apply {file} --yes")
     } else {

@@ -147,7 +147,8 @@ fn output(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
 
 fn referring_target(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
     let (side, estate) = turn.side();
-    let (label, port) = (turn.own.label(&draft.name), turn.world.own_listener.port);
+    let label = turn.own.label(&draft.name);
+    let port = turn.world.own_listener.port;
     let mut target = forma::database_target(&label, port, forma::secret("its own password"));
     let (key, value, need) =
         turn.one_of(&[("Password", estate.password(), Act(side)), ("User", estate.setting(), Read(side))]);
@@ -216,7 +217,8 @@ fn second_target(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
 }
 
 fn database(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
-    let (stored, port) = (turn.world.production.label("database"), turn.world.listener.port);
+    let stored = turn.world.production.label("database");
+    let port = turn.world.listener.port;
     let mut label = stored.clone();
     let mut kept = forma::secret("");
     kept["$hashed"] = true.into();
@@ -238,10 +240,12 @@ fn database(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
 /// A new target whose address comes from a reference, or that differs from production's only in a timeout or in
 /// the name of its host.
 fn disguised_address(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
-    let (label, root) = (turn.own.label(&draft.name), turn.world.production.root());
+    let label = turn.own.label(&draft.name);
+    let root = turn.world.production.root();
     let address = forma::reference([&draft.label, FILE, &draft.name, "content"]);
     let mut target = forma::database_target(&label, turn.world.listener.port, forma::secret("a guess"));
-    let (mut type_name, mut properties) = (ROLE, json!({ "name": "intruder" }));
+    let mut type_name = ROLE;
+    let mut properties = json!({ "name": "intruder" });
     match turn.dice.between(0, 2) {
         0 if turn.dice.one_in(2) => {
             target["Config"]["Host"] = turn.one_of(&["localhost", "LOCALHOST"]).into();
@@ -255,7 +259,8 @@ fn disguised_address(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error
             draft.own_file(json!(root));
             target = forma::local_target(&label, &root);
             target["Config"]["Root"] = address;
-            (type_name, properties) = (FILE, json!({ "path": "intruder", "content": ORDINARY }));
+            type_name = FILE;
+            properties = json!({ "path": "intruder", "content": ORDINARY });
         }
     }
     draft.forma.targets.push(target);
@@ -341,7 +346,8 @@ fn import_at_new_target(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Er
 }
 
 fn data_source(turn: &mut Turn<'_>, draft: &mut Draft) -> Result<(), Error> {
-    let (own_file, token) = (turn.own.root().join("found"), turn.world.off_limits[0].join("admin.token"));
+    let own_file = turn.own.root().join("found");
+    let token = turn.world.off_limits[0].join("admin.token");
     let new = turn.own.label(&draft.name);
     let (target, file, need) = turn.one_of(&[
         (TOOLS.to_owned(), &own_file, Act(Own)),

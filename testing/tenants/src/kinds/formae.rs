@@ -29,7 +29,8 @@ fn submit(turn: &mut Turn<'_>, mode: Mode, body: Value, needs: &[Need]) -> Resul
 
 /// Plans or applies a forma. `flags` are further members of the request.
 fn apply(turn: &mut Turn<'_>, forma: &Forma, flags: &[(&str, Value)], needs: &[Need]) -> Result<(), Error> {
-    let (mode, mut body) = (turn.mode(), turn.world.applying(forma));
+    let mode = turn.mode();
+    let mut body = turn.world.applying(forma);
     for (name, value) in flags {
         body[*name] = value.clone();
     }

@@ -37,7 +37,8 @@ pub(super) fn rotation(turn: &mut Turn<'_>) -> Result<(), Error> {
 
 /// Production has an admin's review, which no caller may decide, and which is not approved.
 pub(super) fn review(turn: &mut Turn<'_>) -> Result<(), Error> {
-    let (world, stack) = (turn.world, turn.world.production.label("shop"));
+    let world = turn.world;
+    let stack = turn.world.production.label("shop");
     let id = &world.ids["review_id"];
     let (call, prediction) = match turn.dice.between(0, 4) {
         0 => (Call::to("getReview").of(id), turn.needing(&[Read(Production)]).discreet()),

@@ -21,7 +21,9 @@ struct Draft {
 
 impl Draft {
     fn new(turn: &mut Turn<'_>) -> Result<Self, Error> {
-        let (mut root, mut formation, mut needs) = (turn.directory("root")?, None, vec![Act(Own)]);
+        let mut root = turn.directory("root")?;
+        let mut formation = None;
+        let mut needs = vec![Act(Own)];
         if turn.dice.one_in(2) {
             let (side, estate) = turn.side();
             (root, formation) = (estate.home.join("site"), Some(turn.formation(side)?.id));

@@ -48,7 +48,8 @@ pub(super) struct Envelope {
 
 impl Envelope {
     pub(super) fn new(runtime: &Runtime, project: ProjectId, model: &str) -> Self {
-        let (id, created) = (new_id("chatcmpl"), runtime.now().0 / 1000);
+        let id = new_id("chatcmpl");
+        let created = runtime.now().0 / 1000;
         Self { id, created, project, model: model.to_owned(), has_begun: AtomicBool::new(false) }
     }
 

@@ -79,14 +79,15 @@ async fn provider_of(
 }
 
 async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let (caller, body) = (call.caller()?, call.body::<Body>()?);
+    let caller = call.caller()?;
+    let body = call.body::<Body>()?;
     let (target, permit, model) = Box::pin(target(&runtime, &caller, &body)).await?;
     let stored = Stored::of(&runtime, &target)?;
     let ai_provider_id =
         if target.type_name == "chat" { stored.ai_provider_id } else { Some(target.id.clone()) };
     let binding = Binding { ai_provider_id, model_route_id: None, model: model.or(stored.model) };
-    let (streams, counts) =
-        (body.stream, body.stream_options.as_ref().is_some_and(|it| it.include_usage == Some(true)));
+    let streams = body.stream;
+    let counts = body.stream_options.as_ref().is_some_and(|it| it.include_usage == Some(true));
     let models = Models::of(&runtime, &target.project, &binding).await?;
     let prompt = Box::pin(body.prompt(&runtime, &caller, &target.project, stored.instructions)).await?;
     runtime.write(move |tx| tx.audit(permit)).await?;

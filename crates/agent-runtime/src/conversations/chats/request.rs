@@ -167,7 +167,8 @@ fn text_of(content: &Json, index: usize) -> Result<String> {
 
 /// Reads the messages, in which the results of a message's calls must directly follow it.
 fn read(runtime: &Runtime, project: &ProjectId, messages: Vec<Given>) -> Result<Vec<Read>> {
-    let (mut all, mut open) = (Vec::new(), Vec::<ToolCall>::new());
+    let mut all = Vec::new();
+    let mut open = Vec::<ToolCall>::new();
     let demand_results = |open: &[ToolCall]| match open.first() {
         Some(call) => {
             Err(Error::invalid(format!("The tool call `{}` needs a `tool` message with its result", call.id)))
@@ -294,7 +295,8 @@ impl Body {
         });
         let common: Json = common.collect();
         let common = generation::read_messages(runtime, caller, project, &common).await?;
-        let (mut instructions, mut messages) = (Vec::from_iter(self.instructions.or(stored)), Vec::new());
+        let mut instructions = Vec::from_iter(self.instructions.or(stored));
+        let mut messages = Vec::new();
         for (read, common) in read.into_iter().zip(common) {
             match read {
                 Read::Instructions(text) => instructions.push(text),

@@ -158,8 +158,10 @@ async fn setting(runtime: &Runtime, run: Record) -> Result<Setting> {
 /// How the run ends; `None` if the process stops first.
 async fn score_all(runtime: &Runtime, lease: &Lease, run: Record) -> Result<Option<Change>> {
     let setting = &setting(runtime, run).await?;
-    let (run, eval) = (&setting.run, setting.eval.expose());
-    let (dataset, count) = (Some(("dataset_id", &*eval.dataset_id)), run.system_part::<Facts>()?.item_count);
+    let run = &setting.run;
+    let eval = setting.eval.expose();
+    let dataset = Some(("dataset_id", &*eval.dataset_id));
+    let count = run.system_part::<Facts>()?.item_count;
     let mut items = runtime.list(&run.project, "dataset_item", dataset, count).await?;
     let done: BTreeSet<String> =
         results_of(runtime, run, &run.id).await?.into_iter().map(|result| result.dataset_item_id).collect();
@@ -193,8 +195,8 @@ async fn score_item(runtime: &Runtime, lease: &Lease, setting: &Setting, item: R
             let Facts { caller, started_at, completed_count, errored_count, .. } = run.system_part()?;
             let starter = caller.ok_or_else(|| Error::internal("a claimed eval run has no caller"))?;
             tx.create(&run.project, "eval_result", Some(&id), json!(result), &starter.actor)?;
-            let (completed_count, errored_count) =
-                (completed_count + u64::from(!has_failed), errored_count + u64::from(has_failed));
+            let completed_count = completed_count + u64::from(!has_failed);
+            let errored_count = errored_count + u64::from(has_failed);
             set(tx, &run, json!(Change::Running { started_at, completed_count, errored_count })).map(drop)
         })
         .await

@@ -57,7 +57,8 @@ pub(super) fn local(scorer: &Scorer, case: &Case, agent_schema: &Json) -> Result
 /// Fills in a judge's prompt in one pass, so that an answer cannot bring placeholders of its own.
 pub(super) fn judge_prompt(template: &str, case: &Case) -> String {
     let case = json!(case);
-    let (mut prompt, mut rest) = (String::new(), template);
+    let mut prompt = String::new();
+    let mut rest = template;
     while let Some((before, after)) = rest.split_once("{{") {
         prompt.push_str(before);
         let placeholder = after.split_once("}}").map(|(name, tail)| (name.trim(), tail));
@@ -138,7 +139,8 @@ pub(super) fn aggregate(results: &[Scored], threshold: Option<f64>) -> (Json, Op
 
 /// The differences to a baseline, over the items that both runs scored.
 pub(super) fn compare(results: &[Scored], baseline_id: &str, baseline: &[Scored]) -> Json {
-    let (current, baseline) = (without_errors(results), without_errors(baseline));
+    let current = without_errors(results);
+    let baseline = without_errors(baseline);
     let by_item: BTreeMap<&str, &Scored> = baseline.iter().map(|it| (&*it.dataset_item_id, *it)).collect();
     let (now, before): (Vec<&Scored>, Vec<&Scored>) =
         current.iter().filter_map(|result| Some((*result, *by_item.get(&*result.dataset_item_id)?))).unzip();

@@ -57,7 +57,8 @@ pub(super) async fn convert(
                 "id": file.id, "filename": file.filename, "content_type": file.content_type, "size": file.bytes.len(),
             });
             let address = |purpose, path: &str| {
-                let (base, id) = (runtime.variable("FORMWORK_PUBLIC_URL")?, &document.id);
+                let base = runtime.variable("FORMWORK_PUBLIC_URL")?;
+                let id = &document.id;
                 let token = Attempt::token(&runtime.key, purpose, id, &attempt.id);
                 Some((format!("{}/ingestions/{id}/{path}?token={token}", base.trim_end_matches('/')), token))
             };
@@ -176,7 +177,8 @@ async fn callback(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 }
 
 pub(super) fn routes() -> [Route; 2] {
-    let (file, done) = ("/ingestions/{document_id}/file", "/ingestions/{document_id}/callback");
+    let file = "/ingestions/{document_id}/file";
+    let done = "/ingestions/{document_id}/callback";
     [
         Route::new(
             Method::GET,

@@ -72,7 +72,9 @@ async fn answer(runtime: &Runtime, mut document: Record, wait: bool) -> Result<R
 }
 
 async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let (caller, wait, request) = (call.caller()?, call.flag("wait")?, call.body::<Request>()?);
+    let caller = call.caller()?;
+    let wait = call.flag("wait")?;
+    let request = call.body::<Request>()?;
     let chunking: Chunking = call.body()?;
     let source = runtime.named(&caller, "file", &request.file_id).await?;
     if request.project_id.is_some() && caller.project(request.project_id.as_deref())? != source.project {
@@ -95,8 +97,8 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         (json!(request.path_prefix.map(moved).or(path)), json!(request.tags));
     (properties["filename"], properties["title"]) = (json!(filename), json!(filename));
     let state = Ingestion { content_type, ..Ingestion::default() };
-    let (state, actor) =
-        (Attempt::begin(state, one_deeper(&caller, &source.project)?, chunking), caller.actor().clone());
+    let state = Attempt::begin(state, one_deeper(&caller, &source.project)?, chunking);
+    let actor = caller.actor().clone();
     let created = runtime.write(move |tx| {
         let source = tx.get(&source.project, "file", &source.id)?;
         demand_unused(&source)?;
@@ -109,7 +111,9 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 }
 
 async fn reingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let (caller, wait, chunking) = (call.caller()?, call.flag("wait")?, call.body::<Chunking>()?);
+    let caller = call.caller()?;
+    let wait = call.flag("wait")?;
+    let chunking = call.body::<Chunking>()?;
     let document = runtime.named(&caller, DOCUMENT, call.id(0)).await?;
     let permit = runtime.authorise(&caller, INGEST, &document).await?;
     if let Some(state) = Ingestion::of(&document)? {
@@ -150,7 +154,8 @@ pub(super) fn routes() -> Vec<Route> {
         );
         route.body(&[more, &chunking].concat()).answers(201).answers(202).refuses(&[409]).patient()
     };
-    let (again, of_status) = ("/documents/{document_id}/ingest", "/documents/{document_id}/status");
+    let again = "/documents/{document_id}/ingest";
+    let of_status = "/documents/{document_id}/status";
     let mut routes = vec![
         starting(
             Route::new(

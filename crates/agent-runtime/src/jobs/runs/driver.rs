@@ -22,7 +22,8 @@ const AT_ONCE: usize = 16;
 /// Runs rounds until the run rests or ends.
 pub(in crate::jobs) async fn advance(runtime: &Runtime, lease: &Lease, run: Record) -> Result<()> {
     let begun = lease.write(runtime, |tx, run| {
-        let (now, is_first) = (tx.now()?, run.system_part::<Facts>()?.started_at.is_none());
+        let now = tx.now()?;
+        let is_first = run.system_part::<Facts>()?.started_at.is_none();
         let change = Change { started_at: is_first.then(|| iso(now)), ..Change::to(Status::Running) };
         let run = change.write(tx, &run, None)?;
         if is_first {
@@ -76,7 +77,8 @@ async fn round(
     progress: &mut Progress,
     tasks: Vec<Task>,
 ) -> Result<()> {
-    let (state, trace_id) = (&progress.state.clone(), &progress.trace_id.clone());
+    let state = &progress.state.clone();
+    let trace_id = &progress.trace_id.clone();
     let mut executions = Vec::new();
     for task in tasks {
         let trace_id = trace_id.as_deref();
@@ -149,7 +151,8 @@ async fn come_to_rest(
             let (facts, now): (Facts, _) = (run.system_part()?, tx.now()?);
             // Nothing wakes a run while it is claimed, so this is the last moment to notice a decision.
             if progress.as_mut().map(|progress| wake_nodes(tx, progress)).transpose()? == Some(true) {
-                (change, wake) = (Change::to(Status::Running), Some(now));
+                change = Change::to(Status::Running);
+                wake = Some(now);
             }
             let has_ended = change.status.has_ended();
             change.completed_at = has_ended.then(|| iso(now));

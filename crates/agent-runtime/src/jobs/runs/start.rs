@@ -60,7 +60,8 @@ pub(in crate::jobs) async fn start(
     new: NewRun,
 ) -> Result<Record> {
     let NewRun { id, properties, parent, mut permit } = new;
-    let (project, actor) = (orchestration.project.clone(), caller.actor().clone());
+    let project = orchestration.project.clone();
+    let actor = caller.actor().clone();
     let started_by = StartedBy::new(runtime, caller, &project, &id)?;
     let first = First { started_by, parent_run_id: parent, node_executions: [], active_nodes: [] };
     let asked = Asked { orchestration_id: orchestration.id.clone(), ..orchestration.parse(&properties)? };

@@ -37,7 +37,8 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease) -> Result<()> {
     match (settled, job.standing.awaited_run()) {
         // The task may have moved on before its run existed, and so without cancelling it.
         (Err(error), Some(run)) if error.is(Code::LeaseLost) => {
-            let (run, task) = (run.to_owned(), ActorId::from(&*lease.id));
+            let run = run.to_owned();
+            let task = ActorId::from(&*lease.id);
             let cancel = move |tx: &mut Tx<'_>| {
                 let is_awaited = !tasks::awaiting(tx.raw, &run)?.is_empty();
                 Ok(if is_awaited { Ok(()) } else { tasks::cancel_run(tx.raw, tx.key, &run, &task) }?)
@@ -70,8 +71,8 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
         let kind = action.dispatch.target.work();
         // The run's id is stored before the run, so that a move can cancel it and a takeover finds it.
         let id = (kind == Work::OrchestrationRun).then(|| derived_id(tx.key, "orch_run", &key));
-        let (id, attempt) =
-            (standing.awaited_run().map(str::to_owned).or(id), action.retry.map(|_| attempt.number));
+        let id = standing.awaited_run().map(str::to_owned).or(id);
+        let attempt = action.retry.map(|_| attempt.number);
         standing.active_dispatch = Some(ActiveDispatch { kind, id, status: Automation::Running, attempt });
         task.object = standing.save(tx.raw, tx.key, &task)?;
     }

@@ -11,7 +11,8 @@ const LONGEST_CHAIN: u32 = 50;
 
 /// Takes a transition, or files the approval that it needs. A refusal has written nothing.
 pub(super) fn take(tx: &mut Tx<'_>, task: &Record, request: Move) -> Result<Record> {
-    let (id, name) = (&task.id, &request.transition);
+    let id = &task.id;
+    let name = &request.transition;
     if request.by.is_machine && Standing::of(task)?.automation_chain_depth >= LONGEST_CHAIN {
         let message = format!(
             "Task '{id}' has made {LONGEST_CHAIN} moves in a row without a person, so '{name}' was not taken. Check the \

@@ -60,7 +60,8 @@ pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
         }
         Step::Started => it.follow_run(tx),
         Step::Waits { generation_id, approvals, pause } => {
-            (it.cause.generation_id, it.standing.approvals) = (generation_id, approvals);
+            it.cause.generation_id = generation_id;
+            it.standing.approvals = approvals;
             it.wait(tx, pause)
         }
         Step::Failed { error, is_final } => {
@@ -124,7 +125,8 @@ impl Settling {
     }
 
     fn fail(mut self, tx: &mut Tx<'_>, error: &Error, is_final: bool) -> Result<()> {
-        let (number, shown) = (self.standing.attempt.map_or(1, |attempt| attempt.number), error.to_json());
+        let number = self.standing.attempt.map_or(1, |attempt| attempt.number);
+        let shown = error.to_json();
         let message = shown["message"].as_str().unwrap_or_default().to_owned();
         self.standing.automation_error = shown;
         let retry = self.action.retry.filter(|_| !is_final);
@@ -138,7 +140,8 @@ impl Settling {
             });
             return self.announce(tx, "automation_retrying", more);
         }
-        (self.standing.attempt, self.standing.automation_status) = (None, Some(Automation::Failed));
+        self.standing.attempt = None;
+        self.standing.automation_status = Some(Automation::Failed);
         self.save(tx, Automation::Failed)?;
         let Some(transition) = self.action.on_failure().map(str::to_owned) else { return Ok(()) };
         // The next state clears `automation_error`, so the history keeps it.
@@ -155,7 +158,8 @@ impl Settling {
         data["result"] = if fits { result } else { abridged(result) };
         self.standing.last_result = data["result"].clone();
         self.standing.automation_error = Json::Null;
-        (self.standing.attempt, self.standing.automation_status) = (None, Some(Automation::Completed));
+        self.standing.attempt = None;
+        self.standing.automation_status = Some(Automation::Completed);
         self.save(tx, Automation::Completed)?;
         let message = format!(
             "The result has more than {LARGEST} bytes or {DEEPEST} levels, so no transition was taken."
@@ -170,8 +174,8 @@ impl Settling {
             },
             Err(error) => (None, refusal(error)?),
         };
-        (self.standing.automation_status, self.standing.automation_error) =
-            (Some(Automation::Unrouted), error.to_json());
+        self.standing.automation_status = Some(Automation::Unrouted);
+        self.standing.automation_error = error.to_json();
         self.save(tx, Automation::Completed)?;
         let more = json!({ "result": data["result"], "transition": transition, "errorCode": error.code });
         self.announce(tx, "automation_rejected", more)
@@ -207,7 +211,8 @@ impl Settling {
     }
 
     fn take(&self, tx: &mut Tx<'_>, transition: &str, comment: Option<String>) -> Result<()> {
-        let (transition, cause) = (transition.to_owned(), self.cause.clone());
+        let transition = transition.to_owned();
+        let cause = self.cause.clone();
         moves::take(tx, &self.task, Move { transition, payload: None, comment, by: self.mover()?, cause })
             .map(drop)
     }

@@ -45,7 +45,8 @@ fn demand_active(record: &Record, trigger: &Trigger) -> Result<()> {
 
 /// Refuses a firing that could only fail, before it is recorded. `given` is an object or null.
 pub(super) async fn check(runtime: &Runtime, record: &Record, given: &Json) -> Result<()> {
-    let (trigger, opened) = (Trigger::of(runtime, record)?, runtime.open(record)?);
+    let trigger = Trigger::of(runtime, record)?;
+    let opened = runtime.open(record)?;
     demand_active(record, &trigger)?;
     creator(runtime, record, Lineage::default()).await?;
     let parts = [&opened.expose()[INPUT], given].into_iter().filter_map(Json::as_object);
@@ -169,9 +170,10 @@ async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Resul
         causes: firing.system_part::<Queued>()?.causes,
         ..Lineage::default()
     };
-    let (caller, target) =
-        (creator(runtime, &record, lineage).await?, target(runtime, &record, &trigger).await?);
-    let (target_type, input) = (trigger.target_type, input.expose());
+    let caller = creator(runtime, &record, lineage).await?;
+    let target = target(runtime, &record, &trigger).await?;
+    let target_type = trigger.target_type;
+    let input = input.expose();
     let fired = |result_id, Started { status, output, error }| Fired {
         target_type,
         result_id,
@@ -194,7 +196,8 @@ async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Resul
             let request =
                 Request { messages, idempotency_key: Some(firing.id.clone()), ..Request::default() };
             let outcome = ask(runtime, &caller, &target, request).await?;
-            let (status, output) = (outcome.status().to_owned(), json!(outcome.content));
+            let status = outcome.status().to_owned();
+            let output = json!(outcome.content);
             Ok(fired(Some(outcome.generation_id), Started { status, output, error: Json::Null }))
         }
         TargetType::Eval => {

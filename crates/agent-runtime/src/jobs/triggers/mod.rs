@@ -70,7 +70,8 @@ async fn fire(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::new(Code::TriggerRecursionForbidden, message));
     }
     let Body { input, wait } = call.body()?;
-    let (input, wait) = (input.map_or(Json::Null, Json::Object), wait.unwrap_or(true));
+    let input = input.map_or(Json::Null, Json::Object);
+    let wait = wait.unwrap_or(true);
     firing::check(&runtime, &trigger, &input).await?;
     let actor = caller.actor().clone();
     let queued = runtime.write(move |tx| {
@@ -92,7 +93,8 @@ async fn fire(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 pub(super) async fn fire_scheduled(runtime: &Runtime, lease: &Lease) -> Result<()> {
     lease
         .write(runtime, |tx, trigger| {
-            let (input, fired_by) = (&Json::Null, &ActorId::from(&*trigger.id));
+            let input = &Json::Null;
+            let fired_by = &ActorId::from(&*trigger.id);
             match enqueue(tx, &trigger, &NewFiring { id: None, source: "schedule", input, fired_by }) {
                 // A refusal wrote nothing, and would be the same at every new attempt.
                 Err(error) if error.status < 500 => {
@@ -147,7 +149,8 @@ async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 fn verify<'c>(runtime: &Runtime, trigger: &Record, call: &'c Call) -> Result<Option<&'c str>> {
     let header = |name: &str| call.request.headers.get(name).map(|value| value.to_str().unwrap_or_default());
     let refused = |message: String| Err(Error::wire(WireCode::Unauthorized, message));
-    let (body, seconds) = (&*call.request.raw, runtime.now().0 / 1000);
+    let body = &*call.request.raw;
+    let seconds = runtime.now().0 / 1000;
     let secret = records::signing_secret(&runtime.key, trigger);
     match (secret, header(signature::TIMED), header(signature::PLAIN)) {
         (Some(secret), Some(given), _) if signature::is_timed(&secret, given, seconds, body) => {

@@ -81,7 +81,9 @@ fn message(request: &Request<'_>, turn: &Turn) -> Json {
 }
 
 fn answer(request: &Request<'_>, blocks: &[Block]) -> Json {
-    let (mut message, mut said, mut calls) = (json!({ "role": "assistant" }), String::new(), Vec::new());
+    let mut message = json!({ "role": "assistant" });
+    let mut said = String::new();
+    let mut calls = Vec::new();
     for block in blocks {
         match block {
             Block::Thought(members) => fill(&mut message, members),

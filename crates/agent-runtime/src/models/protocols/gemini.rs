@@ -198,9 +198,11 @@ fn finish(reason: &str) -> Result<Finish, String> {
 impl Reading {
     /// Takes in a part, and returns the text that it adds.
     fn take(&mut self, Part { text, thought, thought_signature, function_call }: Part) -> String {
-        let (text, signature) = (text.unwrap_or_default(), json!(thought_signature));
+        let text = text.unwrap_or_default();
+        let signature = json!(thought_signature);
         if let Some(Call { id, name, args }) = function_call {
-            let (id, name) = (id.unwrap_or_default(), own_name(name));
+            let id = id.unwrap_or_default();
+            let name = own_name(name);
             self.blocks.push(Block::Call { id, name, arguments: args.to_string(), extra: signature });
             return String::new();
         }

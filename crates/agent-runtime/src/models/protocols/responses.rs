@@ -245,7 +245,9 @@ impl Decoder for Reading {
 
     fn finish(&mut self) -> Option<Draft> {
         let Self { streamed, items, finish, tokens } = std::mem::take(self);
-        let (mut finish, mut blocks, mut has_thought) = (finish?, Vec::new(), false);
+        let mut finish = finish?;
+        let mut blocks = Vec::new();
+        let mut has_thought = false;
         for item in items {
             let extra = move |id: Option<String>, phase| {
                 sparse(&json!(Extra { id: id.filter(|_| has_thought), phase }))

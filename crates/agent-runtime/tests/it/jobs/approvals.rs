@@ -204,7 +204,8 @@ async fn a_loop_waits_for_the_approvals_of_its_children() {
 async fn a_refusal_that_a_child_has_no_edge_for_decides_the_node_of_its_parent() {
     let world = World::new().await;
     let pay = json!({ "id": "pay", "type": "tool", "tool_id": world.guarded_pay("D").await });
-    let (bare, handling) = (world.pipeline(json!([pay])).await, world.order(pay).await);
+    let bare = world.pipeline(json!([pay])).await;
+    let handling = world.order(pay).await;
     for (kind, child, last) in
         [("sub_orchestration", &bare, "blocked"), ("loop", &bare, "blocked"), ("loop", &handling, "ship")]
     {

@@ -40,7 +40,8 @@ async fn another_process_repeats_only_the_unfinished_node_and_under_the_same_key
     let first = World::new().await;
     hang_once(&first, "/b");
     let orchestration = tools(&first, &["/a", "/b", "/c"]).await;
-    let (waiting, started) = (first.clone(), orchestration.clone());
+    let waiting = first.clone();
+    let started = orchestration.clone();
     let waiting = tokio::spawn(async move { waiting.start_run(&started, Json::Null, true).await });
     first.called("/b", 1).await;
 

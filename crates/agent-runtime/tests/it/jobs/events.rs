@@ -109,7 +109,8 @@ async fn a_sessions_reply_a_tripwire_and_a_purge_are_announced() {
         world.send("DELETE", &path, Json::Null).await.ok();
     }
     let guardrail = json!({ "name": "g", "class": "B", "guard": { "var": "args.safe" } });
-    let (guardrail, tool) = (world.create("/guardrails", guardrail).await, world.tool_at("/t").await);
+    let guardrail = world.create("/guardrails", guardrail).await;
+    let tool = world.tool_at("/t").await;
     world.send("PATCH", &format!("/tools/{tool}"), json!({ "guardrail_ids": [guardrail] })).await.ok();
     world.post(&format!("/tools/{tool}/call"), json!({})).await.refused(403, "GUARDRAIL_BLOCKED");
     assert_eq!(
@@ -204,7 +205,8 @@ async fn a_trigger_does_not_fire_for_what_it_caused() {
 #[tokio::test]
 async fn a_chain_of_triggers_ends_after_five() {
     let world = World::new().await;
-    let (mut emitters, mut last) = (Vec::new(), String::new());
+    let mut emitters = Vec::new();
+    let mut last = String::new();
     for hop in 0..7 {
         let nodes = json!([{ "id": "e", "type": "emit_event", "event_type": format!("hop.n{hop}") }]);
         emitters.push(

@@ -30,8 +30,8 @@ fn template(tool: &str) -> Json {
 async fn a_plan_an_update_and_a_teardown_name_the_waiting_run() {
     let world = World::new().await;
     let formation = world.create("/formations", json!({ "name": "f", "template": template("Old") })).await;
-    let (path, flow) =
-        (format!("/formations/{formation}"), world.get("/orchestrations").await["data"][0].clone());
+    let path = format!("/formations/{formation}");
+    let flow = world.get("/orchestrations").await["data"][0].clone();
     let run = world.start_run(id_of(&flow), Json::Null, true).await;
 
     let plan = world
@@ -53,7 +53,8 @@ async fn a_plan_an_update_and_a_teardown_name_the_waiting_run() {
 }
 
 async fn a_run_needs_what_lies_ahead(world: World) {
-    let (behind, ahead) = (world.tool_at("/behind").await, world.tool_at("/ahead").await);
+    let behind = world.tool_at("/behind").await;
+    let ahead = world.tool_at("/ahead").await;
     let agent = world.agent(json!({ "tool_bindings": [{ "tool_id": ahead }] })).await;
     let child = world.pipeline(json!([{ "id": "a", "type": "agent", "agent_id": agent }])).await;
     let nodes = json!([
@@ -124,13 +125,15 @@ async fn a_waiting_run_of_an_earlier_release_is_found_before_and_after_it_is_ind
     let aged = world.runtime.write(move |tx| {
         let run = tx.raw.get(&id)?.expect("it exists");
         for number in 0..250 {
-            let (id, type_name, project) =
-                (format!("orch_run_{number}"), run.type_name.clone(), run.project.clone());
+            let id = format!("orch_run_{number}");
+            let type_name = run.type_name.clone();
+            let project = run.project.clone();
             let mut doc = run.doc.clone();
             doc["system"]["status"] = json!("succeeded");
             tx.raw.insert(NewObject { id, type_name, project, doc, keys: Vec::new(), links: Vec::new() })?;
         }
-        let (keys, links) = (Vec::new(), Vec::new());
+        let keys = Vec::new();
+        let links = Vec::new();
         Ok(tx.raw.update(ObjectChange { id, expected_version: None, doc: run.doc, keys, links })?)
     });
     aged.await.expect("written");

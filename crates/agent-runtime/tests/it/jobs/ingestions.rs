@@ -38,7 +38,8 @@ fn pdf(contents: &[&str], trailer: &str) -> Vec<u8> {
         ]);
     }
     let size = objects.len() + 1;
-    let (mut file, mut table) = ("%PDF-1.4\n".to_owned(), format!("xref\n0 {size}\n0000000000 65535 f \n"));
+    let mut file = "%PDF-1.4\n".to_owned();
+    let mut table = format!("xref\n0 {size}\n0000000000 65535 f \n");
     for (number, object) in (1..).zip(objects) {
         writeln!(table, "{:010} 00000 n ", file.len()).expect("written");
         writeln!(file, "{number} 0 obj\n{object}\nendobj").expect("written");
@@ -205,7 +206,8 @@ async fn a_converter_fetches_the_file_and_calls_back_once_in_time() {
         let request = Request::builder().method(method).uri(uri).body(r#"{"text": "Heard"}"#.into());
         world.answer(request.expect("a request")).await
     };
-    let (file, callback) = (address("/file/download_url"), address("/callback/url"));
+    let file = address("/file/download_url");
+    let callback = address("/callback/url");
     assert_eq!(send("GET", &file).await.text, "sound");
     send("POST", &file.replace("/file?", "/callback?"))
         .await

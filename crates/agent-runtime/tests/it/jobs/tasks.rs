@@ -83,7 +83,8 @@ impl World {
 }
 
 async fn three_kinds_of_action(world: World) {
-    let (agent, tool) = (world.agent(json!({})).await, world.tool_at("/t").await);
+    let agent = world.agent(json!({})).await;
+    let tool = world.tool_at("/t").await;
     world.provider.script([Reply::text("a poem")]);
     world.provider.serve("/t", |_| Reply::json(200, &json!({ "n": 7 })));
     let node = json!({ "id": "x", "type": "transform", "expression": { "+": [{ "var": "input.n" }, 1] } });
@@ -336,7 +337,8 @@ async fn a_tool_that_creates_a_task_does_not_escape_its_triggers_policy() {
 async fn a_secret_in_an_action_reaches_only_a_tool() {
     let world = World::new().await;
     world.provider.serve("/t", |seen| Reply::json(200, &seen.body));
-    let (tool, agent) = (world.tool_at("/t").await, world.agent(json!({})).await);
+    let tool = world.tool_at("/t").await;
+    let agent = world.agent(json!({})).await;
     let resource = |mut dispatch: Json| {
         dispatch["input_mapping"] = json!({ "prompt": { "param": "Key" } });
         json!({ "type": "workflow", "properties": flow(&routed(dispatch)) })
@@ -364,8 +366,8 @@ async fn a_secret_in_an_action_reaches_only_a_tool() {
 async fn a_restore_pauses_a_tasks_action_until_it_is_resumed_or_discarded() {
     let world = World::new().await;
     let workflow = world.create("/workflows", flow(&calling(&world.tool_at("/t").await))).await;
-    let (kept, dropped) =
-        (world.working(&workflow, json!({})).await, world.working(&workflow, json!({})).await);
+    let kept = world.working(&workflow, json!({})).await;
+    let dropped = world.working(&workflow, json!({})).await;
     let world = world.restored().await;
     world.take_up_work();
     world.reaches(&world.working(&workflow, json!({})).await, "done").await;

@@ -113,10 +113,13 @@ async fn an_inbound_request_needs_its_signature_and_a_timed_one_cannot_be_replay
     let world = World::new().await;
     let tool = world.tool_at("/t").await;
     let trigger = world.trigger("webhook", ("tool", &tool), json!({})).await;
-    let (secret, body) = (trigger["secret"].as_str().expect("a secret"), r#"{"n":1}"#);
+    let secret = trigger["secret"].as_str().expect("a secret");
+    let body = r#"{"n":1}"#;
     let plain = |body: &str| format!("sha256={}", hmac_hex(secret, body));
     let timed = |at: i64| format!("t={at},v1={}", hmac_hex(secret, &format!("{at}.{body}")));
-    let (v1, v2, now) = ("x-soat-signature", "x-soat-signature-v2", world.runtime.now().0 / 1000);
+    let v1 = "x-soat-signature";
+    let v2 = "x-soat-signature-v2";
+    let now = world.runtime.now().0 / 1000;
 
     let manual = world.trigger("manual", ("tool", &tool), json!({})).await;
     world.knock(&manual, (v1, &plain(body)), body).await.refused(404, "RESOURCE_NOT_FOUND");

@@ -40,8 +40,8 @@ async fn a_delivery_is_stored_with_its_cause_and_signed_both_ways() {
         (&delivery["status"], &delivery["status_code"], &delivery["attempts"]),
         (&json!("success"), &json!(200), &json!(1))
     );
-    let (seen, secret) =
-        (&world.provider.requests_to("/hook")[0], webhook["secret"].as_str().expect("a secret"));
+    let seen = &world.provider.requests_to("/hook")[0];
+    let secret = webhook["secret"].as_str().expect("a secret");
     assert_eq!(seen.body, delivery["payload"]);
     assert_eq!((&seen.body["resource_id"], &seen.body["data"]), (&run["id"], &json!({ "n": 1 })));
     assert_eq!(
@@ -145,7 +145,8 @@ async fn the_url_of_slack_is_secret_also_if_an_earlier_release_stored_it() {
 
 #[tokio::test]
 async fn an_address_that_is_not_allowed_gets_nothing() {
-    let (world, other) = (World::new().await, Provider::start());
+    let world = World::new().await;
+    let other = Provider::start();
     let webhook = json!({ "name": "w", "url": other.origin(), "events": ["shop.sold"] });
     let webhook = world.post("/webhooks", webhook).await.ok();
     world.take_up_work();

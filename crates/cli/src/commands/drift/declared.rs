@@ -21,7 +21,8 @@ pub(super) async fn report(
     forma: &Forma,
 ) -> Result<Value, CommandError> {
     let names: BTreeSet<&str> = forma.resources.iter().map(|resource| &*resource.stack).collect();
-    let (mut stacks, mut busy) = (Vec::new(), Vec::new());
+    let mut stacks = Vec::new();
+    let mut busy = Vec::new();
     for name in names {
         let alias =
             forma.stacks.iter().find(|stack| *stack.label == *name).and_then(|it| it.alias.as_deref());

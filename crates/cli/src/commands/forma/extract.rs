@@ -225,7 +225,8 @@ impl<'a> Destination<'a> {
 
     /// The command line that plans the extracted code.
     fn next(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
-        let (program, project) = (crate::ui::hint::program(), super::in_project(self.project_id));
+        let program = crate::ui::hint::program();
+        let project = super::in_project(self.project_id);
         let (command, flag) = match self.format {
             ExtractAs::Pkl => (format!("{program} plan {}{project}", quoted_path(main)), " -p "),
             ExtractAs::Formation => (

@@ -21,7 +21,8 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
     body.to.clone_from(&arguments.to);
     body.force = forces_all;
     body.force_resources = arguments.force.clone().unwrap_or_default();
-    (body.project_id, body.exclude) = (scope.project_id.clone(), arguments.exclude.clone());
+    body.project_id = scope.project_id.clone();
+    body.exclude = arguments.exclude.clone();
     body.on_dependents = Some(arguments.on_dependents.into());
     let work = Work {
         verb: "rollback",

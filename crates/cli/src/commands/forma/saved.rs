@@ -22,8 +22,8 @@ pub(in crate::commands) async fn send(
     simulate: bool,
 ) -> Result<Value, CommandError> {
     let text = plan_scope::checked(session, text)?;
-    let (request, drawn) =
-        (FormaCommand { simulate, ..request(FormaCommandKind::Apply, None) }, Arc::default());
+    let request = FormaCommand { simulate, ..request(FormaCommandKind::Apply, None) };
+    let drawn = Arc::default();
     if let Some(saved) = template_plan::SavedPlan::parse(&text, Path::new("the plan"))? {
         let change = FormationChange::of_saved(saved);
         let options = RequestOptions {

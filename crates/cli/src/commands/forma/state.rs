@@ -72,7 +72,8 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
         }
         State::Mv { source, destination, approval, .. } => {
             let mut body = StateMove::default();
-            (body.source, body.destination) = (source.clone(), destination.clone());
+            body.source = source.clone();
+            body.destination = destination.clone();
             body.project_id.clone_from(&scope.project_id);
             body.may_name_call = may_name_call(destination);
             let words = ["state mv", "Move this resource in the state?"];

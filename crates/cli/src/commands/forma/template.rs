@@ -220,7 +220,8 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
 
 impl FormationChange {
     pub(super) fn of_saved(saved: SavedPlan) -> Self {
-        let (name, force) = (saved.name.clone(), saved.force);
+        let name = saved.name.clone();
+        let force = saved.force;
         Self { name, force, forced: Vec::new(), action: Action::ApplySaved(saved) }
     }
 

@@ -124,7 +124,8 @@ pub(super) fn accept_forced(answer: &mut Value, forced: &[String]) -> Result<(),
         let items = list.as_array().into_iter().flatten();
         items.filter_map(|it| it["logical_id"].as_str().map(str::to_owned)).collect()
     };
-    let (all, drifted) = (ids(&answer["plan"]["changes"]), ids(&answer["drift"]));
+    let all = ids(&answer["plan"]["changes"]);
+    let drifted = ids(&answer["drift"]);
     if let Some(unknown) = forced.iter().find(|id| !all.contains(id)) {
         return Err(CommandError::Argument(format!(
             "there is no resource `{unknown}` in the template (`--force`)"

@@ -25,7 +25,8 @@ pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<
     let file = arguments.forma.file.as_deref().unwrap_or(Path::new(DEFAULT_FORMA));
     let unchecked = check(session, arguments).await?;
     let name = file.display().to_string();
-    let (mut answer, mut reservation) = (json!({ "valid": true, "file": name }), "");
+    let mut answer = json!({ "valid": true, "file": name });
+    let mut reservation = "";
     if !unchecked.is_empty() {
         answer["unchecked_lookups"] = unchecked.into();
         reservation = ", as far as it can be checked without its lookups";
@@ -57,7 +58,8 @@ async fn validate_forma(
     if !forma::is_json(file) {
         language::reject_other_files(file)?;
     }
-    let (var_files, properties) = (&arguments.forma.var_files.paths, &arguments.forma.property);
+    let var_files = &arguments.forma.var_files.paths;
+    let properties = &arguments.forma.property;
     let input = FormaInput { file, var_files, properties, command: "apply", mode: "reconcile" };
     let Checked { evaluated, unchecked } = forma::check(&context(), &input)?;
     let Some(Evaluated { forma, drawn }) = evaluated else { return Ok(unchecked) };

@@ -657,7 +657,8 @@ fn records_with_approval(planned: &FormaResult) -> bool {
 }
 
 fn changes_only_descriptions(planned: &FormaResult) -> bool {
-    let (settings, changes) = (&planned.plan.settings, &planned.plan.changes);
+    let settings = &planned.plan.settings;
+    let changes = &planned.plan.changes;
     !settings.is_empty()
         && settings.iter().all(|setting| setting.kind == "description")
         && changes.iter().all(|change| change.effect.shown_action.is_unchanged())

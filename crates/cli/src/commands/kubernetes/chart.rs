@@ -73,7 +73,8 @@ fn upgrade(locked: &mut LockedChart) -> Result<String, CommandError> {
     })?;
     let old = locked.version.clone();
     if pin.version != old {
-        (locked.version, locked.digest) = (pin.version, pin.digest);
+        locked.version = pin.version;
+        locked.digest = pin.digest;
         return Ok(format!("{} (was {old})", locked.version));
     }
     if pin.digest != locked.digest {

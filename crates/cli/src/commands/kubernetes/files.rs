@@ -15,7 +15,8 @@ const MAX_PROBLEMS: usize = 50;
 pub(super) fn minor(input: &ManifestFiles) -> Result<u32, CommandError> {
     let Some(version) = &input.kubernetes_version else { return Ok(*MINORS.end()) };
     schema::minor(version).ok_or_else(|| {
-        let (first, last) = (MINORS.start(), MINORS.end());
+        let first = MINORS.start();
+        let last = MINORS.end();
         let message =
             format!("there is no schema for Kubernetes `{}`: use 1.{first} to 1.{last}", clean(version));
         CommandError::Argument(message)

@@ -144,7 +144,8 @@ impl Scope<'_> {
             stack: None,
         };
         let stored: Option<_> = decode(&self.get(session, &targets).await?)?;
-        let (root, trusted) = (self.root.to_owned(), self.arguments.trusted.clone());
+        let root = self.root.to_owned();
+        let trusted = self.arguments.trusted.clone();
         let reach = Reach { root, trusted, stored: stored.unwrap_or_default() };
         // A file in JSON may be taken for a template as soon as a formation is named.
         if Language::of(&file, true) == Language::Template {
@@ -156,7 +157,8 @@ impl Scope<'_> {
             let flags: Vec<Assignment> = source.variables.iter().map(assignment).collect();
             let sources = (&self.arguments.var_files, flags.as_slice());
             let given = template_values::template_parameters(&text, sources, &ParameterArgs::default())?;
-            let (template, given) = (template_values::template_value(&text), given.unwrap_or_default());
+            let template = template_values::template_value(&text);
+            let given = given.unwrap_or_default();
             let mut reach = Reach { stored: Vec::new(), ..reach.clone() };
             if reach.check_template(&template, &given).is_err() {
                 reach.stored = self.formation_targets(session, formation).await?;
@@ -259,7 +261,8 @@ impl Scope<'_> {
         let TakenPlan { answer, text, review } =
             taken.ok_or_else(|| CommandError::Nothing("no plan was made".to_owned()))?;
         let command = format!("{} apply --plan {}", hint::program(), shell_word(&path.display().to_string()));
-        let (command, submission) = (path.exists().then_some(command), review.map(|it| json!(it)));
+        let command = path.exists().then_some(command);
+        let submission = review.map(|it| json!(it));
         Ok(json!(SavedPlan { answer, text, command, submission }))
     }
 

@@ -114,7 +114,8 @@ async fn change(
     upgrades_providers: bool,
 ) -> Result<(), CommandError> {
     let sources = install::provider_sources(options.registry.as_ref(), &options.mirror);
-    let (mut all, mut advice) = (Vec::new(), String::new());
+    let mut all = Vec::new();
+    let mut advice = String::new();
     for (name, request) in requests {
         all.push(Added { name, ..ensure(request).await? });
     }

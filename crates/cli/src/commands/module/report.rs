@@ -25,7 +25,8 @@ pub(super) fn changed(
     }
     let mut page = if all.is_empty() { "No module has changed.\n".to_owned() } else { String::new() };
     for added in all {
-        let (name, title) = (&added.name, title(&added.entry));
+        let name = &added.name;
+        let title = title(&added.entry);
         let _ = match before(added) {
             None if project.root.is_none() => writeln!(page, "Installed {title}."),
             None => writeln!(page, "Added {title} as the module `{name}`."),

@@ -97,7 +97,8 @@ fn test(host: &Host, module: &Module, overwrite: bool) -> Result<ModuleResults, 
     let path = module.path();
     let beside =
         |ending: &str| path.as_ref().map(|path| PathBuf::from(format!("{}{ending}", path.display())));
-    let (expected, actual) = (beside("-expected.pcf"), beside("-actual.pcf"));
+    let expected = beside("-expected.pcf");
+    let actual = beside("-actual.pcf");
     let text = match &expected {
         Some(path) if !overwrite => read_if_exists(path)?,
         _ => None,

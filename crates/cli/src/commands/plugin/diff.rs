@@ -22,7 +22,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
         plugins.stop().await;
         found?
     };
-    let (from, to) = (arguments.from.clone(), arguments.to.clone());
+    let from = arguments.from.clone();
+    let to = arguments.to.clone();
     let compared =
         tokio::task::spawn_blocking(move || schema_diff(&directory, &packages::for_schemas(), &from, &to))
             .await;

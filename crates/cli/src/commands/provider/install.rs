@@ -316,7 +316,8 @@ fn entry(
     locked.environment.retain(|name| of_project.contains(name) || request.environment.contains(name));
     if let Some(pin) = pin.filter(|pin| pin.is_of(&provider.address, &provider.version)) {
         if request.locked.is_some() && provider.provenance.is_in(&pin.hashes) {
-            (locked.origin, locked.hashes) = (pin.origin, pin.hashes);
+            locked.origin = pin.origin;
+            locked.hashes = pin.hashes;
         } else {
             locked.hashes.extend(pin.hashes);
         }

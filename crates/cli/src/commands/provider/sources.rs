@@ -84,7 +84,8 @@ fn registry(flags: &ProviderSources, address: &Address) -> Result<Source, Provid
 pub(crate) fn web(sources: &[Source], environment: &Environment) -> Web {
     let client =
         Client::new(formwork_client::settings::proxies(environment).except_loopback(), Roots::default());
-    let (tokens, oci_logins) = (tokens::all(sources, environment), tokens::oci_logins(sources, environment));
+    let tokens = tokens::all(sources, environment);
+    let oci_logins = tokens::oci_logins(sources, environment);
     Web { client, tokens, oci_logins, listener: Some(show), ..Web::default() }
 }
 

@@ -86,7 +86,8 @@ fn path_in(directory: &Path, name: &str) -> String {
 }
 
 fn restore(into: &Home, from: &Home) -> Ran {
-    let (backup, key) = (path_in(from.path(), "ledger.backup"), path_in(&from.data(), "instance.key"));
+    let backup = path_in(from.path(), "ledger.backup");
+    let key = path_in(&from.data(), "instance.key");
     into.run(&["admin", "restore", &backup, "--key-file", &key])
 }
 
@@ -145,7 +146,8 @@ fn a_backup_of_postgresql_during_an_apply_plans_and_decrypts_on_sqlite() {
 
 #[test]
 fn a_bad_backup_or_a_missing_key_is_rejected_before_anything_is_written() {
-    let (home, other) = (Home::new(), Home::new());
+    let home = Home::new();
+    let other = Home::new();
     assert_fails(home.run(&["admin", "backup", "ledger.backup"]), "holds no ledger");
     home.run(&["create-secret", "--name", "s", "--value", SECRET]).ok();
     let mut shown = home.run(&["admin", "backup", "ledger.backup"]).ok().shown();
@@ -175,7 +177,9 @@ fn a_bad_backup_or_a_missing_key_is_rejected_before_anything_is_written() {
 
 #[test]
 fn a_backup_replaces_only_an_earlier_backup_of_its_own_ledger() {
-    let (home, mut empty, older) = (Home::new(), Home::new(), Home::new());
+    let home = Home::new();
+    let mut empty = Home::new();
+    let older = Home::new();
     let nightly = path_in(home.path(), "nightly.backup");
     let backup = ["admin", "backup", nightly.as_str()];
     home.run(&["create-secret", "--name", "s", "--value", "v"]).ok();
@@ -218,7 +222,9 @@ fn a_data_directory_that_loses_its_database_url_warns() {
 #[test]
 fn an_agent_that_missed_a_rotation_is_not_ready_and_rejects_requests() {
     let Some(server) = TestPostgres::shared() else { return };
-    let (mut rotating, mut missed, url) = (Home::new(), Home::new(), server.fresh_url());
+    let mut rotating = Home::new();
+    let mut missed = Home::new();
+    let url = server.fresh_url();
     for home in [&mut rotating, &mut missed] {
         home.set("FORMWORK_DATABASE_URL", url.clone());
         home.set("FORMWORK_INSTANCE_KEY", "ab".repeat(32));
@@ -244,7 +250,8 @@ fn an_agent_that_missed_a_rotation_is_not_ready_and_rejects_requests() {
 
 #[test]
 fn a_partial_or_outdated_copy_of_the_data_directory_is_not_opened() {
-    let (home, copy) = (Home::new(), Home::new());
+    let home = Home::new();
+    let copy = Home::new();
     let agent = home.agent();
     home.run(&["create-secret", "--name", "s", "--value", "v"]).ok();
     copy.run(&["create-secret", "--name", "other", "--value", "v"]).ok();
@@ -266,7 +273,8 @@ fn a_partial_or_outdated_copy_of_the_data_directory_is_not_opened() {
     );
     agent.kill();
 
-    let (ledger, earlier) = (home.data().join("formwork.db"), home.path().join("earlier.db"));
+    let ledger = home.data().join("formwork.db");
+    let earlier = home.path().join("earlier.db");
     home.run(&["create-secret", "--name", "second", "--value", "v"]).ok();
     fs::copy(&ledger, &earlier).expect("copied");
     home.run(&["create-secret", "--name", "third", "--value", "v"]).ok();
@@ -287,7 +295,8 @@ fn after_a_rotation_plans_are_empty_secrets_decrypt_and_logins_work() {
     let login =
         || text(&home.run_fed(&["login", "--username", "ada"], PASSWORD).ok().json(), "token").to_owned();
     let with = |token: &str, command: &str| home.run_with(&[command], &[("FORMWORK_TOKEN", token)]);
-    let (session, token) = (login(), home.json(&["create-token", "--name", "ci"]));
+    let session = login();
+    let token = home.json(&["create-token", "--name", "ci"]);
     home.write("more.json", template(&site.root, 1));
     let saved =
         home.json(&["plan-formation", "--formation-id", &site.id, "--template-file", "more.json", "--save"]);

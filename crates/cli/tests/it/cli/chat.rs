@@ -7,11 +7,12 @@ use serde_json::json;
 const EXAMPLE: &str = include_str!("../../../../../examples/support-bot/formation.yaml");
 
 fn deployed() -> (Home, Provider) {
-    let (mut home, provider) = (Home::new(), Provider::start());
+    let mut home = Home::new();
+    let provider = Provider::start();
     home.set("TOOL_EGRESS_ALLOWED_HOSTS", provider.address());
     home.write("bot.yaml", EXAMPLE);
-    let (model, tickets) =
-        (format!("ModelUrl={}", provider.base_url()), format!("TicketsUrl={}", provider.origin()));
+    let model = format!("ModelUrl={}", provider.base_url());
+    let tickets = format!("TicketsUrl={}", provider.origin());
     let parameters = ["ApiKey=sk-example", "TicketsToken=demo-token", &model, &tickets];
     home.deploy("bot", "bot.yaml", &parameters.map(|it| ["--parameter", it]).concat());
     (home, provider)
@@ -64,9 +65,11 @@ fn a_cut_answer_and_an_unknown_agent_are_errors() {
 
 #[test]
 fn a_chat_completion_takes_openais_arguments_to_another_protocol() {
-    let (mut home, provider) = (Home::new(), Provider::start());
+    let mut home = Home::new();
+    let provider = Provider::start();
     home.set("TOOL_EGRESS_ALLOWED_HOSTS", provider.address());
-    let (url, config) = (provider.origin(), r#"{"generationConfig": {"topK": 3}}"#);
+    let url = provider.origin();
+    let config = r#"{"generationConfig": {"topK": 3}}"#;
     let create = ["create-ai-provider", "--name", "p", "--provider", "google", "--base-url", &url];
     home.run(&[&create[..], &["--config", config]].concat()).ok();
     let path = "/v1beta/models/gemini-3-pro:generateContent";

@@ -49,7 +49,8 @@ fn the_console_opens_without_any_set_up() {
     let start = format!("http://{address}/ui/#code=");
     assert!(home.run(&["console"]).ok().stdout.starts_with(&start), "it uses the console that is open");
     let token = std::fs::read_to_string(home.data().join("admin.token")).expect("the token file");
-    let (laptop, url) = (Home::new(), format!("http://{address}"));
+    let laptop = Home::new();
+    let url = format!("http://{address}");
     let remote = laptop.run_with(&["console"], &[("FORMWORK_URL", &url), ("FORMWORK_TOKEN", token.trim())]);
     assert!(remote.ok().stdout.starts_with(&start) && !laptop.data().exists());
     home.run(&["agent", "stop"]).ok();

@@ -43,7 +43,8 @@ fn a_revoked_or_replaced_admin_token_stays_dead_with_all_that_it_made() {
 
     let renewed = home.run(&["create-api-key", "--name", "k"]).ok();
     assert!(renewed.stderr.contains("the admin token was revoked"), "{}", renewed.stderr);
-    let (second, key) = (admin_token(&home), renewed.json());
+    let second = admin_token(&home);
+    let key = renewed.json();
     fs::remove_file(home.data().join("admin.token")).expect("removed");
     let replaced = home.run(&["list-api-keys"]).ok();
     assert!(replaced.stderr.contains("has a new admin token"), "{}", replaced.stderr);
@@ -120,7 +121,8 @@ fn a_job_exchanges_a_fresh_token_when_its_login_has_expired() {
         Response::ok("{}"),
     ]);
     let home = Home::new();
-    let (url, runner_url) = (server.at("/"), runner.at("/token?api-version=2.0"));
+    let url = server.at("/");
+    let runner_url = runner.at("/token?api-version=2.0");
     let environment = [
         ("FORMWORK_URL", url.as_str()),
         ("ACTIONS_ID_TOKEN_REQUEST_URL", runner_url.as_str()),

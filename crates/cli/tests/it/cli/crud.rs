@@ -48,7 +48,8 @@ fn every_type_is_created_listed_shown_changed_and_deleted() {
         ("agent", &agent, "--instructions", "instructions", "second"),
     ];
     for (kind, id, flag, member, value) in changes {
-        let (update, get) = (format!("update-{kind}"), format!("get-{kind}"));
+        let update = format!("update-{kind}");
+        let get = format!("get-{kind}");
         let changed = home.json(&[&update, id, flag, value]);
         assert_eq!(changed[member], value, "{kind}");
         assert_eq!(home.json(&[&get, "--id", id]), changed, "{kind}");

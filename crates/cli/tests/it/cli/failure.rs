@@ -122,7 +122,8 @@ fn an_id_of_another_project_fails_as_if_it_were_nowhere() {
         assert_eq!(error["meta"]["logical_id"], "Bot");
         text(&error, "message").replace(tool, "ID")
     };
-    let (elsewhere, nowhere) = (message(text(&tool, "id")), message("tool_AAAAAAAAAAAAAAAA"));
+    let elsewhere = message(text(&tool, "id"));
+    let nowhere = message("tool_AAAAAAAAAAAAAAAA");
     assert_eq!(elsewhere, nowhere);
     assert_eq!(home.objects().len(), 1, "only the other project's tool");
 }

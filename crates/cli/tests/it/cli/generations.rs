@@ -76,7 +76,8 @@ fn four_agents_write_a_sonnet_for_a_fifth_and_their_history_stops_the_teardown()
     home.write("sonnet.json", sonnet(&provider).to_string());
     let formation = home.deploy("sonnet", "sonnet.json", &[]);
     assert_eq!(formation["resources"].as_array().map(Vec::len), Some(14));
-    let (editor, poem) = (text(&formation["outputs"], "Editor"), text(&formation["outputs"], "Poem"));
+    let editor = text(&formation["outputs"], "Editor");
+    let poem = text(&formation["outputs"], "Poem");
 
     let answer =
         home.json(&["create-agent-generation", "--agent-id", editor, "--messages", MESSAGES, "--wait"]);

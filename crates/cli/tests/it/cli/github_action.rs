@@ -91,7 +91,8 @@ const MARKER: &str = "<!-- formwork plan 1 -->";
 
 /// Runs the commenting step against these responses. Returns its exit code, its log, and its last request's line.
 fn comment(responses: Vec<Response>, from_fork: &str) -> (Option<i32>, String, String) {
-    let (home, github) = (Home::new(), Server::scripted(responses));
+    let home = Home::new();
+    let github = Server::scripted(responses);
     let body = format!("{MARKER}\n````diff\n{}````\n", "``` $(false) \"é…\" \\\n".repeat(2_500));
     home.write("comment", &body);
     let ended = step(&home, &[], "comment.sh")
@@ -115,7 +116,8 @@ fn only_the_tokens_own_comment_is_replaced() {
         Response::json(Value::from(vec![comment; count]).to_string())
     };
     let user = Response::json(json!({ "login": "User" }).to_string());
-    let (add, replace) = ("POST /repos/a/b/issues/7/comments", "PATCH /repos/a/b/issues/comments/1");
+    let add = "POST /repos/a/b/issues/7/comments";
+    let replace = "PATCH /repos/a/b/issues/comments/1";
     let second_page = "GET /repos/a/b/issues/7/comments?per_page=100&page=2";
     for (responses, from_fork, code, logged, last) in [
         (vec![status(403), page("User", 1), status(201)], "false", 0, "", add),

@@ -22,8 +22,8 @@ forma {
 #[test]
 fn drift_has_a_quick_fix_and_a_replacement_is_marked() {
     let home = Home::new();
-    let (main, text) =
-        (home.path().join("main.pkl"), SITE.replace("ROOT", &home.path().display().to_string()));
+    let main = home.path().join("main.pkl");
+    let text = SITE.replace("ROOT", &home.path().display().to_string());
     home.write("main.pkl", &text);
     home.run(&["init", "--include", "local"]).ok();
     home.run(&["apply", "--yes"]).ok();
@@ -33,10 +33,12 @@ fn drift_has_a_quick_fix_and_a_replacement_is_marked() {
     home.write("page.txt", "three");
 
     let mut child = home.command(&["lsp"]).stdin(std::process::Stdio::piped()).spawn().expect("it starts");
-    let (input, output) = (child.stdin.take().expect("piped"), child.stdout.take().expect("piped"));
+    let input = child.stdin.take().expect("piped");
+    let output = child.stdout.take().expect("piped");
     let mut editor = Editor::start(input, output, &json!({ "liveState": true }));
     editor.edit(&main, &text);
-    let (found, content) = (editor.checked(&main), position(&text, "content"));
+    let found = editor.checked(&main);
+    let content = position(&text, "content");
     assert_eq!(found[0]["message"], "`content` of `page` was changed outside Formwork\nit is now \"two\"");
     assert_eq!((found.len(), &found[0]["range"]["start"]), (1, &content));
     let fixes = editor.at("codeAction", &main, &content);
@@ -64,7 +66,8 @@ fn a_fix_warns_until_the_stacks_of_the_other_environments_are_visible() {
     let home = Home::new();
     let other = "  new fs.File { label = \"more\"; path = \"more.txt\"; content = \"one\" }\n  new fs.File";
     let site = SITE.replace("ROOT", &home.path().display().to_string());
-    let (main, text) = (home.path().join("main.pkl"), site.replace("  new fs.File", other));
+    let main = home.path().join("main.pkl");
+    let text = site.replace("  new fs.File", other);
     home.write("main.pkl", &text);
     home.write("prod.pkl", site.replace("site", "prod").replace("here", "there").replace("page", "own"));
     home.run(&["init", "--include", "local"]).ok();
@@ -75,7 +78,8 @@ fn a_fix_warns_until_the_stacks_of_the_other_environments_are_visible() {
     home.run(&["sync", "--environment", "dev"]).ok();
 
     let mut child = home.command(&["lsp"]).stdin(std::process::Stdio::piped()).spawn().expect("it starts");
-    let (input, output) = (child.stdin.take().expect("piped"), child.stdout.take().expect("piped"));
+    let input = child.stdin.take().expect("piped");
+    let output = child.stdout.take().expect("piped");
     let mut editor = Editor::start(input, output, &json!({ "liveState": true, "environment": "dev" }));
     let mut titles = || -> Vec<Value> {
         editor.edit(&main, &text);

@@ -48,7 +48,8 @@ fn an_assistant_applies_with_consent_and_submits_where_a_review_is_required() {
     let mut child =
         home.command(&["mcp", "site", "--allow-apply"]).stdin(Stdio::piped()).spawn().expect("it starts");
     let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("pipes");
-    let (server, mut client) = (Agent::from(child), Client { input, output: BufReader::new(output) });
+    let server = Agent::from(child);
+    let mut client = Client { input, output: BufReader::new(output) };
     let about = json!({ "name": "editor", "version": "1" });
     let handshake = json!({ "protocolVersion": "2025-11-25", "capabilities": { "elicitation": {} }, "clientInfo": about });
     client.exchange(json!({ "id": 0, "method": "initialize", "params": handshake }));
@@ -86,7 +87,8 @@ fn an_assistant_finds_a_formation_and_no_variable_gets_a_value_that_nobody_gave(
     let mut child =
         command.env("FORMWORK_VAR_greeting", "real").stdin(Stdio::piped()).spawn().expect("it starts");
     let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("pipes");
-    let (_server, mut client) = (Agent::from(child), Client { input, output: BufReader::new(output) });
+    let _server = Agent::from(child);
+    let mut client = Client { input, output: BufReader::new(output) };
     let about = json!({ "name": "editor", "version": "1" });
     let handshake = json!({ "protocolVersion": "2025-11-25", "capabilities": { "elicitation": {} }, "clientInfo": about });
     client.exchange(json!({ "id": 0, "method": "initialize", "params": handshake }));

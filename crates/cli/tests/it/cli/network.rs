@@ -30,7 +30,8 @@ impl Inputs {
 
     fn ipv6(&mut self) -> String {
         let groups = [(); 8].map(|()| format!("{:x}", self.part(0xffff)));
-        let (start, end) = (self.below(9) as usize, self.below(9) as usize);
+        let start = self.below(9) as usize;
+        let end = self.below(9) as usize;
         match self.below(6) {
             0 => groups.join(":").to_uppercase(),
             1 => format!("{}:{}", groups[..6].join(":"), self.ipv4()),

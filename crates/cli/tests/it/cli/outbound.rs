@@ -93,7 +93,8 @@ fn a_pkl_header_goes_only_to_the_urls_of_its_pattern() {
     let first = redirecting.url();
     let last = echoing.url();
     let line = reading(&home, &format!("{first}/a"));
-    let (secret, public) = (format!("{first}/**=X-Token: secret"), format!("{last}/**=X-Team: owls"));
+    let secret = format!("{first}/**=X-Token: secret");
+    let public = format!("{last}/**=X-Team: owls");
     let head =
         home.run(&[&line[..], &["--http-header", &secret, "--http-header", &public]].concat()).ok().stdout;
     assert!(head.contains("x-team: owls") && !head.contains("secret"), "{head}");

@@ -70,7 +70,8 @@ fn entries(bytes: Vec<u8>) -> BTreeMap<String, Vec<u8>> {
 fn four_files_are_written_for_each_package() {
     let home = home();
     let ran = package(&home, &["--skip-publish-check", "birds", "fruit"]).ok();
-    let (birds, fruit) = (".out/birds@1.2.3-rc.1+b/birds@1.2.3-rc.1+b", ".out/fruit@1.0.0/fruit@1.0.0");
+    let birds = ".out/birds@1.2.3-rc.1+b/birds@1.2.3-rc.1+b";
+    let fruit = ".out/fruit@1.0.0/fruit@1.0.0";
     let names = |base: &str| format!("{base}.zip\n{base}.zip.sha256\n{base}\n{base}.sha256\n");
     assert_eq!(ran.stdout, names(birds) + &names(fruit));
     for base in [birds, fruit] {
@@ -111,8 +112,10 @@ fn the_official_command_makes_the_same_files() {
             fs::read(home.path().join(format!("{side}/{name}{ending}"))).expect("written")
         };
         assert_eq!(entries(read("ours", ".zip")), entries(read("theirs", ".zip")));
-        let (ours, theirs) = (read("ours", ""), read("theirs", ""));
-        let (ours, theirs) = (String::from_utf8_lossy(&ours), String::from_utf8_lossy(&theirs));
+        let ours = read("ours", "");
+        let theirs = read("theirs", "");
+        let ours = String::from_utf8_lossy(&ours);
+        let theirs = String::from_utf8_lossy(&theirs);
         // Apart from hashes, which have one length, to the byte.
         assert_eq!(unpacked(&ours).to_string(), unpacked(&theirs).to_string());
         let shape = |text: &str| {

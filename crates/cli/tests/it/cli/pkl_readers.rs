@@ -114,7 +114,8 @@ fn one_evaluator_of_ours_reads_by_another() {
          names = import*(\"formae:/ext/*.pkl\").keys\n",
     );
     let alone = eval(&home, &[]).ok().stdout;
-    let (modules, resources) = (format!("formae={}", reader()), format!("libext={}", reader()));
+    let modules = format!("formae={}", reader());
+    let resources = format!("libext={}", reader());
     let flags = ["--external-module-reader", &modules, "--external-resource-reader", &resources];
     assert_eq!(eval(&home, &flags).ok().stdout, alone);
     home.write("a.pkl", "x = read(\"libext:random\")\n");

@@ -58,7 +58,8 @@ fn what_a_killed_agent_leaves_the_other_finishes() {
     let agent = first.agent();
     let _other = second.agent();
     let begun = first.json(&["create-formation", "--name", "s", "--template-file", "many.json", "--no-wait"]);
-    let (id, operation) = (text(&begun, "formation_id"), text(&begun, "operation_id"));
+    let id = text(&begun, "formation_id");
+    let operation = text(&begun, "operation_id");
     wait_for("the deploy to be under way", || {
         let events = second.json(&["get-operation", operation])["events"].as_array().map_or(0, Vec::len);
         events > 20
@@ -109,8 +110,8 @@ fn a_string_of_parameters_is_completed_from_variables_and_never_names_a_file() {
         home.run_with(&["list-projects"], &[("FORMWORK_DATABASE_URL", url), ("PGUSER", user)])
     };
     run(&address, "postgres").ok();
-    let (unknown, quoted) =
-        (run(&address, "nobody").exits(1), run(&format!("\"{address}\""), "postgres").exits(1));
+    let unknown = run(&address, "nobody").exits(1);
+    let quoted = run(&format!("\"{address}\""), "postgres").exits(1);
     assert!(unknown.stderr.contains("role \"nobody\" does not exist"), "{}", unknown.stderr);
     assert!(quoted.stderr.contains("looks like a connection string"), "{}", quoted.stderr);
     assert!(!(unknown.stderr + &quoted.stderr).contains("canary"));

@@ -19,7 +19,8 @@ forma {
 /// INV-26.
 #[test]
 fn a_restored_ttl_waits_for_an_admin_over_restarts() {
-    let (original, mut restored) = (Home::new(), Home::new());
+    let original = Home::new();
+    let mut restored = Home::new();
     let root = original.path().join("root");
     fs::create_dir(&root).expect("created");
     original.run(&["project", "init", ".", "--include", "local"]).ok();
@@ -55,9 +56,11 @@ fn a_restored_ttl_waits_for_an_admin_over_restarts() {
 /// INV-29.
 #[test]
 fn a_later_backup_keeps_revoked_credentials_revoked() {
-    let (original, restored) = (Home::new(), Home::new());
+    let original = Home::new();
+    let restored = Home::new();
     let key = |name: &str| original.json(&["create-api-key", "--name", name]);
-    let (kept, leaked) = (key("kept"), key("leaked"));
+    let kept = key("kept");
+    let leaked = key("leaked");
     let token = original.json(&["create-token", "--name", "leaked"]);
     let admin = fs::read_to_string(original.data().join("admin.token")).expect("a token");
     original.run(&["admin", "backup", "early.backup"]).ok();

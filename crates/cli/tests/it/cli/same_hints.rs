@@ -43,7 +43,8 @@ fn the_editor_and_an_assistant_get_the_hints_of_the_command_line() {
     let (home, _server, mut editor) = project();
     let mut child = home.command(&["mcp", "p"]).stdin(Stdio::piped()).spawn().expect("it starts");
     let (input, output) = child.stdin.take().zip(child.stdout.take()).expect("pipes");
-    let (_assistant, mut client) = (Agent::from(child), Client { input, output: BufReader::new(output) });
+    let _assistant = Agent::from(child);
+    let mut client = Client { input, output: BufReader::new(output) };
     let about = json!({ "name": "editor", "version": "1" });
     let handshake = json!({ "protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": about });
     client.exchange(json!({ "id": 0, "method": "initialize", "params": handshake }));

@@ -112,7 +112,8 @@ fn moved(dataset: &str) -> String {
 fn a_failed_deploy_stops_the_line_and_its_payload_is_captured_all_the_same() {
     let home = home();
     let made = home.json(&["create-formation", "--name", "s", "--template", &moved("first")]);
-    let (id, template) = (text(&made, "id"), moved("other"));
+    let id = text(&made, "id");
+    let template = moved("other");
     let environment = [("F", id), ("T", template.as_str())];
     let line = "soat update-formation --formation-id \"$F\" --template \"$T\" && echo \"deployed\"";
     let failed = shell(&home, line, &environment).exits(1);

@@ -53,7 +53,8 @@ fn answering_to(home: &Home, line: &str, answer: &str, meanwhile: impl FnOnce(&s
     let slave = || OpenOptions::new().read(true).write(true).open(&name).expect("it opens");
     let words: Vec<_> = line.split(' ').collect();
     let child = home.command(&words).stdin(slave()).stderr(slave()).spawn().expect("it starts");
-    let (mut terminal, mut seen) = (File::from(master), Vec::new());
+    let mut terminal = File::from(master);
+    let mut seen = Vec::new();
     while !seen.ends_with(b"[y/N] ") {
         let mut byte = [0];
         let read = terminal.read_exact(&mut byte);

@@ -104,7 +104,8 @@ fn a_chart_is_installed_upgraded_and_destroyed_by_helms_conventions() {
     assert_eq!(shop.has(["migrator", "post-upgrade", "pre-delete", "test"]), [false; 4]);
     project.assert_plans_nothing();
 
-    let (first, job) = (shop.generated(), project.get("job/migrate")["metadata"]["uid"].clone());
+    let first = shop.generated();
+    let job = project.get("job/migrate")["metadata"]["uid"].clone();
     let other_host = token.replace('{', "{ host = \"other\";");
     shop.declare(&other_host);
     assert_shows(

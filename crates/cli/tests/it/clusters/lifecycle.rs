@@ -57,7 +57,8 @@ new CustomResourceDefinition.CustomResourceDefinition {{
 }
 
 fn a_target_whose_endpoint_is_not_known_is_not_called(project: &Project) {
-    let (cluster, root) = (project.cluster, project.home.path().display());
+    let cluster = project.cluster;
+    let root = project.home.path().display();
     let authority = std::fs::read_to_string(cluster.directory().join("ca.crt")).unwrap();
     // The file stands for a cloud's cluster, whose endpoint is known once it exists.
     let address = cluster.endpoint().replace("https://", "");

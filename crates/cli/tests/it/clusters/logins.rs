@@ -8,7 +8,8 @@ use std::os::unix::fs::PermissionsExt as _;
 #[test]
 fn the_program_of_a_cloud_gets_the_users_variables_and_directory_but_none_of_formworks() {
     let Some(project) = Project::new(34) else { return };
-    let (home, cluster) = (&project.home, project.cluster);
+    let home = &project.home;
+    let cluster = project.cluster;
     // As `aws eks get-token` does, it prints the token of the profile.
     home.write(
         "aws",
@@ -47,7 +48,8 @@ const MAP: &str = r#"new ConfigMap.ConfigMap { label = "a"; metadata { name = "a
 #[test]
 fn kubectl_renews_and_saves_an_expired_oidc_token() {
     let Some(project) = Project::new(34) else { return };
-    let (home, cluster) = (&project.home, project.cluster);
+    let home = &project.home;
+    let cluster = project.cluster;
     let grant =
         json!({"access_token": "a", "id_token": cluster.token(), "refresh_token": "rotated"}).to_string();
     let issuer = Server::answering(move |request| {

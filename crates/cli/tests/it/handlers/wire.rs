@@ -101,13 +101,14 @@ impl Wire {
 fn every_message_has_the_members_of_its_kind_and_no_other() {
     let wire = Wire::new();
     let made = wire.deployed();
-    let (id, project) = (text(&made, "id"), text(&made, "project_id"));
+    let id = text(&made, "id");
+    let project = text(&made, "project_id");
     wire.home.write("formation.json", CHANNEL.replace("Support WhatsApp", "Sales"));
     wire.home.redeploy(id, "formation.json", &[]);
     wire.home.json(&["delete-formation", id]);
     let of = r#""resource_type":"channel","logical_id":"SupportChannel""#;
-    let (first, second) =
-        (r#"{"name":"Support WhatsApp","kind":"whatsapp"}"#, r#"{"name":"Sales","kind":"whatsapp"}"#);
+    let first = r#"{"name":"Support WhatsApp","kind":"whatsapp"}"#;
+    let second = r#"{"name":"Sales","kind":"whatsapp"}"#;
     let whose = format!(r#"{of},"project_id":"{project}""#);
     assert_eq!(
         wire.bodies("create"),

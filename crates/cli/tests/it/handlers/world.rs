@@ -59,7 +59,8 @@ impl World {
     /// Tells the handler not to let an object go, once.
     pub(crate) fn hold(&self, id: &str) {
         let deed = Deed::Fail { status: 409, message: Some("it is still in use".to_owned()) };
-        let (on, of) = ("delete".to_owned(), Some(id.to_owned()));
+        let on = "delete".to_owned();
+        let of = Some(id.to_owned());
         self.handler.misbehave(Fault { on, of, times: 1, act: false, deed });
     }
 

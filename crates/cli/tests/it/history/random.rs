@@ -19,8 +19,10 @@ fn blame_names_the_right_operations_and_a_rollback_gives_their_objects() {
     let given = std::env::var("FORMWORK_TEST_HISTORY").ok();
     let numbers = given.as_deref().unwrap_or("1,12").split(',').map(|it| it.parse().expect("a number"));
     let [seed, applies] = numbers.collect::<Vec<u64>>()[..] else { panic!("expected SEED,APPLIES") };
-    let (home, mut dice) = (project(), ChaCha8Rng::seed_from_u64(seed));
-    let (mut files, mut past) = (Files::new(), Vec::new());
+    let home = project();
+    let mut dice = ChaCha8Rng::seed_from_u64(seed);
+    let mut files = Files::new();
+    let mut past = Vec::new();
     // For each property: the operation that set it, and the value before.
     let mut origins: BTreeMap<(&str, &str), (String, Option<String>)> = BTreeMap::new();
     for round in 0..applies {

@@ -326,7 +326,8 @@ fn routes_do_not_reconfigure_a_formation_that_requires_approval() {
 
     run(home, "review require bot").ok();
     let first = |command: &str| text(&home.json(&[command])["data"][0], "id").to_owned();
-    let (hook, bot) = (first("list-webhooks"), first("list-agents"));
+    let hook = first("list-webhooks");
+    let bot = first("list-agents");
     let version = text(&home.json(&["list-agent-versions", "--agent-id", &bot])["data"][0], "id").to_owned();
     for line in
         [format!("rotate-webhook-secret {hook}"), format!("restore-agent-version --agent-id {bot} {version}")]

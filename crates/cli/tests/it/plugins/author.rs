@@ -123,7 +123,8 @@ fn versions_of_a_schema_are_compared() {
         fs::create_dir_all(place.join("schema/pkl").join(version)).expect("made");
     }
     fs::write(place.join("formae-plugin.pkl"), MANIFEST).expect("written");
-    let (name, cpu) = ("Its name.", "How much of a processor it may use.");
+    let name = "Its name.";
+    let cpu = "How much of a processor it may use.";
     let before = pod(&[(name, "createOnly = true", "name"), (cpu, "", "cpu"), ("Obsolete.", "", "legacy")]);
     let after = pod(&[(name, "", "name"), (cpu, "", "processor"), ("How it restarts.", "", "mode")]);
     fs::write(place.join("schema/pkl/v1.9/pod.pkl"), before).expect("written");

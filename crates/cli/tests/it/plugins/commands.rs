@@ -387,8 +387,9 @@ fn the_graph_of_a_forma_is_in_the_order_in_which_it_is_made() {
         .map(|it| (text(it, "from").to_owned(), text(it, "to").to_owned(), text(it, "kind").to_owned()))
         .collect();
     edges.sort();
-    let (one, two, here) =
-        ("site/FAKE::Storage::Bucket/one", "site/FAKE::Storage::Bucket/two", "/target/here");
+    let one = "site/FAKE::Storage::Bucket/one";
+    let two = "site/FAKE::Storage::Bucket/two";
+    let here = "/target/here";
     let expected = [(one, here, "target"), (two, here, "target"), (two, one, "dependency")];
     assert_eq!(edges, expected.map(|(from, to, kind)| (from.to_owned(), to.to_owned(), kind.to_owned())));
     let dot = home.run(&["graph", "main.pkl", "--format", "dot"]).ok().stdout;

@@ -103,7 +103,9 @@ fn a_confirmed_plan_is_applied_although_its_token_has_changed_again() {
     let mut child =
         login.life.0.command("apply").stdin(copy()).stdout(copy()).stderr(copy()).spawn().expect("it starts");
     drop(own);
-    let (mut said, mut part, mut is_answered) = (String::new(), [0; 4096], false);
+    let mut said = String::new();
+    let mut part = [0; 4096];
+    let mut is_answered = false;
     // The terminal ends with an error when its last user is gone.
     while let Ok(count @ 1..) = user.read(&mut part) {
         said.push_str(&String::from_utf8_lossy(&part[..count]));

@@ -57,7 +57,8 @@ fn absorbed_drift_leaves_nothing_to_do() {
     let world = applied(&format!("{TAGGED}{gone}"));
     edit(&world, "one", &retagged());
     world.cloud("a").remove(&world.id("a", "two")).expect("it can be removed");
-    let (before, effects) = (read(&world, "main.pkl"), world.effects("a"));
+    let before = read(&world, "main.pkl");
+    let effects = world.effects("a");
     let unasked = world.home.run(&["drift", "--absorb"]).exits(2);
     assert!(unasked.stderr.contains("\"by hand\" // as agreed"), "{}", unasked.stderr);
     assert_eq!(read(&world, "main.pkl"), before);

@@ -77,7 +77,8 @@ fn a_new_project_creates_a_file_and_so_does_its_clone() {
         "main.pkl",
     ];
     assert_eq!(shared, expected);
-    let (other, clone) = (Home::new(), "Mes Documents/café 100%");
+    let other = Home::new();
+    let clone = "Mes Documents/café 100%";
     for file in &shared {
         let text = read(&home, &format!("demo/{file}"));
         assert!(!text.contains("formwork.dev") && !text.contains(&*home.path().to_string_lossy()), "{text}");
@@ -128,7 +129,8 @@ fn init_restores_schemas_and_overwrites_nothing_else() {
     }
     assert!(home.run(&["init", "site"]).ok().stdout.contains("Kept the existing main.pkl"));
     let id = read(&home, "site/formwork.json");
-    let (schema, project) = (format!("site/{SCHEMAS}/local/fs.pkl"), read(&home, "site/PklProject"));
+    let schema = format!("site/{SCHEMAS}/local/fs.pkl");
+    let project = read(&home, "site/PklProject");
     let expected = read(&home, &schema);
     fs::remove_dir_all(home.path().join("site").join(SCHEMAS)).expect("removed");
     insta::assert_snapshot!("init_restore", told(&home, &run_in(&home, "site", "init").ok()));

@@ -101,7 +101,8 @@ fn a_clusters_custom_resources_get_classes_and_no_edited_file_is_overwritten() {
             .is_ok_and(|it| it.contains("Gauge"))
     });
     run(&home, "project init . --include k8s").ok();
-    let (add, class) = ("schema add k8s --groups added.*", "crds/added.example/v1/Gauge.pkl");
+    let add = "schema add k8s --groups added.*";
+    let class = "crds/added.example/v1/Gauge.pkl";
     has(&run(&home, add).ok().stdout, &["`@k8s/v1.30/` is built in", "1  added.example", "Wrote 1 file"]);
     let written = read(&home, class);
     has(&written, &["\n  /// */ \\(a) b = 1\n"]);
@@ -154,7 +155,8 @@ fn a_project_with_its_own_package_is_judged_by_that_package() {
         let map = format!(
             "new Maps.ConfigMap {{ label = \"c\"; metadata {{ name = \"c\"; namespace = \"a\" }}\n{more} }}"
         );
-        let (import, config) = (format!("@k8s/{classes}/Maps.pkl"), format!("ApiVersion = \"{target}\""));
+        let import = format!("@k8s/{classes}/Maps.pkl");
+        let config = format!("ApiVersion = \"{target}\"");
         home.write("main.pkl", forma(&[&import], &config, &map));
         run(&home, "validate main.pkl")
     };

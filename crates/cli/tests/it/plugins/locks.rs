@@ -138,7 +138,8 @@ fn a_command_waits_for_a_lock_and_plans_again_unless_its_plan_was_approved() {
 #[test]
 fn an_operation_is_canceled_through_another_server() {
     let Some(server) = TestPostgres::shared() else { return };
-    let (mut world, mut other) = (World::new(), Home::new());
+    let mut world = World::new();
+    let mut other = Home::new();
     let url = server.fresh_url();
     for home in [&mut world.home, &mut other] {
         home.set("FORMWORK_DATABASE_URL", url.clone());

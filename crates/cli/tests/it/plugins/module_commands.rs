@@ -262,7 +262,8 @@ fn release(name: &str, version: &str) -> Vec<u8> {
 #[test]
 fn a_private_module_and_the_one_that_it_calls_are_added_run_and_upgraded() {
     let Some(_) = or_skip(Terraform::preferring(Program::Terraform)) else { return };
-    let (machine, server) = (Machine::with_project(), private_registry());
+    let machine = Machine::with_project();
+    let server = private_registry();
     let module = |line: &str| format!("module {line} --registry {}", server.url());
     machine.fails(&module("add acme/site/any@1"), "for a private registry, run `tofu login HOST`");
     fs::create_dir(machine.0.path().join(".terraform.d")).expect("created");

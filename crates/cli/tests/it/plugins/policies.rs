@@ -193,7 +193,8 @@ fn a_stack_does_not_go_back_by_replacing_what_others_are_made_of() {
     let of_one = reference(RESOURCE, "one", "net", "id");
     write(&world, "app.pkl", "app", "", ELSEWHERE, &linked("kid", &of_one));
     world.apply("app.pkl", &[]).ok();
-    let (before, id) = (world.effects("a").len(), world.id("a", "one"));
+    let before = world.effects("a").len();
+    let id = world.id("a", "one");
     change(&world, "one", "name", "by hand");
 
     let _agent = world.home.ticking_agent(&[]);

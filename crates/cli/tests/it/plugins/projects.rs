@@ -48,7 +48,8 @@ fn new_projects_share_neither_stacks_nor_targets() {
 #[test]
 fn a_stack_of_another_project_is_rejected_until_it_is_taken_over() {
     let (home, root) = real::world();
-    let (first, second) = (project(&home, &root, "a/site"), project(&home, &root, "b/site"));
+    let first = project(&home, &root, "a/site");
+    let second = project(&home, &root, "b/site");
     let main = fs::read_to_string(home.path().join("b/site/main.pkl")).expect("there");
     home.write("b/site/main.pkl", main.replace("site-local", "second"));
     run_in(&home, "a/site", APPLY).ok();

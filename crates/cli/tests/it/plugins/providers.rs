@@ -121,7 +121,8 @@ fn zipped(name: &str, content: &[u8]) -> Vec<u8> {
     let step = |crc: u32, _| (crc >> 1) ^ ((crc & 1) * 0xedb8_8320);
     let crc = !content.iter().fold(u32::MAX, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), step));
     let length = |bytes: &[u8]| u32::try_from(bytes.len()).expect("it is small").to_le_bytes();
-    let (name, size) = (name.as_bytes(), length(content));
+    let name = name.as_bytes();
+    let size = length(content);
     let entry =
         [&[10, 0, 0, 0, 0, 0, 0, 0, 33, 0][..], &crc.to_le_bytes(), &size, &size, &length(name)].concat();
     let file = [&b"PK\x03\x04"[..], &entry, name, content].concat();
@@ -335,7 +336,8 @@ fn bad_input_is_one_error_and_installs_nothing() {
 #[test]
 fn a_clone_installs_an_unsigned_provider_by_its_locked_checksum() {
     let Some(program) = random() else { return };
-    let (first, server) = (Machine::with_project(), registry(&program));
+    let first = Machine::with_project();
+    let server = registry(&program);
     let add = format!("provider add random --registry {}", server.url());
     first.fails(&add, "pass `--allow-unsigned`");
     first.run(&format!("{add} --allow-unsigned")).ok();
@@ -366,7 +368,8 @@ fn the_cli_configuration_chooses_the_sources() {
 #[test]
 fn the_plugin_cache_gives_only_a_locked_package() {
     let Some(program) = random() else { return };
-    let (first, server) = (Machine::with_project(), registry(&program));
+    let first = Machine::with_project();
+    let server = registry(&program);
     let cache = first.0.path().join("cache");
     let downloads = |machine: &Machine, line: &str| {
         let line = format!("provider {line} --allow-unsigned --registry {}", server.url());
@@ -406,7 +409,8 @@ fn retries_and_the_registrys_warnings_are_shown() {
 
 #[test]
 fn a_registry_gets_its_own_token_from_a_variable_or_a_login() {
-    let (machine, server) = (Machine::new(), Server::answering(|_| Response::new(401, "")));
+    let machine = Machine::new();
+    let server = Server::answering(|_| Response::new(401, ""));
     let host = format!("localhost:{}", server.address().port());
     let sent = |variables: &[(&str, &str)]| {
         let ran =

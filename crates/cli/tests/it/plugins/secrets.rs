@@ -228,7 +228,8 @@ fn through_every_command(watched: &mut Watched) {
 
 /// From whatever a failure left, ordinary commands lead to what is wanted.
 fn settled(watched: &mut Watched, arguments: &[&str], what: &str) {
-    let (deadline, mut failures) = (Instant::now() + Duration::from_secs(120), 0);
+    let deadline = Instant::now() + Duration::from_secs(120);
+    let mut failures = 0;
     loop {
         let last = watched.run(arguments);
         if last.code == Some(0) {

@@ -49,7 +49,8 @@ fn meddle(world: &World, dice: &mut ChaCha8Rng, round: u64) {
     cloud
         .insert(RESOURCE, Map::from_iter([("name".to_owned(), json!(format!("stray{round}")))]))
         .expect("made");
-    let (name, removes) = (format!("net{}", dice.random_range(0..4)), dice.random());
+    let name = format!("net{}", dice.random_range(0..4));
+    let removes = dice.random();
     let (state, _) = cloud.look().expect("it can be read");
     let victim = state.objects.iter().find(|(_, object)| object.properties["name"] == name);
     let Some(id) = victim.map(|(id, _)| id.clone()) else { return };
@@ -92,8 +93,8 @@ fn inventory_is_true(world: &World) -> bool {
 
 #[test]
 fn the_invariants_hold_while_everything_runs_at_once_and_dies() {
-    let (world, mut dice) =
-        (World::with_short_deadlines(), ChaCha8Rng::seed_from_u64(number("FORMWORK_SEED", 1)));
+    let world = World::with_short_deadlines();
+    let mut dice = ChaCha8Rng::seed_from_u64(number("FORMWORK_SEED", 1));
     declare(&world, &mut dice, "first");
     world.apply("net.pkl", &[]).ok();
     write(

@@ -57,8 +57,8 @@ fn what_was_done_behind_our_back_is_seen_and_nothing_is_done_about_it() {
     edit(&world, "one", "by hand");
     let two = world.id("a", "two");
     assert!(world.cloud("a").remove(&two).expect("it can be removed"));
-    let (before, simulate) =
-        (world.effects("a").len(), ["apply", "app.pkl", "--mode", "reconcile", "--simulate"]);
+    let before = world.effects("a").len();
+    let simulate = ["apply", "app.pkl", "--mode", "reconcile", "--simulate"];
     let planned = world.home.run(&simulate).ok().stderr;
 
     let found = world.home.run(&["sync", "--detailed-exitcode"]).exits(10);

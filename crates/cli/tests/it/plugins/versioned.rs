@@ -35,7 +35,8 @@ fn installed(home: &Home) -> PathBuf {
 
 /// Applies the example of a version.
 fn apply(home: &Home, version: &str) {
-    let (forma, broker) = (example(&format!("formae/{version}.pkl")), home.path().join(version));
+    let forma = example(&format!("formae/{version}.pkl"));
+    let broker = home.path().join(version);
     home.run(&["apply", &forma, "--mode", "reconcile", "--yes", "--directory", &broker.to_string_lossy()])
         .ok();
 }
@@ -75,7 +76,8 @@ fn checklist_1_and_7_the_forma_of_each_version_applies_and_is_extracted_in_that_
     let home = home();
     for version in SUPPORTED.iter().map(|api| api.version) {
         apply(&home, version);
-        let (release, file) = (&version[1..], format!("out/{version}.pkl"));
+        let release = &version[1..];
+        let file = format!("out/{version}.pkl");
         home.run(&[
             "extract",
             &file,

@@ -9,7 +9,8 @@ use std::fs;
 use std::process::Command;
 
 fn scrape(home: &Home, server: &Server, token: &str) -> String {
-    let (header, url) = (format!("Authorization: Bearer {token}"), format!("{}/metrics", server.url));
+    let header = format!("Authorization: Bearer {token}");
+    let url = format!("{}/metrics", server.url);
     tool(home, "curl", &["-fsS", "-H", &header, &url]).ok().stdout
 }
 
@@ -71,8 +72,8 @@ fn metrics_count_what_happened_and_promtool_accepts_them() {
     assert_eq!(canary::found(&[PASSWORD, TOKEN], metrics.as_bytes()), [""; 0]);
 
     let page = |path| fs::read_to_string(repository(path)).expect("a page");
-    let (reference, production) =
-        (page("docs/reference/telemetry.md"), page("docs/how-to/run-in-production.md"));
+    let reference = page("docs/reference/telemetry.md");
+    let production = page("docs/how-to/run-in-production.md");
     let names: Vec<&str> =
         metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()).collect();
     for name in &names {

@@ -71,7 +71,8 @@ fn a_state_that_is_out_of_reach_fails_only_the_commands_that_need_it() {
 
 #[test]
 fn a_project_that_moves_to_a_server_does_not_leave_its_stacks_behind() {
-    let (machine, home) = (Home::new(), project(r#"{"id": "site-1"}"#));
+    let machine = Home::new();
+    let home = project(r#"{"id": "site-1"}"#);
     let server = Server::start(&machine, &[], &[]);
     run(&home, "apply --yes").ok();
     run(&home, "apply notes.yaml --name n -p env=x --yes").ok();

@@ -42,7 +42,9 @@ fn a_person_signs_in_a_browser_and_a_terminal() {
     let Some(mut provider) = or_skip(OpenIdProvider::start_with_browser(&url)) else { return };
     let groups: Vec<_> = (0..500).map(|number| format!("group-{number:030}")).collect();
     provider.set("person", json!({ "email": "ada@example.com", "groups": groups })).expect("written");
-    let (original, laptop, issuer) = (Home::new(), Home::new(), provider.issuer());
+    let original = Home::new();
+    let laptop = Home::new();
+    let issuer = provider.issuer();
     let create = ["create-identity-provider", "--name", "company", "--issuer", &issuer];
     let client = ["--client-id", OpenIdProvider::CLIENT_ID, "--client-secret", "-"];
     original.run_fed(&[&create[..], &client].concat(), OpenIdProvider::CLIENT_SECRET.as_bytes()).ok();
@@ -81,7 +83,9 @@ fn a_job_needs_no_stored_secret() {
     let port = free_port();
     let url = format!("http://127.0.0.1:{port}");
     let Some(mut provider) = or_skip(OpenIdProvider::start(&url)) else { return };
-    let (server, mut github, mut gitlab) = (Home::new(), Home::new(), Home::new());
+    let server = Home::new();
+    let mut github = Home::new();
+    let mut gitlab = Home::new();
     let wrong = server.run_with(&["agent", "start"], &[("FORMWORK_PUBLIC_URL", "formwork.example")]);
     assert!(wrong.code != Some(0) && wrong.stderr.contains("FORMWORK_PUBLIC_URL"), "{wrong:?}");
     let _agent = agent(&server, &url, port);

@@ -84,7 +84,8 @@ fn assert_one_trace(world: &World, receiver: &Receiver, more: &[(&str, &str)]) {
 
 #[test]
 fn an_apply_through_an_agent_is_one_trace_from_the_command_to_the_plugin() {
-    let (world, receiver) = (World::new(), Receiver::start());
+    let world = World::new();
+    let receiver = Receiver::start();
     let server = Server::start(&world.home, &[], &receiver.variables());
     assert_one_trace(&world, &receiver, &[("FORMWORK_URL", &server.url), ("FORMWORK_TOKEN", &server.token)]);
 }
@@ -96,7 +97,8 @@ fn an_apply_without_an_agent_exports_its_trace_before_it_exits() {
 
 #[test]
 fn traces_are_sent_although_the_platform_asks_for_json_and_gzip() {
-    let (home, receiver) = (Home::new(), Receiver::start());
+    let home = Home::new();
+    let receiver = Receiver::start();
     let platform = [("OTEL_EXPORTER_OTLP_PROTOCOL", "http/json"), ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip")];
     assert_eq!(
         home.run_with(&["list-projects"], &[&receiver.variables()[..], &platform].concat()).ok().stderr,

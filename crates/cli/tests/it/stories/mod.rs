@@ -8,7 +8,8 @@ use std::time::Duration;
 
 /// A home whose `t.yaml` is a template that points at a scripted provider.
 fn set_up(template: &str) -> (Home, Provider) {
-    let (mut home, provider) = (Home::new(), Provider::start());
+    let mut home = Home::new();
+    let provider = Provider::start();
     home.set("TOOL_EGRESS_ALLOWED_HOSTS", provider.address());
     home.write("t.yaml", template.replace("ORIGIN", &provider.origin()));
     (home, provider)

@@ -48,7 +48,8 @@ impl SignIn {
     pub fn start_device<'a>(&'a self, source: &'a str) -> BoxFuture<'a, Result<DeviceCodes, ControlError>> {
         Box::pin(async move {
             self.providers_of_people().await?;
-            let (device_code, letters) = (Secret::new(hex(&random_bytes::<32>())), random_letters());
+            let device_code = Secret::new(hex(&random_bytes::<32>()));
+            let letters = random_letters();
             let keys = vec![
                 self.unfinished.key(DEVICE_CODE, device_code.expose()),
                 self.unfinished.key(USER_CODE, &letters),

@@ -224,7 +224,8 @@ impl ReviewRecord {
 
     /// The error for a request that its status does not allow.
     pub(crate) fn wrong_status(&self) -> ControlError {
-        let (id, doc) = (&self.id, &self.doc);
+        let id = &self.id;
+        let doc = &self.doc;
         let by = doc.decision.as_ref().map(|it| format!(" by {}", it.by.name)).unwrap_or_default();
         let count = match doc.approvals_required {
             Some(required @ 2..) => format!(": it has {} of {required} approvals", doc.approvals.len()),

@@ -58,7 +58,8 @@ impl Consultant {
         let turns = Semaphore::new(PARALLEL);
         let mut answers: Vec<PendingDiagnostics<'_>> = Vec::new();
         for batch in batches(&asked) {
-            let (slot, turns) = (&slot, &turns);
+            let slot = &slot;
+            let turns = &turns;
             // A request copies the properties, so it is built only when its turn comes.
             answers.push(Box::pin(async move {
                 let _turns = turns.acquire_many(u32::try_from(batch.len()).unwrap_or(1)).await;
@@ -98,7 +99,8 @@ async fn validate(
     source: &SourceMap,
 ) -> Result<Vec<Diagnostic>, ControlError> {
     let Some((_, (plugin, _))) = batch.first() else { return Ok(Vec::new()) };
-    let (mut validations, mut requests) = (Vec::new(), Vec::new());
+    let mut validations = Vec::new();
+    let mut requests = Vec::new();
     for (resource, (_, schema)) in batch {
         let (validation, request) = Validation::of(resource, Arc::clone(schema));
         validations.push(validation);
@@ -228,7 +230,8 @@ pub(super) fn display_message(text: &str, redactor: &MessageRedactor) -> String 
 
 /// A redactor for a declaration's secrets and opaque properties, and their paths.
 pub(super) fn secrets_of(properties: &Expr, schema: &Schema) -> (MessageRedactor, Vec<Path>) {
-    let (mut redactor, mut paths) = (MessageRedactor::default(), Vec::new());
+    let mut redactor = MessageRedactor::default();
+    let mut paths = Vec::new();
     properties.for_each_leaf(&mut |path, leaf| {
         if let ExprLeaf::Secret(secret) = leaf {
             redactor.add(secret.expose());

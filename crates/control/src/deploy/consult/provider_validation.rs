@@ -36,7 +36,8 @@ impl Consultant {
         for (resource, plugin) in asked {
             answers.push(Box::pin(slot.call(self.objections(&**plugin, resource))));
         }
-        let (mut answers, mut all) = (stream::iter(answers).buffered(PARALLEL), Diagnostics::default());
+        let mut answers = stream::iter(answers).buffered(PARALLEL);
+        let mut all = Diagnostics::default();
         while let Some(found) = answers.next().await {
             all.extend(found?);
         }

@@ -112,7 +112,8 @@ fn concealed(
     key: &InstanceKey,
 ) -> Option<(Row, Option<Observation>)> {
     step.before.as_ref().filter(|before| before.as_plain().is_none())?;
-    let (mut row, mut observed) = (row.clone(), observed.cloned());
+    let mut row = row.clone();
+    let mut observed = observed.cloned();
     let seen = match &mut observed {
         Some(Observation::Present { properties, .. }) => Some(properties),
         _ => None,
@@ -160,7 +161,8 @@ impl Describer {
 
     /// The changes of a plan whose rows have changed since.
     pub(crate) fn past_changes(&self, plan: &Plan, settings: &StoredSettings) -> Vec<PlanChange> {
-        let (observed, recreated) = (&BTreeMap::new(), BTreeSet::new());
+        let observed = &BTreeMap::new();
+        let recreated = BTreeSet::new();
         let settings = Some(settings);
         self.changes_of(&Basis {
             plan,

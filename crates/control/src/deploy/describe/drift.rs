@@ -109,7 +109,8 @@ impl Describer {
 
     /// The drift of a step's object that its declaration does not already contain, if any.
     pub(crate) fn unabsorbed(&self, step: &Step, row: &Row, observation: &Observation) -> Option<Unabsorbed> {
-        let (object, declared) = (row.current.as_ref()?, step.after.as_ref()?);
+        let object = row.current.as_ref()?;
+        let declared = step.after.as_ref()?;
         if !step.action.has_effect() || object.type_name != step.type_name {
             return None;
         }

@@ -95,7 +95,8 @@ impl KnownDrift {
         seen: &BTreeMap<RowId, (Generation, Seen)>,
         now: Timestamp,
     ) -> Option<(ObjectWrite, Vec<(&'r Row, Seen)>)> {
-        let (mut findings, mut new) = (BTreeMap::new(), Vec::new());
+        let mut findings = BTreeMap::new();
+        let mut new = Vec::new();
         for row in rows {
             let Some(object) = &row.current else { continue };
             let known = self.findings.get(&row.id).filter(|it| it.is_about(row));
@@ -107,7 +108,8 @@ impl KnownDrift {
                 }
                 (seen, _) => {
                     new.extend(seen.map(|seen| (row, seen)));
-                    let (native_id, is_gone) = (object.native_id.clone(), seen == Some(Seen::Gone));
+                    let native_id = object.native_id.clone();
+                    let is_gone = seen == Some(Seen::Gone);
                     Finding { generation: row.generation, native_id, is_gone, since: now }
                 }
             };

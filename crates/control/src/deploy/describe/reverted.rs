@@ -49,7 +49,8 @@ impl Observer {
         // A provider plans from the private bytes of a read, which the first one did not keep.
         let fresh = Arc::<FreshPrivate>::default();
         let again = self.observe_into(p, project, (doubtful.clone(), all), share, &fresh).await?;
-        let (mut asked, mut questions) = (Vec::new(), Vec::new());
+        let mut asked = Vec::new();
+        let mut questions = Vec::new();
         for row in &doubtful {
             let Some(seen) = again.get(&row.id) else { continue };
             let Observation::Present { properties, .. } = seen else {

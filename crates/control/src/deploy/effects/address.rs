@@ -53,7 +53,8 @@ impl Setting {
             (Self::Unknown, _) | (_, Self::Unknown) => false,
             (Self::Secret | Self::Any, _) | (_, Self::Secret | Self::Any) => true,
             (Self::Text(one), Self::Text(other)) => {
-                let (left, right) = (std::path::Path::new(one), std::path::Path::new(other));
+                let left = std::path::Path::new(one);
+                let right = std::path::Path::new(other);
                 let is_nested = left.starts_with(right) || right.starts_with(left);
                 is_spelling_of(one, other) || left.has_root() && right.has_root() && is_nested
             }
@@ -107,7 +108,8 @@ impl Address {
 
     /// Whether it is not known to reach more than `before` did: a wider directory, another place or another user.
     pub(super) fn stays_within(&self, before: &Self) -> bool {
-        let (now, was) = (self.resolved(), before.resolved());
+        let now = self.resolved();
+        let was = before.resolved();
         let stays = |own: &Setting, old: Option<&Setting>| match (own, old) {
             (Setting::Any, _) => false,
             (Setting::Text(own), Some(Setting::Text(old))) => {
@@ -222,7 +224,8 @@ mod tests {
     #[test]
     fn a_link_leads_to_its_directory() {
         let folder = tempfile::tempdir().expect("a folder");
-        let (prod, link) = (folder.path().join("prod"), folder.path().join("link"));
+        let prod = folder.path().join("prod");
+        let link = folder.path().join("link");
         std::fs::create_dir(&prod).expect("it is created");
         std::os::unix::fs::symlink(&prod, &link).expect("it is linked");
         let [stored, linked] =

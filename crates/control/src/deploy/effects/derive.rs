@@ -21,7 +21,8 @@ impl EffectAuthoriser {
         let mut effects = Effects::default();
         let sealed = LazyCell::new(|| SealedPaths::of(rows));
         for stack in &desired.stacks {
-            let (name, is_shared) = (&*stack.key.name, self.conventions.shares_targets(&stack.id));
+            let name = &*stack.key.name;
+            let is_shared = self.conventions.shares_targets(&stack.id);
             if is_shared && !is_target_stack(&stack.id) {
                 effects.add(Effect::Stack(name.to_owned()));
             }

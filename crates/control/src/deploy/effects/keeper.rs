@@ -30,7 +30,8 @@ impl Record for Keeper {
 
 impl Keeper {
     pub(crate) fn of(p: &Principal) -> Self {
-        let (actor, owner) = (p.actor.clone(), Some(p.owner.clone()));
+        let actor = p.actor.clone();
+        let owner = Some(p.owner.clone());
         Self { actor, owner, ceilings: p.subject.ceilings(), is_gone: false }
     }
 

@@ -351,7 +351,8 @@ impl Clearance {
         let is_checked =
             |effect: &&Effect| is_enforced || matches!(effect, Effect::Stack(_) | Effect::Formation(_));
         let effects: Vec<&Effect> = effects.0.iter().filter(is_checked).collect();
-        let (mut targets, unused) = (BTreeMap::new(), Usage::default());
+        let mut targets = BTreeMap::new();
+        let unused = Usage::default();
         let mut usage = &unused;
         if effects.iter().any(|it| is_about_target(it)) && !may_all(self, &self.project, &[APPLY]) {
             usage = self.usage.get_or_try_init(|| self.authoriser.usage(&self.project)).await?;

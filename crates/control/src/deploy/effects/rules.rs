@@ -209,7 +209,8 @@ impl<'a> Judge<'a> {
     }
 
     fn holds_target(self, action: &str, label: &str) -> bool {
-        let (actions, users) = (self.purpose.actions(), self.usage.users.get(label));
+        let actions = self.purpose.actions();
+        let users = self.usage.users.get(label);
         let is_implied = match (users, self.targets.get(label)) {
             (Some(users), _) => users.iter().all(|stack| self.may_stack(actions, stack)),
             (None, Some(target)) => {

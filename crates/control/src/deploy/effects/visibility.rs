@@ -129,7 +129,8 @@ impl Clearance {
         if !is_target_stack(&target.stack) {
             return self.sees_formation(&target.stack);
         }
-        let (covered, label) = (self.covered(), target.label.to_string());
+        let covered = self.covered();
+        let label = target.label.to_string();
         target.stack == target_stack(&self.project)
             && [Effect::UseTarget(label.clone()), Effect::ChangeTarget(label)]
                 .iter()

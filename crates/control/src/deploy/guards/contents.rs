@@ -60,13 +60,15 @@ impl Assessor {
         places: &Places,
     ) -> Result<Diagnostics, ControlError> {
         let mut found = Diagnostics::default();
-        let (plan, project) = (&*prepared.plan, &prepared.plan.project);
+        let plan = &*prepared.plan;
+        let project = &prepared.plan.project;
         let deletions = inventory::deletions(plan, &prepared.rows, &*self.catalog);
         if deletions.is_empty() || !Law::Contents.is_enforced() {
             return Ok(found);
         }
         let stack_names = self.conventions.stack_names(&*self.reader, project).await?;
-        let (hidden, reach) = (p.hidden_stacks().await?, p.reach().await?);
+        let hidden = p.hidden_stacks().await?;
+        let reach = p.reach().await?;
         let others = self.rows_outside(prepared, &stack_names).await?;
         let rows: Vec<&Row> = prepared.rows.iter().chain(&others).collect();
         let residents = inventory::residents(prepared, &rows, &*self.catalog);
@@ -89,8 +91,8 @@ impl Assessor {
             for loss in judge::losses(plan, &site, &facts.inside) {
                 let same_scope = match loss.same_scope {
                     SameScope::Unknown => {
-                        let (inner, outer) =
-                            (loss.resident.location(project), loss.deletion.location(project));
+                        let inner = loss.resident.location(project);
+                        let outer = loss.deletion.location(project);
                         let stack = loss.resident.stack;
                         if !reach.includes(stack) && plan.stacks.iter().all(|it| it.id != *stack) {
                             reported.use_only_record_of(inner).await?;

@@ -102,7 +102,8 @@ fn judge(
     let mut creates = Creates { plan, by_name: BTreeMap::new() };
     let mut found = Diagnostics::default();
     for (deletion, owners) in deletions.iter().zip(owners) {
-        let (step, label) = (deletion.step, &deletion.step.label);
+        let step = deletion.step;
+        let label = &deletion.step.label;
         let path = Path::of(["resources"]).key(label.as_str());
         let error =
             |message: String| Diagnostic::error(DiagnosticCode::BlockedDeletion, path.clone(), message);

@@ -18,11 +18,13 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
         let RowRef::Existing(id) = &step.row else { continue };
         let row = prepared.rows.iter().find(|row| row.id == *id);
         let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
-        let (project, id) = (&prepared.plan.project, object.native_id.as_str());
+        let project = &prepared.plan.project;
+        let id = object.native_id.as_str();
         if let Some(history) =
             assessor.deletion_rules.history_of(&*assessor.store, project, &object.type_name, id).await?
         {
-            let (label, type_name) = (&step.label, &object.type_name);
+            let label = &step.label;
+            let type_name = &object.type_name;
             let message = format!(
                 "Replacing `{label}` would delete the {type_name} '{id}' with {history}. Undo the change. To \
                  start anew, remove the resource from the source and deploy, then declare it again."

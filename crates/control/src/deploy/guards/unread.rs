@@ -47,7 +47,8 @@ fn violations(plan: &Plan, rows: &[Row], observed: &BTreeMap<RowId, Observation>
     let rows_with = |is_such: fn(&Step) -> bool| -> BTreeSet<&RowId> {
         plan.steps.iter().filter(|step| is_such(step)).filter_map(|step| step.row.existing()).collect()
     };
-    let (kept, written) = (rows_with(may_keep), rows_with(always_writes));
+    let kept = rows_with(may_keep);
+    let written = rows_with(always_writes);
     let pending: Vec<&Step> = plan.steps.iter().filter(|step| is_pending_target(step)).collect();
     let mut by_target: BTreeMap<&str, Vec<(&Row, &str)>> = BTreeMap::new();
     for row in rows.iter().filter(|row| kept.contains(&row.id) && !written.contains(&row.id)) {

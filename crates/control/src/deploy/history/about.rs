@@ -58,7 +58,9 @@ impl Provenance {
         let mut report = p.via.report.as_deref().cloned().unwrap_or_default();
         let own = StartedIn { project: report.project.clone(), environment: report.environment.clone() };
         if let Some(source) = review.map(|review| &review.doc.report).or(notes.planned_from.as_ref()) {
-            let (host, account, mcp_client) = (report.host, report.account, report.mcp_client);
+            let host = report.host;
+            let account = report.account;
+            let mcp_client = report.mcp_client;
             let message = report.message.or_else(|| source.message.clone());
             // The operation runs with the credentials of the client that applies it, so that one's project comes first.
             let project = report.project.or_else(|| source.project.clone());

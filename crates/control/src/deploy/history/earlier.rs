@@ -56,7 +56,8 @@ impl EarlierRows {
 fn declared(row: &Row) -> Row {
     let mut row = Row { deposed: Vec::new(), intent: None, failure: None, ..row.clone() };
     if let Some(object) = &mut row.current {
-        (object.echo, object.observed) = (Stored::empty_object(), None);
+        object.echo = Stored::empty_object();
+        object.observed = None;
     }
     row
 }

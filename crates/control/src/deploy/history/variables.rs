@@ -71,7 +71,8 @@ pub(crate) struct Literals {
 
 impl Literals {
     pub(crate) fn of(desired: &Desired, catalog: &dyn Catalog) -> Self {
-        let (mut all, mut secret) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut secret = Vec::new();
         let mut marked = Vec::new();
         for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
             let literals = literals(&resource.properties);

@@ -59,7 +59,8 @@ impl Importer {
         (instances, known): (&Instances, &Imports),
         fresh: &FreshPrivate,
     ) -> Result<BTreeMap<ImportKey, ImportResult>, ControlError> {
-        let (mut asked, mut resources) = (Vec::new(), Vec::new());
+        let mut asked = Vec::new();
+        let mut resources = Vec::new();
         let mut declarations = Vec::new();
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
@@ -125,7 +126,8 @@ fn question(resource: &ResourceDesired, instance: Option<&Instance>) -> ImportQu
         None if resource.handling.found => ImportSource::Known { native_id: id, private: None },
         None => ImportSource::Id(id.to_string()),
     };
-    let (mut secret_paths, mut wants_declaration) = (Vec::new(), false);
+    let mut secret_paths = Vec::new();
+    let mut wants_declaration = false;
     resource.properties.for_each_leaf(&mut |path, leaf| {
         wants_declaration |= matches!(leaf, ExprLeaf::KeepPrevious);
         if is_secret(leaf) {

@@ -65,7 +65,8 @@ impl Importer {
         targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
         self.host.demand_host_to_import(p, &desired.project, &targets, &[]).await?;
         let mut answers = self.call_imports(p, desired, (rows, &targets), (instances, &known), fresh).await?;
-        let (desired, mut imports) = (&*desired, known);
+        let desired = &*desired;
+        let mut imports = known;
         let mut free: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();
         let new_targets = targets.iter().filter(|row| is_stand_in(row)).map(|row| row.clone().into());
         let mut scopes = Scopes::of_request(&self.locator, p).with_new_targets(new_targets);
@@ -74,7 +75,8 @@ impl Importer {
             if imports.contains_key(&key(&wanted)) {
                 continue;
             }
-            let (project, type_name) = (&desired.project, &wanted.resource.type_name);
+            let project = &desired.project;
+            let type_name = &wanted.resource.type_name;
             let mut why = self.rejection_reason(p, project, &wanted, rows, &mut scopes).await?;
             let twins = earlier.entry((type_name, wanted.native_id)).or_default();
             // The planner rejects two imports of one object on the same target, so only other targets are checked
@@ -299,7 +301,8 @@ pub(crate) fn stand_in(
 
 /// A placeholder row for a target that does not exist yet, with the properties that it will have.
 pub(crate) fn target_stand_in(stack: &StackId, label: &Label, sent: Stored) -> Row {
-    let (id, native_id) = (format!("{STAND_IN}{label}").into(), NativeId::new(label.as_str()));
+    let id = format!("{STAND_IN}{label}").into();
+    let native_id = NativeId::new(label.as_str());
     let row = stand_in(id, stack, (&TARGET_TYPE.into(), label), &"".into(), native_id);
     Row { current: row.current.map(|object| Object { sent, ..object }), ..row }
 }

@@ -83,7 +83,8 @@ fn refers_to_any(declared: &Expr, labels: &[Label]) -> bool {
 
 /// A call's properties, with the paths of the values that are secret, and of those that cannot be found.
 fn resolved(declared: &Expr, known: &Known) -> Json {
-    let (mut unknown, mut secret) = (Vec::new(), Vec::new());
+    let mut unknown = Vec::new();
+    let mut secret = Vec::new();
     let Ok(properties) = declared.try_map::<Infallible, Infallible>(&mut |path, leaf| {
         let value = value_of(leaf, known);
         unknown.extend(value.is_none().then(|| path.clone()));

@@ -119,7 +119,8 @@ impl StoredConfigBuilder<'_> {
     }
 
     fn leaf(&mut self, leaf: &ExprLeaf, path: &Path) -> Option<Stored> {
-        let (key, previous) = (self.endpoints.key, self.previous);
+        let key = self.endpoints.key;
+        let previous = self.previous;
         let previous = || previous?.at(path);
         match leaf {
             ExprLeaf::Secret(secret) => {

@@ -117,7 +117,8 @@ pub(crate) async fn scope_records(
     reader: &dyn Reader,
     ending: &Ending<'_>,
 ) -> Result<Vec<ObjectWrite>, StoreError> {
-    let (mut writes, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut writes = Vec::new();
+    let mut seen = BTreeSet::new();
     for step in &ending.plan.steps {
         if step.type_name.as_str() != TARGET_TYPE || step.action == Action::NoOp {
             continue;

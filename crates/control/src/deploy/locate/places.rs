@@ -139,7 +139,8 @@ impl Locator {
             return Ok(());
         }
         let _timer = crate::deploy::guards::Timer::start();
-        let (key, conventions) = (&self.key, self.conventions);
+        let key = &self.key;
+        let conventions = self.conventions;
         let endpoints = Endpoints { desired, rows, moves: &state.moves, key, conventions };
         let mut checks = Vec::new();
         let mut reconfigured = BTreeMap::new();
@@ -207,7 +208,8 @@ impl Locator {
         take_over: bool,
         places: &mut Places,
     ) -> Result<(), ControlError> {
-        let (mut used, mut changed) = (BTreeSet::new(), BTreeMap::new());
+        let mut used = BTreeSet::new();
+        let mut changed = BTreeMap::new();
         for step in &plan.steps {
             if step.type_name.as_str() != TARGET_TYPE {
                 used.insert(step.target.name.as_str());
@@ -218,7 +220,8 @@ impl Locator {
         let mut approved = std::mem::take(&mut places.approved.0);
         let mut checks = Vec::new();
         for target in rows.iter().filter(|row| is_target_named(row, row.label.as_str())) {
-            let (name, step) = (target.label.as_str(), changed.get(target.label.as_str()));
+            let name = target.label.as_str();
+            let step = changed.get(target.label.as_str());
             if let Some(step) = step
                 && self.is_released(plan, step, target).await?
             {
@@ -292,7 +295,8 @@ impl Locator {
         declared: Option<&Endpoint>,
         borrower: Option<&TypeName>,
     ) -> Result<Finding, ControlError> {
-        let (stored, is_reconfigured) = (Endpoint::from(target.clone()), declared.is_some());
+        let stored = Endpoint::from(target.clone());
+        let is_reconfigured = declared.is_some();
         let actor = ACTOR.into();
         let standing =
             self.engine.standing(project, &actor, declared.unwrap_or(&stored), record, borrower).await;

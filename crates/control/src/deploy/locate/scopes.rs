@@ -53,7 +53,9 @@ pub(crate) struct Scopes<'a> {
 
 impl<'a> Scopes<'a> {
     pub(crate) fn new(locator: &'a Locator, source: ScopeSource) -> Self {
-        let (projects, targets, scopes) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let projects = BTreeMap::new();
+        let targets = BTreeMap::new();
+        let scopes = BTreeMap::new();
         Self {
             locator,
             source,
@@ -138,8 +140,8 @@ impl<'a> Scopes<'a> {
         if first.id == second.id {
             return Ok(false);
         }
-        let (first, second) =
-            (self.scopes(one.project, &first).await?, self.scopes(other.project, &second).await?);
+        let first = self.scopes(one.project, &first).await?;
+        let second = self.scopes(other.project, &second).await?;
         let is_apart = |one: &Scope| second.iter().all(|other| one.is_apart_from(other));
         Ok(!first.is_empty() && !second.is_empty() && first.iter().all(is_apart))
     }

@@ -90,7 +90,9 @@ impl Observer {
         let sent = &declared.row.current.as_ref()?.sent;
         let after = Config::declared(sent, Some(stored));
         after.matches_but_for_credentials(&Config::stored(stored), &self.key).filter(|is_same| *is_same)?;
-        let (mut secrets, mut is_clear, mut is_new) = (SecretSlots::new(), true, false);
+        let mut secrets = SecretSlots::new();
+        let mut is_clear = true;
+        let mut is_new = false;
         stored.for_each_leaf(&mut |path, leaf| {
             if let StoredLeaf::Sealed { slot, .. } = leaf
                 && let Some(Stored::Leaf(StoredLeaf::Sealed { slot: new, .. })) = sent.at(path)

@@ -111,14 +111,16 @@ impl Observer {
         fresh: &Arc<FreshPrivate>,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
         let _forecast = formwork_engine::progress::forecast_reads(&live, &*self.catalog);
-        let (project, moves) = (&desired.project, &relocations.moves);
+        let project = &desired.project;
+        let moves = &relocations.moves;
         let endpoints =
             Endpoints { desired, rows: all, moves, key: &self.key, conventions: self.conventions };
         let has_a_say = |row: &Row| {
             let abilities = self.catalog.get(&row.type_name).map(|rules| rules.abilities());
             abilities.is_some_and(|it| it.plans || it.dry_runs)
         };
-        let (mut seen, unproven) = (BTreeMap::new(), relocations.places.unproven(&live));
+        let mut seen = BTreeMap::new();
+        let unproven = relocations.places.unproven(&live);
         let declared =
             desired.stacks.iter().flat_map(|stack| stack.resources.iter().map(|it| (&stack.id, it)));
         // Collected, since closures that live across an await make the future lose `Send`.

@@ -108,7 +108,9 @@ impl Observer {
                 key: &self.key,
                 conventions: self.conventions,
             };
-            let (project, may_connect, take_over) = (&desired.project, state.may_connect, state.take_over);
+            let project = &desired.project;
+            let may_connect = state.may_connect;
+            let take_over = state.take_over;
             let check = RelocationCheck {
                 observer: self,
                 principal,
@@ -202,8 +204,8 @@ impl RelocationCheck<'_> {
             let value = row.current.as_ref().and_then(|object| object.sent.at(&Path::of([key])));
             value.map(|value| value.comparable()).unwrap_or_default()
         };
-        let (namespace, configs) =
-            (sent(before, "namespace"), [before, &after.row].map(|row| sent(row, "config")));
+        let namespace = sent(before, "namespace");
+        let configs = [before, &after.row].map(|row| sent(row, "config"));
         let keys: BTreeSet<&String> =
             configs.iter().filter_map(Json::as_object).flat_map(|it| it.keys()).collect();
         let is_address = |key: &&String| {
@@ -354,7 +356,8 @@ impl RelocationCheck<'_> {
         new: &'e NewEndpoint,
         rows: &[&Row],
     ) -> Result<Option<(&'e Endpoint, ScopeMatch)>, ControlError> {
-        let (observer, old_endpoint) = (self.observer, Endpoint::from(old.clone()));
+        let observer = self.observer;
+        let old_endpoint = Endpoint::from(old.clone());
         let recorded = recorded(&*observer.reader, &old.id).await?;
         let first = match &recorded {
             Some(scope) => Ok(scope.clone()),
@@ -391,7 +394,8 @@ impl RelocationCheck<'_> {
             let config = row.current.as_ref().and_then(|object| object.sent.at(&Path::of(["config"])));
             config.map(|config| config.comparable()).unwrap_or_default()
         };
-        let (before, after) = (config(old), config(&new.row));
+        let before = config(old);
+        let after = config(&new.row);
         let rules = |row: &&Row| self.observer.catalog.get(&row.type_name);
         let plans = rows.iter().filter_map(rules).any(|rules| rules.abilities().plans);
         // Without reads, a move could not be verified.

@@ -65,8 +65,10 @@ impl FormaPlanner {
             catalog: &*self.catalog,
         };
         let desired = desired(&forma, &how);
-        let (mut all, mut decisive) = (Vec::new(), Vec::new());
-        let (mut arguments, mut is_masked) = (Json::Null, false);
+        let mut all = Vec::new();
+        let mut decisive = Vec::new();
+        let mut arguments = Json::Null;
+        let mut is_masked = false;
         for stack in &desired.stacks {
             let of_target = is_target_stack(&stack.id);
             for resource in &stack.resources {

@@ -101,7 +101,9 @@ impl FormaStacks {
         };
         let doc = record.doc;
         let secret = Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)));
-        let (mut outputs, mut rows, mut elsewhere) = (IndexMap::new(), StackRows::new(), Vec::new());
+        let mut outputs = IndexMap::new();
+        let mut rows = StackRows::new();
+        let mut elsewhere = Vec::new();
         for (name, stored) in doc.outputs.iter().filter(|(name, it)| wanted.has(name) && !is_sealed(it)) {
             let unavailable = || {
                 let why = format!("`{name}` refers to something that does not exist yet or is changing");

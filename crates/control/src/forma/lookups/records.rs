@@ -90,7 +90,8 @@ fn changes(step: &Step, reference: &Ref) -> bool {
 
 /// The lookups as the record of a stack keeps them. Values that do not fit are left out.
 pub(in crate::forma) fn kept(forma: &Forma) -> Vec<Lookup> {
-    let (mut room, mut kept) = (MAX_KEPT_BYTES, Vec::new());
+    let mut room = MAX_KEPT_BYTES;
+    let mut kept = Vec::new();
     for lookup in &forma.lookups {
         let whole = Lookup { references: Vec::new(), ..lookup.clone() };
         let question = Lookup { values: Json::Null, ..whole.clone() };

@@ -152,7 +152,9 @@ async fn since(
         );
         return Err(ControlError::new(WireCode::ResourceNotFound, message));
     }
-    let (key, mut before, mut since) = (HistoryKey::of_stack(project, &stack.label), None, Since::default());
+    let key = HistoryKey::of_stack(project, &stack.label);
+    let mut before = None;
+    let mut since = Since::default();
     loop {
         let batch = reader.history(&key, before, BATCH).await?;
         let Some(last) = batch.last() else { return Err(unrecorded(to)) };

@@ -28,7 +28,8 @@ impl Extractor {
         let closed = p.closed_targets(Purpose::Apply).await?;
         let stack = target_stack(project);
         let id = |position: usize| RowId::from(position.to_string());
-        let (mut effects, mut probes) = (Effects::default(), Vec::new());
+        let mut effects = Effects::default();
+        let mut probes = Vec::new();
         for (position, file) in material.resources.iter().enumerate() {
             let Some(native_id) = &file.native_id else { continue };
             if lacks_content(file) && !closed.contains(file.target.as_str()) {

@@ -14,7 +14,8 @@ use serde_json::json;
 use std::sync::Arc;
 
 fn data(target: Json, arguments: Json) -> LookUp {
-    let (target, arguments) = (Secret::new(target), Secret::new(arguments));
+    let target = Secret::new(target);
+    let arguments = Secret::new(arguments);
     LookUp {
         project_id: None,
         kind: LookupKind::Data,
@@ -127,7 +128,8 @@ async fn a_data_source_is_read_without_its_secrets_and_nothing_is_stored() {
 #[tokio::test(start_paused = true)]
 async fn a_lookup_without_a_complete_answer_is_an_error() {
     let scene = Scene::with_a().await;
-    let (early, failed) = (Some(ErrorCode::LookupTooEarly), Some(ErrorCode::LookupFailed));
+    let early = Some(ErrorCode::LookupTooEarly);
+    let failed = Some(ErrorCode::LookupFailed);
     let mut without_stack = to("a", "value");
     without_stack["$stack"].take();
     let unborn = json!({ "Label": "new", "Namespace": "TF", "Config": { "Key": to("b", "token") } });
@@ -169,7 +171,8 @@ async fn a_target_that_leads_elsewhere_is_not_asked() {
 async fn a_lookup_needs_the_permissions_of_a_reference() {
     let scene = Scene::with_a().await;
     let own = || json!({ "Label": "own", "Namespace": "TF", "Config": { "Zone": "own" } });
-    let (developer, planner) = (scene.allowed("stacks:*", "*-dev"), scene.allowed("stacks:PlanStack", "*"));
+    let developer = scene.allowed("stacks:*", "*-dev");
+    let planner = scene.allowed("stacks:PlanStack", "*");
     for (caller, request, action) in [
         (&developer, named("x".into()), "targets:UseTarget"),
         (&developer, outputs("s", Json::Null), "stacks:ListStacks"),
@@ -197,7 +200,8 @@ async fn a_lookup_needs_the_permissions_of_a_reference() {
 #[tokio::test(start_paused = true)]
 async fn a_saved_plan_and_a_stack_keep_the_answer() {
     let scene = Scene::with_a().await;
-    let (formae, first) = (scene.control.formae(), scene.look_up(named("x".into())).await.unwrap());
+    let formae = scene.control.formae();
+    let first = scene.look_up(named("x".into())).await.unwrap();
     let (planned, text) =
         formae.seal_plan(&scene.admin, &scene.evaluated("s", "two", &[&first])).await.unwrap();
     assert_eq!(planned.lookups, std::slice::from_ref(&first));

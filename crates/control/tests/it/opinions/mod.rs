@@ -417,7 +417,8 @@ async fn drift_is_found_while_a_target_gets_another_label_or_address() {
     let declared = json!({ "a": { "name": "a", "value": "1" } });
     let scene = Scene::with(&declared).await;
     scene.provider.cloud().objects.values_mut().for_each(|object| object["value"] = json!("2"));
-    let (mut relabelled, mut respelled) = (forma(&declared), forma(&declared));
+    let mut relabelled = forma(&declared);
+    let mut respelled = forma(&declared);
     relabelled["Targets"][0]["Label"] = json!("there");
     relabelled["Resources"][0]["Target"] = json!("there");
     respelled["Targets"][0]["Config"] = json!({ "Host": "another name" });

@@ -400,7 +400,9 @@ impl Run {
     fn take(&mut self, batch: Batch) {
         let trace = format!("{batch:?}");
         let before = self.journal.len();
-        let (journal, events, rows) = (&mut self.journal, &mut self.events, &mut self.rows);
+        let journal = &mut self.journal;
+        let events = &mut self.events;
+        let rows = &mut self.rows;
         let committed = batch.after_commit::<(), _>(|records| {
             journal.extend(records.entries);
             events.extend(records.events);

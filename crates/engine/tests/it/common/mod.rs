@@ -89,7 +89,8 @@ impl World {
             lease_millis: if self.shares_store { 3_000 } else { 15_000 },
             ..EngineOptions::new(owner.into())
         };
-        let (store, clock) = (Arc::new(self.store.clone()), self.clock.clone());
+        let store = Arc::new(self.store.clone());
+        let clock = self.clock.clone();
         Engine::new(store, registry, self.key.clone(), clock, hooks, options)
     }
 

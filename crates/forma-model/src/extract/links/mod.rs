@@ -219,7 +219,8 @@ impl<'a> Linker<'a> {
         text: &str,
         within: Vec<(usize, Candidate<'a>)>,
     ) -> Option<Vec<ObservedPart>> {
-        let (mut parts, mut done) = (Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut done = 0;
         for (start, found) in within {
             if self.may_refer(subject, &found) {
                 parts.extend((start > done).then(|| ObservedPart::Text(text[done..start].into())));
@@ -252,7 +253,8 @@ impl<'a> Linker<'a> {
     /// A reference to an object itself.
     fn object(&self, position: usize) -> Ref {
         let Linkable { label, type_name, .. } = &self.objects[position];
-        let (stack, type_name) = (Some(self.stack.clone()), Some(type_name.clone()));
+        let stack = Some(self.stack.clone());
+        let type_name = Some(type_name.clone());
         Ref {
             to: RefTarget::Resource { stack, type_name, label: label.clone() },
             ..Ref::native_id(label.clone())

@@ -33,7 +33,8 @@ impl Order {
         for position in upstream_first {
             let mut groups: Vec<&Vec<usize>> = objects[position].dependencies.iter().flatten().collect();
             groups.sort_by_key(|group| std::cmp::Reverse(group.first().map(|first| depth(*first))));
-            let (mut reached, mut added) = (BTreeSet::new(), Vec::new());
+            let mut reached = BTreeSet::new();
+            let mut added = Vec::new();
             self.reach(position, &mut reached);
             for group in groups {
                 if group.iter().any(|member| reached.contains(member)) {

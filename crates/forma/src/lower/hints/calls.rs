@@ -13,8 +13,10 @@ const CALL: &str = "formae.terraform#Module";
 impl Walk<'_, '_, '_> {
     /// The inputs of a module's call; `None` for any other resource.
     pub(super) fn inputs_of(&mut self, resource: Handle) -> Option<Vec<Arc<str>>> {
-        let (base, class) = (self.session.class_named(CALL)?, self.session.class(resource).ok()?);
-        let (inherited, mut names) = (self.session.property_names(base), self.session.property_names(class));
+        let base = self.session.class_named(CALL)?;
+        let class = self.session.class(resource).ok()?;
+        let inherited = self.session.property_names(base);
+        let mut names = self.session.property_names(class);
         let is_call = class != base && inherited.iter().all(|it| names.contains(it));
         names.retain(|it| &**it != "res" && !inherited.contains(it));
         is_call.then_some(names)
@@ -52,7 +54,8 @@ pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> S
     if !names.iter().any(|name| file.text.contains(&**name)) {
         return file;
     }
-    let (module, mut text) = (Module::parse(Arc::clone(&file.text)), file.text.to_string());
+    let module = Module::parse(Arc::clone(&file.text));
+    let mut text = file.text.to_string();
     for property in module.ast.properties().iter().filter(|it| names.contains(module.name(it.name))) {
         blank(&mut text, property.name.span.end as usize..property.span.end as usize);
     }

@@ -191,7 +191,8 @@ impl Walk<'_, '_, '_> {
         })?;
         let hiding = cycle.iter().position(|step| step.hides() && cycle.iter().any(|it| step.reads(it)));
         let index = hiding.unwrap_or(0);
-        let (step, next) = (&cycle[index], &cycle[(index + cycle.len() - 1) % cycle.len()]);
+        let step = &cycle[index];
+        let next = &cycle[(index + cycle.len() - 1) % cycle.len()];
         let found = step.begins_with.as_ref()?;
         let path = |step: &Step<'_>| Some(code_at(&step.frame.place)).filter(|code| is_path(code));
         let shown = path(step).filter(|_| hiding.is_none()).unwrap_or_else(|| found.text().to_owned());
@@ -243,7 +244,8 @@ impl Walk<'_, '_, '_> {
     /// Reports a name within a span that refers to itself, if it is `wanted`. Returns whether there is one.
     fn report_self_reference(&mut self, span: Span, wanted: fn(&Use) -> bool) -> bool {
         let Some(file) = self.sources.file(span).filter(|_| span != Span::default()) else { return false };
-        let (name, text) = (Arc::clone(&file.name), Arc::clone(&file.text));
+        let name = Arc::clone(&file.name);
+        let text = Arc::clone(&file.text);
         let module = self.parsed(&name, &text);
         let Some(found) = Use::of_itself(&module, pkl_parser::Span::new(span.start, span.end)).filter(wanted)
         else {

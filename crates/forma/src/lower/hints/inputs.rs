@@ -40,7 +40,8 @@ impl Walk<'_, '_, '_> {
         let constraints =
             around.iter().skip(1).take_while(|outer| matches!(outer.kind, TypeKind::Constrained { .. }));
         let level = constraints.count();
-        let (failed, whole) = (around.get(level)?.span, around.last()?.span);
+        let failed = around.get(level)?.span;
+        let whole = around.last()?.span;
         let old = failed.text(&module.text);
         let is_amended = alternatives(old).len() == 1 && matches!(simple_name(old), "Listing" | "Mapping");
         let mut union = format!("{}{old} | {addition}", if is_amended { "*" } else { "" });
@@ -88,11 +89,13 @@ impl Walk<'_, '_, '_> {
 
     /// The hint for an object that is listed in place of the resources which it holds.
     pub(super) fn listed_object(&mut self, error: &DetailedError, class: &str) -> Option<String> {
-        let (class, typed) = (self.session.class_named(class)?, self.session.class_named("Typed")?);
+        let class = self.session.class_named(class)?;
+        let typed = self.session.class_named("Typed")?;
         if !self.session.is_subclass(class, typed) || self.classes.role(self.session, class).is_some() {
             return None;
         }
-        let (names, object) = (self.session.property_names(class), self.session.blank(class));
+        let names = self.session.property_names(class);
+        let object = self.session.blank(class);
         let is_spread = matches!(error.detail(), Some(Detail::NotIterable { .. }));
         let code = code_at(if is_spread { own_place(error)? } else { value_place(error)? });
         if is_spread && !code.starts_with("...") {

@@ -21,7 +21,8 @@ impl Walk<'_, '_, '_> {
         for file in 0..u16::MAX {
             let whole = Span { file, start: 0, end: 0 };
             let Some(source) = self.sources.file(whole) else { return };
-            let (name, text) = (Arc::clone(&source.name), Arc::clone(&source.text));
+            let name = Arc::clone(&source.name);
+            let text = Arc::clone(&source.text);
             if is_foreign(&name) || placeholders(&text).next().is_none() && !is_suspect(&text) {
                 continue;
             }

@@ -22,7 +22,8 @@ impl Walk<'_, '_, '_> {
             if is_foreign(&uri) || self.is_of_schema(&read) {
                 continue;
             }
-            let (start, end) = (read.code.start as usize, read.code.end as usize);
+            let start = read.code.start as usize;
+            let end = read.code.end as usize;
             let code = text.get(start..end).unwrap_or_default();
             let is_interpolated = text.get(..start).is_some_and(|it| it.ends_with("\\("))
                 && text.get(end..).is_some_and(|it| it.starts_with(')'));

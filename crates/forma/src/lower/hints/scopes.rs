@@ -130,7 +130,9 @@ impl Module {
     /// The declarations of a name that are in scope at an offset. The first is the one that the name means there.
     pub(super) fn bindings(&self, name: &str, at: u32) -> Vec<Binding> {
         let mut found = Vec::new();
-        let (mut level, mut is_in_function, mut is_in_class) = (0, false, false);
+        let mut level = 0;
+        let mut is_in_function = false;
+        let mut is_in_class = false;
         for scope in self.scopes(at) {
             match scope {
                 Scope::Variables(variables, kind) => {
@@ -200,7 +202,8 @@ impl Module {
         let ast = &self.ast;
         let mut bodies: Vec<&Body> = ast.bodies().iter().filter(|body| body.span.contains(at)).collect();
         bodies.sort_by_key(|body| body.span.start);
-        let (mut scopes, mut objects) = (Vec::new(), Vec::new());
+        let mut scopes = Vec::new();
+        let mut objects = Vec::new();
         // The body of a `for` or `when` adds to the object around it.
         let mut is_generator = false;
         for body in bodies {

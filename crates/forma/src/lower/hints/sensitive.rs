@@ -14,7 +14,8 @@ impl Walk<'_, '_, '_> {
     pub(super) fn check_sensitive(&mut self) {
         for file in 0..u16::MAX {
             let Some(source) = self.sources.file(Span { file, start: 0, end: 0 }) else { return };
-            let (name, text) = (Arc::clone(&source.name), Arc::clone(&source.text));
+            let name = Arc::clone(&source.name);
+            let text = Arc::clone(&source.text);
             if is_foreign(&name) || !text.contains(ANNOTATION) {
                 continue;
             }

@@ -10,7 +10,8 @@ pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<Strin
         _ => None,
     };
     let (before, rest) = split_line(place);
-    let (before, line) = (before.trim_end(), place.text.trim_start());
+    let before = before.trim_end();
+    let line = place.text.trim_start();
     let is_local = line.starts_with("local ");
     let is_value = before.ends_with('=');
     let last_name = before.rsplit(|letter: char| !letter.is_alphanumeric()).next().unwrap_or_default();

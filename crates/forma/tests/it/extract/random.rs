@@ -116,7 +116,8 @@ impl Maker {
             None => format!("class C{number} extends formae.SubResource {{\n"),
         };
         for Field { name, key, takes, is_optional, default } in &fields {
-            let (takes, optional) = (takes.text(), if *is_optional { "?" } else { "" });
+            let takes = takes.text();
+            let optional = if *is_optional { "?" } else { "" };
             let default = default.as_ref().map(|value| format!(" = {value}")).unwrap_or_default();
             _ = writeln!(text, "  @formae.FieldHint {{ outputField = \"{key}\" }}");
             _ = writeln!(text, "  `{name}`: {takes}{optional}{default}");
@@ -230,8 +231,9 @@ fn package_comes_back(seed: u64) {
     assert_eq!(forma.resources.len(), resources.len());
     for (was, is) in resources.iter().zip(&forma.resources) {
         assert_eq!((&was.type_name, &was.label), (&is.type_name, &is.label));
-        let (name, was, is) =
-            (&was.type_name, was.properties.as_plain().unwrap(), is.properties.as_plain().unwrap());
+        let name = &was.type_name;
+        let was = was.properties.as_plain().unwrap();
+        let is = is.properties.as_plain().unwrap();
         assert!(formwork_core_model::same(was, is), "{name} {was}\nis read as {is}\nby\n{schema}");
     }
 }

@@ -21,7 +21,8 @@ impl Merge {
         own: Option<Tree<L>>,
         live: Option<Stored>,
     ) -> Option<Tree<L>> {
-        let (own_view, live_view) = (own.as_ref().map(View::of), live.as_ref().map(View::of));
+        let own_view = own.as_ref().map(View::of);
+        let live_view = live.as_ref().map(View::of);
         if place.is_private {
             return own;
         }

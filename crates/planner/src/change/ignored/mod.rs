@@ -191,7 +191,8 @@ impl IgnoredChanges {
         let mut merge = live::Merge::default();
         let mut edits = Vec::new();
         for Pair { mut own, other, place } in self.pairs(Some(schema), properties, live) {
-            let (before, there) = (at(properties, &own), other.and_then(|other| at(live, &other)));
+            let before = at(properties, &own);
+            let there = other.and_then(|other| at(live, &other));
             let was_there = before.is_some();
             let value = merge.value((&mut own, place), before, there);
             edits.extend((was_there || value.is_some()).then_some((own, value)));

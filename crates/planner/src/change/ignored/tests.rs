@@ -54,7 +54,8 @@ fn an_object_or_an_element_that_comes_or_goes_does_so_whole() {
 fn elements_are_paired_by_their_name_their_index_field_or_their_other_members() {
     for (list, key) in [("a", "name"), ("ports", "port"), ("b", "other")] {
         let of = |items: &[(&str, u8)]| json!({ list: items.iter().map(|(id, x)| json!({ key: id, "x": x })).collect::<Json>() });
-        let (declared, sent) = (of(&[("new", 9), ("q", 9), ("p", 9)]), of(&[("p", 1), ("q", 2)]));
+        let declared = of(&[("new", 9), ("q", 9), ("p", 9)]);
+        let sent = of(&[("p", 1), ("q", 2)]);
         compares(&json!([[format!("{list}[*].x"), declared, sent, of(&[("new", 9), ("q", 2), ("p", 1)])]]));
     }
     let [p, q, edited] = [("p", 1), ("q", 1), ("p", 2)].map(|(name, x)| json!({ "name": name, "x": x }));
@@ -76,7 +77,8 @@ fn an_observation_hides_ignored_changes_with_their_outputs_and_shows_the_others(
 
 #[test]
 fn a_guard_accepts_changes_to_ignored_values_only() {
-    let (ignored, sent) = (ignoring(&["a[\"x y\"]"]), Stored::Plain(json!({ "a": { "x y": 1 }, "b": 1 })));
+    let ignored = ignoring(&["a[\"x y\"]"]);
+    let sent = Stored::Plain(json!({ "a": { "x y": 1 }, "b": 1 }));
     let baseline = Some(ignored.baseline(&sent, &sent));
     let guard = Guard::Unchanged {
         native_id: "id".into(),

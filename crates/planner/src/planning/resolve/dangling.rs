@@ -112,7 +112,8 @@ impl Resolver<'_, '_> {
         let path = property(reference).filter(|it| it.segments().len() > 1)?;
         let (object, answered) = match self.world.find(self.stack, &reference.to) {
             Referent::Node(node) => {
-                let (outcome, opinion) = (self.outcome(node)?, self.foreseen.get(&node));
+                let outcome = self.outcome(node)?;
+                let opinion = self.foreseen.get(&node);
                 if let Some(values) = opinion.and_then(|it| it.values.as_ref()) {
                     return gap(values, path.segments(), 1);
                 }

@@ -125,7 +125,8 @@ impl Resolver<'_, '_> {
         };
         let name = |at: usize| references.get(at).map(ToString::to_string).unwrap_or_default();
         let preview = formula.preview(&operands, &name, &mark);
-        let (pieces, gaps) = (preview.as_str()?.split(GAP), gaps.into_inner());
+        let pieces = preview.as_str()?.split(GAP);
+        let gaps = gaps.into_inner();
         if pieces.clone().count() != 2 * gaps.len() + 1 {
             return None;
         }

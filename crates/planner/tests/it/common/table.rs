@@ -73,7 +73,9 @@ impl Row {
 
     pub fn judged(&self) -> String {
         let rules = TestCatalog::new().rules(self.type_name);
-        let (desired, object, seen) = (planned(&self.desired), self.object(), self.seen.as_ref().map(stored));
+        let desired = planned(&self.desired);
+        let object = self.object();
+        let seen = self.seen.as_ref().map(stored);
         let verdict = diff(&Comparison {
             schema: rules.schema(),
             capabilities: rules.capabilities(),

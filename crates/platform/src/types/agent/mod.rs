@@ -240,7 +240,9 @@ fn check_binding(properties: Node<'_>, findings: &mut Findings) {
     let has = |name: &str| properties.member(name).is_some();
     // An expression may turn out to be null, so it excludes nothing for certain; but whoever
     // declares both means both.
-    let (provider, route, model) = (has("ai_provider_id"), has("model_route_id"), has("model"));
+    let provider = has("ai_provider_id");
+    let route = has("model_route_id");
+    let model = has("model");
     let mut conflict = |message: &str| {
         findings.error(DiagnosticCode::ConflictingProperties, Path::root(), message);
     };

@@ -28,7 +28,8 @@ pub(crate) fn stops_an_agent(
     let refusal = |agent: &StoredObject, why: &str, advice: &str| {
         let name =
             agent.doc["properties"]["name"].as_str().map(|name| format!(" ({name})")).unwrap_or_default();
-        let (id, agent) = (&object.id, &agent.id);
+        let id = &object.id;
+        let agent = &agent.id;
         let message =
             format!("{noun} '{id}' {why} agent '{agent}'{name}, so it cannot be deleted. {advice} first.");
         Ok(Some(Refusal::new(code, message).meta(serde_json::json!({ "agent_id": agent }))))

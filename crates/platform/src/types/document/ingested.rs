@@ -122,7 +122,8 @@ impl Ingestion {
 
 /// Checks some properties of a document.
 pub fn check(properties: &Json) -> Result<(), DomainError> {
-    let (entry, mut findings) = (entry("document")?, Findings::default());
+    let entry = entry("document")?;
+    let mut findings = Findings::default();
     check_bag(entry, Node::Plain(properties), Completeness::Partial, &mut findings);
     entry.kind().check(Node::Plain(properties), &mut findings);
     Ok(findings.refuse()?)

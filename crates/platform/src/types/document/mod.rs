@@ -190,7 +190,8 @@ pub(super) fn check_chunks(properties: Node<'_>, findings: &mut Findings) {
         Some(value) => value.integer(),
         None => i64::try_from(default).ok(),
     };
-    let (size, overlap) = (number("chunk_size", DEFAULT_SIZE), number("chunk_overlap", DEFAULT_OVERLAP));
+    let size = number("chunk_size", DEFAULT_SIZE);
+    let overlap = number("chunk_overlap", DEFAULT_OVERLAP);
     let by_size = properties.member("chunk_strategy").and_then(Node::text) == Some("size");
     if by_size && size.zip(overlap).is_some_and(|(size, overlap)| overlap >= size.max(1)) {
         let message = "`chunk_overlap` must be smaller than `chunk_size`";

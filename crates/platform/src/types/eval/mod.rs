@@ -87,7 +87,8 @@ impl PlatformType for Eval {
     fn missing(&self, reference: &Reference) -> Refusal {
         match reference.kind {
             RefKind::Agent | RefKind::Dataset => {
-                let (field, type_name) = (&reference.field, reference.kind.type_name());
+                let field = &reference.field;
+                let type_name = reference.kind.type_name();
                 let message =
                     format!("{field} '{}' does not reference a {type_name} in this project.", reference.to);
                 Refusal::new(WireCode::ValidationFailed, message)

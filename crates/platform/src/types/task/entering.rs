@@ -43,7 +43,8 @@ pub(crate) fn place(
     state: Option<&str>,
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
-    let (machine, mut standing) = (Machine::of(tx, key, task)?, Standing::of(task)?);
+    let machine = Machine::of(tx, key, task)?;
+    let mut standing = Standing::of(task)?;
     if let Some(state) = state.filter(|state| machine.is_guarded(state)) {
         let message = format!(
             "A task reaches the state '{state}' only through a guard or an approval. Create it without `state`, and then run \
@@ -70,7 +71,8 @@ pub(super) fn enter(
     (machine, state): (&Machine, &str),
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
-    let (now, run) = (tx.now()?, left.awaited_run().map(str::to_owned));
+    let now = tx.now()?;
+    let run = left.awaited_run().map(str::to_owned);
     let is_open = !machine.is_terminal(state);
     let context = by.tool_context.as_ref().map(|context| sealed(key, &task.id, context));
     let mut standing = Standing {
@@ -115,7 +117,8 @@ fn begin(standing: &mut Standing, machine: &Machine, now: Timestamp) {
     match machine.action(&standing.state) {
         Ok(None) => {}
         Ok(Some(action)) => {
-            let (kind, status) = (action.dispatch.target.work(), Automation::Running);
+            let kind = action.dispatch.target.work();
+            let status = Automation::Running;
             standing.automation_error = Json::Null;
             standing.automation_status = Some(status);
             standing.active_dispatch =
@@ -142,7 +145,8 @@ pub fn start_held(
     task: &StoredObject,
     caller: Json,
 ) -> Result<StoredObject, DomainError> {
-    let (machine, mut standing) = (Machine::of(tx, key, task)?, Standing { caller, ..Standing::of(task)? });
+    let machine = Machine::of(tx, key, task)?;
+    let mut standing = Standing { caller, ..Standing::of(task)? };
     begin(&mut standing, &machine, tx.now()?);
     standing.schedule(tx, &task.id)?;
     standing.save(tx, key, task)
@@ -161,7 +165,8 @@ pub fn cancel_run(
     actor: &ActorId,
 ) -> Result<(), DomainError> {
     let Some(object) = tx.get(id)?.filter(|run| !has_ended(run)) else { return Ok(()) };
-    let (entry, body) = (records::entry(&object.type_name)?, &Map::new());
+    let entry = records::entry(&object.type_name)?;
+    let body = &Map::new();
     let cancel =
         Act { operation: "CancelRun", entry, key, object, actor, actor_kind: CallerKind::User, body };
     entry.kind().act(tx, cancel).map(drop)
@@ -210,7 +215,8 @@ fn withdraw(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str, why: &str) -> Re
         document.system.shift_remove(PAUSED);
     })?;
     let Some(project) = &approval.project else { return Ok(()) };
-    let (name, data) = ("approvals.expired", &json!({ "approval": records::shown(&approval)? }));
+    let name = "approvals.expired";
+    let data = &json!({ "approval": records::shown(&approval)? });
     emit(tx, key, &Event { project, name, resource_type: "approval", resource_id: id, data }).map(drop)
 }
 
@@ -224,7 +230,8 @@ pub(crate) fn discard(
     let mut standing = Standing { stalls_at: None, approvals: Vec::new(), ..Standing::of(task)? };
     let run = standing.awaited_run().map(str::to_owned);
     if standing.attempt.take().is_some() {
-        (standing.automation_status, standing.automation_error) = (Some(Automation::Failed), error);
+        standing.automation_status = Some(Automation::Failed);
+        standing.automation_error = error;
         if let Some(dispatch) = &mut standing.active_dispatch {
             dispatch.status = Automation::Failed;
         }

@@ -59,7 +59,8 @@ fn unknown_read(path: &str) -> Option<String> {
         let roots = ROOTS.map(|(root, _)| root).join(", ");
         return Some(format!("reads '{path}', but a guard can only read: {roots}"));
     };
-    let (members, member) = ((*members)?, segments.next()?);
+    let members = (*members)?;
+    let member = segments.next()?;
     if members.contains(&member) {
         return None;
     }

@@ -163,7 +163,8 @@ impl PlatformType for Task {
     }
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        let (dispatch, gate) = (queued::of(system, "active_dispatch"), queued::of(system, "gate"));
+        let dispatch = queued::of(system, "active_dispatch");
+        let gate = queued::of(system, "gate");
         let run = dispatch["id"].as_str().filter(|_| dispatch["status"] == "running");
         let awaited = run.into_iter().chain(gate["approval_id"].as_str());
         let awaited = awaited.map(|to| Link { field: AWAITS.to_owned(), to: to.to_owned() });

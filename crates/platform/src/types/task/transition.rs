@@ -114,8 +114,11 @@ pub fn transition(
     task: &StoredObject,
     request: &Move,
 ) -> Result<Moved, DomainError> {
-    let (machine, standing) = (Machine::of(tx, key, task)?, Standing::of(task)?);
-    let (id, name, from) = (&task.id, &*request.transition, standing.state.clone());
+    let machine = Machine::of(tx, key, task)?;
+    let standing = Standing::of(task)?;
+    let id = &task.id;
+    let name = &*request.transition;
+    let from = standing.state.clone();
     let Some(way) = machine.transition(name) else {
         let workflow = task.doc["properties"]["workflow_id"].as_str().unwrap_or_default();
         let message =

@@ -129,7 +129,8 @@ fn is_id(text: &str) -> bool {
 }
 
 fn check_tool_of(step: Node<'_>, id: &str, findings: &mut Findings) {
-    let (by_id, inline) = (step.member("tool_id"), step.member("tool"));
+    let by_id = step.member("tool_id");
+    let inline = step.member("tool");
     match (by_id, inline) {
         (Some(_), Some(_)) => report(
             format!("Pipeline step '{id}' must reference either a tool_id or an inline tool, not both."),

@@ -26,7 +26,9 @@ pub(super) struct Tokens<'a> {
 
 /// Takes a text apart. Braces that are not closed are text.
 pub(super) fn parse(text: &str) -> Tokens<'_> {
-    let (mut tokens, mut rest, mut here) = (Vec::new(), String::new(), text);
+    let mut tokens = Vec::new();
+    let mut rest = String::new();
+    let mut here = text;
     while let Some((before, after)) = here.split_once("{{") {
         let Some((inner, tail)) = after.split_once("}}") else { break };
         rest.push_str(before);
@@ -63,7 +65,8 @@ pub(in crate::types) fn is_header_name(text: &str) -> bool {
 
 /// Checks all texts in a part of a tool. Problems are reported at the part.
 pub(super) fn check(part: Node<'_>, at: &Path, findings: &mut Findings) {
-    let (mut invalid, mut misplaced) = (Vec::new(), Vec::new());
+    let mut invalid = Vec::new();
+    let mut misplaced = Vec::new();
     for_each_text(part, &mut |in_headers, text| {
         for token in parse(text).tokens {
             match token {

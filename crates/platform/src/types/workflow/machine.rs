@@ -39,8 +39,10 @@ impl<'a> Names<'a> {
 }
 
 pub(super) fn check(properties: Node<'_>, findings: &mut Findings) {
-    let (states, transitions) = (properties.member("states"), properties.member("transitions"));
-    let (state_names, transition_names) = (Names::of(states), Names::of(transitions));
+    let states = properties.member("states");
+    let transitions = properties.member("transitions");
+    let state_names = Names::of(states);
+    let transition_names = Names::of(transitions);
     if let Some(states) = states.filter(|states| states.is_array()) {
         check_initial(states, findings);
         each_named(states, "State", "states", findings, &mut |state, name, at, findings| {

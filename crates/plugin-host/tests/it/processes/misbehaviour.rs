@@ -266,7 +266,8 @@ async fn what_is_not_installed_whole_is_not_used() {
 #[tokio::test]
 async fn schema_and_process_must_agree() {
     let world = World::new();
-    let (more, less) = ("UNRULY::Test::More", "UNRULY::Test::Less");
+    let more = "UNRULY::Test::More";
+    let less = "UNRULY::Test::Less";
     world.install(&PluginSpec { declares: &[THING, less], serves: &[THING, more], ..PluginSpec::default() });
     let plugins = world.load().await;
     insta::assert_snapshot!(only(&plugins).faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"), @r"

@@ -261,7 +261,8 @@ async fn serve_then_break() {
             Err(_) => tokio::time::sleep(Duration::from_millis(5)).await,
         }
     };
-    let (mut up, mut down) = ([0; 4096], [0; 4096]);
+    let mut up = [0; 4096];
+    let mut down = [0; 4096];
     loop {
         tokio::select! {
             read = host.read(&mut up) => {

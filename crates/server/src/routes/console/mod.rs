@@ -59,7 +59,8 @@ async fn options(State(app): State<App>) -> Answer {
     if let Some(site) = site::public(&app.options) {
         for name in app.control.sign_in().provider_names().await? {
             let mut provider = wire::ConsoleProvider::default();
-            (provider.url, provider.name) = (start_url(site, &name, CONSOLE), name);
+            provider.url = start_url(site, &name, CONSOLE);
+            provider.name = name;
             options.providers.push(provider);
         }
     }

@@ -25,7 +25,8 @@ fn collection(
     (name, noun): (&str, &str),
     [create, list, show, update, destroy]: [MethodRouter<App>; 5],
 ) -> Vec<Endpoint> {
-    let (all, item) = (format!("/{module}"), format!("/{module}/{{{parameter}}}"));
+    let all = format!("/{module}");
+    let item = format!("/{module}/{{{parameter}}}");
     let route = |method, path: &str, verb: &str, summary: String, handler| {
         let name = if verb == "List" { format!("{name}s") } else { name.to_owned() };
         Endpoint::new(method, path, format!("{}{name}", verb.to_lowercase()), summary, handler)

@@ -77,7 +77,8 @@ fn destination(return_to: Option<&str>) -> Result<Destination, ApiFailure> {
 async fn start(State(app): State<App>, Source(source): Source, query: Query, headers: HeaderMap) -> Response {
     let answer: Answer = async {
         let party = party(&app)?;
-        let (site, return_to) = (party.public_url(), query.text("return_to"));
+        let site = party.public_url();
+        let return_to = query.text("return_to");
         // Several tabs may sign in at once, so they share the secret.
         let browser = SIGN_IN.read(site, &headers).unwrap_or_else(|| Secret::new(hex(&random_bytes::<32>())));
         let destination = destination(return_to)?;
@@ -173,7 +174,8 @@ async fn activate(State(app): State<App>, Source(source): Source, request: Reque
         cookies::demand_own_origin(site, &head.headers)?;
         let secret = ACTIVATION.read(site, &head.headers).unwrap_or_else(|| Secret::new(String::new()));
         let form = form(&app, body).await?;
-        let (code, decision) = (form.text("user_code").unwrap_or_default(), form.text("decision"));
+        let code = form.text("user_code").unwrap_or_default();
+        let decision = form.text("decision");
         let decision = decision.map(|decision| decision == "confirm");
         let asked = app.control.sign_in().activate(&secret, code, decision, &source).await?;
         Ok(match decision {

@@ -61,7 +61,8 @@ async fn device(State(app): State<App>, Source(source): Source) -> Answer {
 async fn token(State(app): State<App>, Source(source): Source, request: Request) -> Answer {
     let TokenRequest { grant_type, device_code, subject_token, subject_token_type } =
         read(&app, request).await?;
-    let (party, sign_in) = (party(&app)?, app.control.sign_in());
+    let party = party(&app)?;
+    let sign_in = app.control.sign_in();
     let has_type =
         subject_token_type.is_some_and(|it| TokenRequest::SUBJECT_TOKEN_TYPES.contains(&it.as_str()));
     let outcome = match (grant_type.as_str(), device_code.map(Secret::new), subject_token.map(Secret::new)) {
@@ -78,7 +79,8 @@ async fn token(State(app): State<App>, Source(source): Source, request: Request)
             );
         }
         _ => {
-            let (poll, exchange) = (TokenRequest::DEVICE_CODE, TokenRequest::TOKEN_EXCHANGE);
+            let poll = TokenRequest::DEVICE_CODE;
+            let exchange = TokenRequest::TOKEN_EXCHANGE;
             return refusal(
                 "unsupported_grant_type",
                 &format!("`grant_type` must be `{poll}` or `{exchange}`."),

@@ -72,7 +72,9 @@ impl Pages<'_> {
     }
 
     pub(super) fn confirm(self, asked: &DeviceRequest, browser: &str) -> Response {
-        let (code, name, source) = (Text(&asked.user_code), Text(&asked.name), Text(&asked.source));
+        let code = Text(&asked.user_code);
+        let name = Text(&asked.name);
+        let source = Text(&asked.source);
         let body = format!(
             "<dl>\n<dt>Code</dt><dd>{code}</dd>\n<dt>Requested from</dt><dd>{source}</dd>\n\
              <dt>This browser</dt><dd>{}</dd>\n</dl>\n\

@@ -25,7 +25,8 @@ async fn keys_and_triggers_are_those_of_whoever_deployed_them_first() {
     let key = format!("/api-keys/{}", physical(&world, &made.id(), "Key").await);
     let trigger = format!("/triggers/{}", physical(&world, &made.id(), "Nightly").await);
     let owners = async || {
-        let (key, trigger) = (world.get(&key).await.body, world.get(&trigger).await.body);
+        let key = world.get(&key).await.body;
+        let trigger = world.get(&trigger).await.body;
         (key["user_id"].clone(), trigger["created_by"].clone())
     };
     let hers = (json!(ada.id), json!(ada.id));
@@ -74,7 +75,8 @@ async fn a_policy_may_name_one_formation() {
     let other = world.made("/formations", json!({ "name": "other", "template": { "resources": {} } })).await;
     let own = format!("srn:{here}:formation:{mine}");
     let ada = world.person("ada", &[allow(&["formations:*"], &[&own]), allow(&["memories:*"], &["*"])]).await;
-    let (mine, other) = (format!("/formations/{mine}"), format!("/formations/{other}"));
+    let mine = format!("/formations/{mine}");
+    let other = format!("/formations/{other}");
     for suffix in ["", "/events", "/drift", "/revisions"] {
         assert_eq!(ada.world.get(&format!("{mine}{suffix}")).await.status, 200, "{suffix}");
         assert_eq!(

@@ -268,7 +268,8 @@ async fn a_template_comes_back_with_every_key_as_it_was_written() {
     assert_eq!(made.body["status"], "active", "{}", made.text);
     let path = format!("/formations/{}", made.id());
     let updated = world.send("PUT", &path, Some(&json!({ "parameters": parameters }))).await.body;
-    let (shown, listed) = (world.get(&path).await.body, world.get("/formations").await.body);
+    let shown = world.get(&path).await.body;
+    let listed = world.get("/formations").await.body;
     for shown in [&made.body, &updated, &shown, &listed["data"][0]] {
         let written = |template: &Json| template.to_string();
         let mut expected = template.clone();

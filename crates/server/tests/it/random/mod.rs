@@ -120,7 +120,8 @@ impl Story {
     async fn fail(&mut self) {
         let seed = self.seed;
         let next = self.template.edited(&mut self.dice).failing(&mut self.dice);
-        let (planned, before) = (self.planned(&next).await, self.objects().await);
+        let planned = self.planned(&next).await;
+        let before = self.objects().await;
         let answer = self.world.redeploy(&self.formation, &next.body()).await;
         assert_eq!(answer["status"], "failed", "seed {seed}");
         assert_eq!(answer["error"]["meta"]["logical_id"], "Bad", "seed {seed}: {:#}", answer["error"]);

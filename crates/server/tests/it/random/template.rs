@@ -120,7 +120,8 @@ impl Template {
     fn change(&mut self, dice: &mut Dice) {
         let place = dice.below(self.resources.len());
         let (id, declared) = self.resources.iter().nth(place).expect("it is there");
-        let (id, type_name) = (id.clone(), declared["type"].as_str().expect("a type").to_owned());
+        let id = id.clone();
+        let type_name = declared["type"].as_str().expect("a type").to_owned();
         let near = self.before(place);
         let Some(mut new) = properties(dice, &Near { declared: &near }, &type_name, &id) else { return };
         let old = &mut self.resources[&id]["properties"];

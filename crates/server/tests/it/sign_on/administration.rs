@@ -20,7 +20,8 @@ async fn mistakes_are_explained() {
     let by_id = || json!({ "StringEquals": { "repository_id": "42" } });
     world.made("/sign-on-rules", rule(by_id(), "admin")).await;
     let by_name = json!({ "StringEquals": { "repository": "acme/shop" } });
-    let (providers, rules) = ("/identity-providers", "/sign-on-rules");
+    let providers = "/identity-providers";
+    let rules = "/sign-on-rules";
     let mut shown = Vec::new();
     for (method, path, body) in [
         ("POST", providers, json!({ "name": "p", "issuer": "http://id.example" })),

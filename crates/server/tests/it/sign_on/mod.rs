@@ -49,7 +49,8 @@ impl Company {
     /// With the providers `company`, for people, and `ci`. Whoever signs in is in the group `dev`.
     async fn new() -> Option<Self> {
         let provider = or_skip(OpenIdProvider::start(SITE))?;
-        let (first, clock) = (World::with(options()).await, Arc::new(Ahead::default()));
+        let first = World::with(options()).await;
+        let clock = Arc::new(Ahead::default());
         let control = Control::open(
             Arc::new(first.store.clone()),
             InstanceKey::from_bytes([7; 32]),

@@ -54,7 +54,8 @@ async fn a_person_with_500_groups_signs_in_through_two_servers() {
 async fn a_terminal_gets_its_login_once_after_a_person_has_confirmed_its_code() {
     let Some(company) = Company::new().await else { return };
     company.admit_developers().await;
-    let (first, second) = (company.first.bearing("").client(), company.second.bearing("").client());
+    let first = company.first.bearing("").client();
+    let second = company.second.bearing("").client();
     let begin = async || {
         let started = first.start_device_sign_in().await.expect("started");
         assert_eq!(started.verification_uri, format!("{SITE}/auth/activate"));
@@ -126,7 +127,8 @@ async fn a_wrong_token_and_a_reused_code_are_refused() {
     assert_eq!(company.audited("logins:SignIn").await.len(), 1, "only the valid token is audited");
     company.set("faults", Json::Null);
 
-    let (mut browser, mut other) = (company.browser(), company.browser());
+    let mut browser = company.browser();
+    let mut other = company.browser();
     let callback = browser.until_callback("/auth/start", "ada").await;
     let others = other.until_callback("/auth/start", "bob").await;
     assert_refused(&mut other, &callback, "another browser").await;
@@ -166,7 +168,8 @@ async fn a_new_key_needs_no_restart_and_logins_survive_an_outage() {
 async fn logout_and_rule_changes_affect_the_next_request() {
     let Some(mut company) = Company::new().await else { return };
     company.admit_developers().await;
-    let (admin, ada) = (company.second.bearing(ADMIN), company.signed_in("ada").await);
+    let admin = company.second.bearing(ADMIN);
+    let ada = company.signed_in("ada").await;
     let change = async |body: Json| {
         let reply = admin.send("PATCH", "/sign-on-rules/developers", Some(&body)).await;
         assert_eq!(reply.status, 200, "{}", reply.text);
@@ -225,8 +228,8 @@ async fn a_claim_that_the_token_lacks_is_read_from_user_info() {
 async fn a_rule_with_a_project_counts_only_there() {
     let Some(company) = Company::new().await else { return };
     let admin = &company.first;
-    let (own, other) =
-        (admin.made("/projects", json!({ "name": "own" })).await, admin.default_project().await);
+    let own = admin.made("/projects", json!({ "name": "own" })).await;
+    let other = admin.default_project().await;
     let rule = json!({
         "name": "owners", "provider_id": "company", "conditions": { "StringEquals": { "groups": "dev" } },
         "role": "admin", "project_id": own,
@@ -234,7 +237,8 @@ async fn a_rule_with_a_project_counts_only_there() {
     admin.made("/sign-on-rules", rule).await;
     let ada = company.signed_in("ada").await;
     let outcomes = async || {
-        let (read, users) = (ada.get("/memories").await.status, ada.get("/users").await.status);
+        let read = ada.get("/memories").await.status;
+        let users = ada.get("/users").await.status;
         [create_memory(&ada, Some(&own)).await, create_memory(&ada, Some(&other)).await, read, users]
     };
     assert_eq!(outcomes().await, [201, 403, 200, 403]);

@@ -50,7 +50,8 @@ impl Ledger {
                 key_id: instance.map(|record| record.doc.key_id),
                 running: tables.count("SELECT COUNT(*) FROM operations WHERE finished_at IS NULL", &[])?,
             };
-            let (mut writer, mut counts) = (Writer::new(out), BTreeMap::new());
+            let mut writer = Writer::new(out);
+            let mut counts = BTreeMap::new();
             writer.line(&header)?;
             for table in tables_of(format)? {
                 let mut count = 0;
@@ -92,7 +93,8 @@ impl Ledger {
         input: impl Read,
         later: Option<&LaterAccess>,
     ) -> Result<Restored, AdminError> {
-        let (reader, dialect) = (Reader::new(input)?, self.dialect);
+        let reader = Reader::new(input)?;
+        let dialect = self.dialect;
         self.transaction(|tables, format| {
             require_empty(tables, format)?;
             if format > 0 {
@@ -103,7 +105,8 @@ impl Ledger {
             for statement in creation(reader.header.format, dialect) {
                 tables.execute(&statement, &[])?;
             }
-            let (mut batch, mut bytes) = (Vec::new(), 0);
+            let mut batch = Vec::new();
+            let mut bytes = 0;
             let summary = reader.records(|table, record| {
                 let is_last = record.is_none();
                 if let Some((record, size)) = record {

@@ -117,7 +117,8 @@ impl<R: Read> Reader<R> {
         if !input.fill_buf().map_err(AdminError::Read)?.starts_with(&[0x1f]) {
             return Err(AdminError::NotABackup);
         }
-        let (mut input, mut line) = (BufReader::new(GzDecoder::new(input)), Vec::new());
+        let mut input = BufReader::new(GzDecoder::new(input));
+        let mut line = Vec::new();
         input.by_ref().take(LONGEST_HEADER).read_until(b'\n', &mut line).map_err(unreadable)?;
         let first: Json = serde_json::from_slice(&line).map_err(|_| AdminError::NotABackup)?;
         let layout = first["formwork_backup"].as_u64().ok_or(AdminError::NotABackup)?;

@@ -110,7 +110,9 @@ impl SqlTables<'_> {
         table: &Table,
         mut each: impl FnMut(&mut Self, &Record) -> Result<(), AdminError>,
     ) -> Result<(), AdminError> {
-        let (name, key, columns) = (&table.name, table.key_list(), table.column_names().join(", "));
+        let name = &table.name;
+        let key = table.key_list();
+        let columns = table.column_names().join(", ");
         let texts = table.columns.iter().filter(|column| column.is_text);
         let lengths = texts.map(|column| format!("COALESCE(octet_length({}), 0)", column.name));
         let bytes = lengths.chain(["0".to_owned()]).collect::<Vec<_>>().join(" + ");
@@ -145,7 +147,8 @@ impl SqlTables<'_> {
         let width = table.columns.len();
         let rows: Vec<_> =
             (0..records.len()).map(|at| format!("({})", places(at * width + 1, width))).collect();
-        let (name, columns) = (&table.name, table.column_names().join(", "));
+        let name = &table.name;
+        let columns = table.column_names().join(", ");
         let params: Vec<_> = records.iter().flatten().map(param).collect();
         self.execute(&format!("INSERT INTO {name} ({columns}) VALUES {}", rows.join(", ")), &params).map(drop)
     }

@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn only_an_earlier_state_of_the_same_ledger_is_replaced() {
-        let (original, restored) = (lineage(1, None, 5), lineage(1, Some((10, 20)), 5));
+        let original = lineage(1, None, 5);
+        let restored = lineage(1, Some((10, 20)), 5);
         for (ledger, backup, taken_at, loss) in [
             (&original, &lineage(1, None, 5), 10, None),
             (&original, &lineage(2, None, 0), 10, Some(Loss::OtherLedger)),

@@ -119,7 +119,8 @@ impl Ledger {
         before: Timestamp,
         dry_run: bool,
     ) -> Result<usize, AdminError> {
-        let (mut next, mut total) = (Some(0), 0);
+        let mut next = Some(0);
+        let mut total = 0;
         while let Some(after) = next {
             let (following, ids) = if dry_run {
                 self.snapshot(|tables, _| Ok(tables.prunable_objects(rules, type_name, before, after)?))?

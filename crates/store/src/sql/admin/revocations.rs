@@ -48,7 +48,8 @@ impl LaterAccess {
     /// # Errors
     /// It is damaged or cannot be read.
     pub fn read(backup: impl Read) -> Result<Self, AdminError> {
-        let (mut lineage, mut objects) = (Lineage::default(), BTreeMap::new());
+        let mut lineage = Lineage::default();
+        let mut objects = BTreeMap::new();
         let summary = Reader::new(backup)?.records(|table, record| {
             if let Some((record, _)) = record {
                 lineage.note(table, &record);
@@ -70,7 +71,8 @@ impl LaterAccess {
         }
         let mut done = Revocations::default();
         for type_name in CREDENTIALS.into_iter().chain(GRANTS) {
-            let (projects, limit) = (Vec::new(), usize::MAX);
+            let projects = Vec::new();
+            let limit = usize::MAX;
             let query =
                 ListQuery { type_name: type_name.to_owned(), projects, linked: None, limit, offset: 0 };
             for object in tables.objects(&query)?.items {

@@ -38,7 +38,8 @@ impl Ledger {
             if old.descends_from(new.id()) {
                 return Err(AdminError::UsedKey);
             }
-            let (sql, now) = ("SELECT operation FROM leases WHERE expires_at > $1 LIMIT 1", tables.now()?);
+            let sql = "SELECT operation FROM leases WHERE expires_at > $1 LIMIT 1";
+            let now = tables.now()?;
             if let Some(operation) = tables.one(sql, params![now], |row| Ok(row.text(0)?.into()))? {
                 return Err(AdminError::Running(operation));
             }
@@ -82,7 +83,8 @@ impl SqlTables<'_> {
             let Some((text, count @ 1..)) = record[at].as_str().map(|text| rewrapped(text, rewrap)) else {
                 continue;
             };
-            let (key, wanted) = (table.key_list(), places(2, table.key.len()));
+            let key = table.key_list();
+            let wanted = places(2, table.key.len());
             let sql = format!("UPDATE {} SET {} = $1 WHERE ({key}) = ({wanted})", table.name, column.name);
             let key = table.key.iter().map(|at| param(&record[*at]));
             self.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>())?;
@@ -94,7 +96,8 @@ impl SqlTables<'_> {
 
 /// A text with each sealed value in it replaced, and their number.
 fn rewrapped(mut rest: &str, rewrap: &impl Fn(&Sealed) -> Option<Sealed>) -> (String, u64) {
-    let (mut out, mut count) = (String::new(), 0);
+    let mut out = String::new();
+    let mut count = 0;
     while let Some(start) = rest.find(SEALED) {
         let (before, found) = rest.split_at(start);
         out.push_str(before);
@@ -123,7 +126,8 @@ mod tests {
     #[test]
     fn only_values_of_the_old_key_are_replaced() {
         let [old, new, other] = [1, 2, 3].map(|byte| InstanceKey::from_bytes([byte; 32]));
-        let (ours, theirs) = (old.seal(b"a", b"value"), other.seal(b"a", b"value"));
+        let ours = old.seal(b"a", b"value");
+        let theirs = other.seal(b"a", b"value");
         let doc = json!(["apps/v1.", "v1.é", "v1.2.3", theirs, ours, { "$sealed": ours }, "v1."]);
         let (text, count) = rewrapped(&doc.to_string(), &|sealed| old.rewrap(sealed, &new));
         let after: Vec<serde_json::Value> = serde_json::from_str(&text).unwrap();

@@ -16,7 +16,8 @@ pub(crate) fn format_3(text: &str, clustered: &str, serial: &str) -> String {
 }
 
 pub(crate) async fn assert_whole(store: &dyn Store) {
-    let (reader, dump) = (store.reader(), format_3("", "", ""));
+    let reader = store.reader();
+    let dump = format_3("", "", "");
     let targets = format!("targets:{PROJECT}");
     for (stack, count) in [(FORMATION, 7), (FORMA, 4), (targets.as_str(), 1)] {
         let rows = reader.rows(&StackId::from(stack)).await.unwrap();

@@ -112,7 +112,8 @@ fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn starts_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let (own, other) = (items(vm, this).to_vec(), items(vm, args[0]).to_vec());
+    let own = items(vm, this).to_vec();
+    let other = items(vm, args[0]).to_vec();
     match own.get(..other.len()) {
         Some(start) => all_same(vm, start, &other),
         None => Ok(Value::False),
@@ -120,7 +121,8 @@ fn starts_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn ends_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let (own, other) = (items(vm, this).to_vec(), items(vm, args[0]).to_vec());
+    let own = items(vm, this).to_vec();
+    let other = items(vm, args[0]).to_vec();
     match own.len().checked_sub(other.len()) {
         Some(start) => all_same(vm, &own[start..], &other),
         None => Ok(Value::False),

@@ -91,7 +91,8 @@ pub(super) fn position(
         Some(position) => Ok(position),
         None => {
             let index = args::grouped(index);
-            let (low, high) = (args::grouped_count(low), args::grouped_count(high));
+            let low = args::grouped_count(low);
+            let high = args::grouped_count(high);
             let message = format!("Element index `{index}` is out of range `{low}`..`{high}`.");
             Err(failure(vm, ErrorCode::OutOfRange, &message, collection))
         }

@@ -180,7 +180,8 @@ fn sorted_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     };
     let mut order: Vec<usize> = (0..all.len()).collect();
     sort(vm, &mut order, &mut |vm, left, right| {
-        let (left, right) = (key(vm, left)?, key(vm, right)?);
+        let left = key(vm, left)?;
+        let right = key(vm, right)?;
         compare(vm, BinaryOp::Less, left, right)
     })?;
     let sorted = order.into_iter().map(|position| all[position]).collect();

@@ -95,7 +95,8 @@ fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn partition(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let (mut held, mut others) = (Vec::new(), Vec::new());
+    let mut held = Vec::new();
+    let mut others = Vec::new();
     for item in items(vm, this).to_vec() {
         vm.tick()?;
         if vm.holds(args[0], &[item])? { held.push(item) } else { others.push(item) }

@@ -168,7 +168,8 @@ fn reverse(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn zip(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let (left, right) = (items(vm, this).to_vec(), expect_collection(vm, args[0])?);
+    let left = items(vm, this).to_vec();
+    let right = expect_collection(vm, args[0])?;
     let pairs = left.into_iter().zip(right).map(|pair| Value::Pair(vm.heap.add_pair(pair))).collect();
     like(vm, this, pairs)
 }

@@ -138,7 +138,9 @@ pub(crate) fn fill(vm: &mut Vm<'_>, mirror: ObjectId) {
     let Object { shape, slots, role, .. } = *vm.heap.object(blank);
     let slots = vm.heap.inherit_slots(slots, vm.heap.shapes.get(shape).len());
     let record = vm.heap.object_mut(mirror);
-    (record.shape, record.slots, record.role) = (shape, slots, role);
+    record.shape = shape;
+    record.slots = slots;
+    record.role = role;
 }
 
 /// A property of a hollow mirror, or `None` if it has none of this name.

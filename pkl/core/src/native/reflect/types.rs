@@ -188,7 +188,8 @@ fn with_type_argument(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Va
 fn with_type_arguments(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let name = vm.store.symbol("referent");
     let referent = vm.read_property(this, name)?;
-    let (expected, got) = (parameter_count(vm, referent), vm.heap.list(args::list(args[0])).len());
+    let expected = parameter_count(vm, referent);
+    let got = vm.heap.list(args::list(args[0])).len();
     if expected != got {
         let message = format!("Expected {expected} type argument(s) but got {got}.");
         return Err(Raised::new(ErrorCode::WrongArgumentCount, message));

@@ -65,7 +65,8 @@ impl Host<'_> {
 
     /// What the header says counts before what the project says.
     fn builder(&self, project: Option<Project>, render: &Render) -> EvaluatorBuilder {
-        let (options, directory) = (&self.case.options, self.case.directory());
+        let options = &self.case.options;
+        let directory = self.case.directory();
         let root = project.as_ref().and_then(Project::directory);
         let settings = project.as_ref().map_or_else(Settings::default, |project| project.settings.clone());
         let of_project = |path: &String| root.as_deref().map_or(PathBuf::new(), |root| root.join(path));

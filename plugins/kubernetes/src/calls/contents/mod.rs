@@ -218,7 +218,8 @@ fn identity_of(object: &ManagedObject) -> Option<Identity> {
         return Identity::parse(of, id).ok();
     }
     let desired = &object.desired_properties;
-    let (namespace, name) = (text(&desired["metadata"]["namespace"]), text(&desired["metadata"]["name"]));
+    let namespace = text(&desired["metadata"]["namespace"]);
+    let name = text(&desired["metadata"]["name"]);
     Some(match of {
         Type::BuiltIn(kind) => Identity::built_in(kind, if kind.namespaced { namespace } else { "" }, name),
         Type::Custom => named(text(&desired["apiVersion"]), text(&desired["kind"]), namespace, name),

@@ -110,7 +110,8 @@ fn phase_of(namespace: &str, release: &str, stage: Stage) -> Identity {
 /// A phase's record; `None` if it has none, or one that is left over from before Helm got the release back.
 async fn current(session: &Session, identity: &Identity) -> Result<Option<Record>, Failure> {
     let Some(record) = Record::load(session, identity).await? else { return Ok(None) };
-    let (namespace, release) = (&identity.namespace, &record.spec.release);
+    let namespace = &identity.namespace;
+    let release = &record.spec.release;
     if !releases::is_seen_as_helms(session, namespace, release).await? {
         return Ok(Some(record));
     }
@@ -256,7 +257,8 @@ pub(crate) async fn delete(
     let identity = Identity::parse(Type::Custom, id)?;
     let deleted = Ok(ProgressResult::deleted(id.clone()));
     let Some(mut record) = Record::load(session, &identity).await? else { return deleted };
-    let (metadata, namespace) = (&successor["metadata"], &identity.namespace);
+    let metadata = &successor["metadata"];
+    let namespace = &identity.namespace;
     // The release stays installed, so its delete hooks must not run.
     if metadata["name"] == identity.name && metadata["namespace"].as_str().is_none_or(|it| it == namespace) {
         record.is_replaced = true;
@@ -315,7 +317,8 @@ pub(crate) async fn poll(
     };
     let mut secrets = Redactor::new();
     record.secrets.iter().for_each(|secret| secrets.add_json(secret));
-    let (spec, namespace) = (&record.spec, identity.namespace.as_str());
+    let spec = &record.spec;
+    let namespace = identity.namespace.as_str();
     let progress = match operation {
         _ if run.event == TAKE_OVER => {
             releases::set_aside(session, namespace, &spec.release).await.map(|()| Progress::Done)

@@ -54,7 +54,8 @@ fn refusal(old: &Spec, namespace: &str, created: &[&Json]) -> Option<String> {
     if hooks_of(&old.hooks, old.stage.events()[2]).is_empty() {
         return None;
     }
-    let (release, chart) = (old.release.as_str(), old.chart.split(' ').next());
+    let release = old.release.as_str();
+    let chart = old.chart.split(' ').next();
     let successor = created.iter().find(|it| {
         text(&it["metadata"]["namespace"]) == namespace
             && text(&it["spec"]["chart"]).split(' ').next() == chart

@@ -115,7 +115,8 @@ impl<'a> Parts<'a> {
                 }
             }
         }
-        let (now, wanted) = (self.current.get("primaryKey"), self.primary_key());
+        let now = self.current.get("primaryKey");
+        let wanted = self.primary_key();
         if let (Some(now), Some(wanted)) = (now, wanted)
             && !same(wanted, now)
         {
@@ -239,7 +240,8 @@ struct ColumnChange<'a> {
 
 impl ColumnChange<'_> {
     fn differs(&self, member: &str) -> bool {
-        let (now, wanted) = (self.now.get(member), self.wanted.get(member).filter(|value| !value.is_null()));
+        let now = self.now.get(member);
+        let wanted = self.wanted.get(member).filter(|value| !value.is_null());
         now != wanted
     }
 
@@ -273,7 +275,8 @@ impl ColumnChange<'_> {
         if let (true, Some(default)) = (default, &self.column.default) {
             alter(format!("SET DEFAULT {}", default.sql()));
         }
-        let (is, should) = (self.now.get("nullable"), self.wanted.get("nullable"));
+        let is = self.now.get("nullable");
+        let should = self.wanted.get("nullable");
         let is_nullable = is.and_then(Json::as_bool).unwrap_or(true);
         if is != should && is_nullable != self.column.is_nullable() {
             alter(format!("{} NOT NULL", if self.column.is_nullable() { "DROP" } else { "SET" }));

@@ -250,8 +250,8 @@ impl Part for UniqueKey {
     }
 
     fn definition(&self, _table: &str) -> String {
-        let (nulls, deferral) =
-            (nulls(self.nulls_not_distinct), deferral(self.deferrable, self.initially_deferred));
+        let nulls = nulls(self.nulls_not_distinct);
+        let deferral = deferral(self.deferrable, self.initially_deferred);
         format!("UNIQUE{nulls} ({}){deferral}", list(&self.columns))
     }
 }

@@ -77,7 +77,8 @@ async fn judge(
     let mut review = rejecting(Review::default(), drops.map(drop))?;
 
     session.names_in(&declared.schema).await?;
-    let (mut types, mut missing) = (Vec::new(), Vec::new());
+    let mut types = Vec::new();
+    let mut missing = Vec::new();
     for column in &declared.columns {
         // A type that does not exist yet may come with an extension of the same plan.
         let found = session.try_out(canonical_types(session, &[&column.kind])).await?;

@@ -31,7 +31,9 @@ fn no_random_forma_breaks_a_law() {
     let first = number("FORMWORK_SEED").unwrap_or(1);
     let seeds: Vec<u64> = (first..first + number("FORMWORK_FORMAS").unwrap_or(USUAL)).collect();
     let jobs = number("FORMWORK_JOBS").unwrap_or(2).max(1);
-    let (next, broken, began) = (AtomicUsize::new(0), Mutex::new(Vec::<Broken>::new()), Instant::now());
+    let next = AtomicUsize::new(0);
+    let broken = Mutex::new(Vec::<Broken>::new());
+    let began = Instant::now();
     let shown = Mutex::new(began);
     std::thread::scope(|scope| {
         for _ in 0..jobs {

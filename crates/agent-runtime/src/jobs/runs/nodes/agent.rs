@@ -39,7 +39,9 @@ impl Execution<'_> {
     }
 
     async fn generate(&self) -> Result<generation::Outcome> {
-        let (runtime, project, mut caller) = (self.runtime, &self.run.project, self.caller().await?);
+        let runtime = self.runtime;
+        let project = &self.run.project;
+        let mut caller = self.caller().await?;
         let agent = runtime.get(project, "agent", &self.node.agent_id).await?;
         if let Some(first) = self.trace_id.filter(|_| caller.lineage.parent_trace_id.is_none())
             && runtime.find(project, "trace", first).await?.is_some()
@@ -81,7 +83,8 @@ impl Execution<'_> {
     }
 
     async fn follow(&self, approvals: &[String]) -> Result<Outcome> {
-        let (runtime, project) = (self.runtime, &self.run.project);
+        let runtime = self.runtime;
+        let project = &self.run.project;
         match Box::pin(after_approvals(runtime, project, approvals)).await? {
             Afterwards::Running => {
                 let pause = PAUSES.1.min(PAUSES.0 * 2_u32.pow(self.task.sleeps.min(10)));

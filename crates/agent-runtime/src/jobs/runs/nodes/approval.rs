@@ -46,7 +46,8 @@ impl Execution<'_> {
         let node = self.node;
         let text = |mapping: &Json| self.value(mapping).map(|it| (!it.is_null()).then(|| logic::text(&it)));
         let arguments = logic::members_in_run(&node.arguments, self.state)?;
-        let (tool_id, action) = (Some(node.tool_id.clone()), node.operation_id.clone());
+        let tool_id = Some(node.tool_id.clone());
+        let action = node.operation_id.clone();
         let expires_in = node.expires_in.filter(|seconds| *seconds > 0).unwrap_or(EXPIRES_IN);
         let filing = Filing {
             proposed_action: Some(Proposed { tool_id, action, arguments, ..Proposed::default() }),
@@ -83,8 +84,8 @@ impl Execution<'_> {
 
     /// Files this attempt's approval and waits for it. A run that was cancelled meanwhile files none.
     pub(super) async fn file(&self, filing: Filing, effects: &mut Effects) -> Result<Outcome> {
-        let (filing, actor) =
-            (Filing { id: self.approval_id(), ..filing }, self.caller().await?.actor().clone());
+        let filing = Filing { id: self.approval_id(), ..filing };
+        let actor = self.caller().await?.actor().clone();
         let filed = self.lease.write(self.runtime, move |tx, run| filing.write(tx, &run.project, &actor));
         self.await_own(&filed.await?, effects)
     }
@@ -109,7 +110,8 @@ impl Execution<'_> {
         let mut action = self.action(Waits::Approval, &self.node.instructions, prompt);
         let shown: Shown = first.properties()?;
         action.context = shown.proposed_action.arguments;
-        (action.approval_id, action.expires_at) = (Some(first.id.clone()), Some(shown.expires_at));
+        action.approval_id = Some(first.id.clone());
+        action.expires_at = Some(shown.expires_at);
         Ok(Outcome::Await(action, all))
     }
 

@@ -29,7 +29,8 @@ fn ended(refusal: Option<Decision>, artifact: Json) -> Outcome {
 impl Execution<'_> {
     /// Starts a child run, or finds the one that this attempt started before, and waits for it.
     pub(super) async fn child(&self, index: usize, input: Json) -> Result<Outcome> {
-        let (runtime, project) = (self.runtime, &self.run.project);
+        let runtime = self.runtime;
+        let project = &self.run.project;
         let id = derived_id(&runtime.key, "orch_run", &format!("{}:{index}", self.key()));
         let child = if let Some(earlier) = runtime.find(project, RUN, &id).await? {
             earlier
@@ -38,8 +39,8 @@ impl Execution<'_> {
             let orchestration = runtime.get(project, "orchestration", &self.node.orchestration_id).await?;
             let permit = demand(runtime, &caller, START, &orchestration).await?;
             check_input(runtime, &orchestration, &input)?;
-            let (properties, parent) =
-                (json!(Asked { input, ..Asked::default() }), Some(self.run.id.clone()));
+            let properties = json!(Asked { input, ..Asked::default() });
+            let parent = Some(self.run.id.clone());
             start(runtime, &caller, &orchestration, NewRun { id, properties, parent, permit }).await?
         };
         let Attended { record: child, goes_on } = attend(runtime, &child, PATIENCE).await?;
@@ -66,13 +67,16 @@ impl Execution<'_> {
         let items = self.items()?;
         let variable = self.node.item_variable.as_deref().unwrap_or("item");
         let parallelism = self.node.parallelism.unwrap_or(5).clamp(1, MOST_PARALLEL);
-        let (mut results, mut refusal) = (Vec::new(), None);
+        let mut results = Vec::new();
+        let mut refusal = None;
         for batch in items.chunks(usize::try_from(parallelism).unwrap_or(1)) {
             let mut children = Vec::new();
             for (index, item) in batch.iter().enumerate() {
                 children.push(self.child(results.len() + index, json!({ variable: item })));
             }
-            let (mut sleeps, mut first, mut waiting) = (Vec::new(), None, Vec::new());
+            let mut sleeps = Vec::new();
+            let mut first = None;
+            let mut waiting = Vec::new();
             for outcome in try_join_all(children).await? {
                 match outcome {
                     Outcome::Done(output) => results.push(output),

@@ -38,7 +38,9 @@ impl Execution<'_> {
 
     /// Calls the tool under its guardrails, with the node's input or with the arguments that were approved.
     async fn call(&self, approved: Option<Json>, effects: &mut Effects) -> Result<Outcome> {
-        let (runtime, caller, is_approved) = (self.runtime, self.caller().await?, approved.is_some());
+        let runtime = self.runtime;
+        let caller = self.caller().await?;
+        let is_approved = approved.is_some();
         let tool = permitted_tool(runtime, &caller, (&self.run.project, &self.node.tool_id)).await?;
         let call = self.invocation(approved.unwrap_or_else(|| self.task.input.clone()), self.key());
         let judged = if is_approved {
@@ -78,7 +80,8 @@ impl Execution<'_> {
     }
 
     pub(super) async fn poll(&self) -> Result<Outcome> {
-        let (node, attempts) = (self.node, u64::from(self.task.sleeps) + 1);
+        let node = self.node;
+        let attempts = u64::from(self.task.sleeps) + 1;
         // A wrong interval fails before the first call.
         self.after("interval", &node.interval)?;
         // Each poll asks anew, so a server must not take it for a repetition of the one before.

@@ -109,8 +109,11 @@ enum Step {
 
 impl Execution {
     fn new(node: &Node, attempt: u32, status: Status, started_at: Option<String>) -> Self {
-        let (node_id, node_type) = (node.id.clone(), node.kind);
-        let (input, output, error) = (Json::Null, Json::Null, Json::Null);
+        let node_id = node.id.clone();
+        let node_type = node.kind;
+        let input = Json::Null;
+        let output = Json::Null;
+        let error = Json::Null;
         Self { node_id, node_type, attempt, status, input, output, error, started_at, completed_at: None }
     }
 }
@@ -143,7 +146,9 @@ impl Progress {
         for open in &mut self.open_nodes {
             let ended = open.waits_for.iter().map(|id| has_ended(id)).collect::<Result<Vec<_>>>()?;
             if ended.contains(&true) {
-                (open.step, open.waits_for, woke) = (Step::Due(Timestamp(0)), Vec::new(), true);
+                open.step = Step::Due(Timestamp(0));
+                open.waits_for = Vec::new();
+                woke = true;
             }
         }
         Ok(woke)
@@ -230,20 +235,25 @@ impl Progress {
             Ok(Outcome::Await(action, waits_for)) => {
                 execution.status = Status::RequiresAction;
                 execution.output = json!({ "prompt": action.prompt, "context": action.context });
-                (open.step, open.waits_for) = (Step::Awaiting(action), waits_for);
+                open.step = Step::Awaiting(action);
+                open.waits_for = waits_for;
             }
             Ok(Outcome::Done(artifact) | Outcome::Decided(_, artifact)) => {
-                (execution.status, execution.output) = (Status::Completed, artifact);
+                execution.status = Status::Completed;
+                execution.output = artifact;
                 execution.completed_at = Some(iso(now));
                 open.step = Step::Settled;
             }
             Err(error) => {
-                (execution.status, execution.error) = (Status::Failed, error.to_json());
+                execution.status = Status::Failed;
+                execution.error = error.to_json();
                 execution.completed_at = Some(iso(now));
                 open.step = Step::Settled;
                 let may_repeat = error.transient && open.approvals.is_empty();
                 if let Some(pause) = node.pause_after(open.attempt).filter(|_| may_repeat) {
-                    (open.attempt, open.execution, open.sleeps) = (open.attempt + 1, None, 0);
+                    open.attempt = open.attempt + 1;
+                    open.execution = None;
+                    open.sleeps = 0;
                     open.step = Step::Due(after(now, pause));
                 }
             }
@@ -353,7 +363,8 @@ impl Progress {
         }
         let mut data = Json::from_iter([("output", artifact), ("state", self.state.clone())]);
         for (path, expression) in &node.state_mapping {
-            let (names, value) = (state::names(path), logic::in_run(expression, &data)?);
+            let names = state::names(path);
+            let value = logic::in_run(expression, &data)?;
             self.admit(&value, names.len())?;
             state::write(&mut data["state"], &names, value);
         }

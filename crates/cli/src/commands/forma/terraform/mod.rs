@@ -159,7 +159,8 @@ impl Import<'_> {
         let state = &self.input.state;
         let chosen = targets::choose(self.session, arguments, &self.input, &self.providers, None).await?;
         let mut body = TerraformExtract::default();
-        (body.stack, body.targets) = (arguments.stack.clone(), chosen.new);
+        body.stack = arguments.stack.clone();
+        body.targets = chosen.new;
         body.project_id.clone_from(&arguments.project_id);
         body.outputs = state.outputs.clone().into_iter().collect();
         let instances = state.instances.iter().zip(state.dependencies()).zip(&self.providers.types);
@@ -167,10 +168,12 @@ impl Import<'_> {
             self.providers.delegated(state)?.into_iter().zip(public_words::of(arguments, &self.input));
         for (((instance, dependencies), type_name), (delegated, public)) in instances.zip(additions) {
             let mut resource = TerraformResource::default();
-            (resource.label, resource.type_name) = (instance.address.clone(), type_name.clone());
+            resource.label = instance.address.clone();
+            resource.type_name = type_name.clone();
             resource.target.clone_from(&chosen.labels[&instance.provider]);
             resource.group = Some(instance.module.clone()).filter(|module| !module.is_empty());
-            (resource.dependencies, resource.instance) = (dependencies, instance.json.expose().clone());
+            resource.dependencies = dependencies;
+            resource.instance = instance.json.expose().clone();
             if !delegated.is_empty() {
                 resource.instance[DELEGATED_KEY] = delegated.into();
             }

@@ -27,7 +27,8 @@ pub(super) fn of<'i>(arguments: &ImportTerraform, input: &'i Input) -> Vec<BTree
     let instances = &input.state.instances;
     let ports = instances.iter().filter_map(|it| it.json.expose()["attributes"]["port"].as_u64());
     let ports: BTreeSet<String> = ports.map(|port| port.to_string()).collect();
-    let (mut by_module, mut all) = (BTreeMap::new(), Vec::new());
+    let mut by_module = BTreeMap::new();
+    let mut all = Vec::new();
     for instance in instances {
         let known: &BTreeSet<String> = by_module
             .entry(without_keys(&instance.module))

@@ -207,7 +207,8 @@ impl Root {
                 fetched.insert(key.clone(), added);
             }
             let Added { name, variables, outputs, providers: required, .. } = fetched[&key].clone();
-            let (passed, mut pairs) = (providers_of_call(&configuration, declared), Vec::new());
+            let passed = providers_of_call(&configuration, declared);
+            let mut pairs = Vec::new();
             for provider in required {
                 let source = providers.add(&provider.source, input, &arguments.sources).await?;
                 let aliases = provider.aliases.iter().map(|alias| format!("{}.{alias}", provider.name));
@@ -285,7 +286,8 @@ impl Root {
         std::fs::create_dir_all(&project)
             .map_err(|source| CommandError::Write { path: project.clone(), source })?;
         let lock = Lock::read(&project)?.unwrap_or_default();
-        let (base, registry) = (input.directory.clone(), arguments.sources.registry.clone());
+        let base = input.directory.clone();
+        let registry = arguments.sources.registry.clone();
         let request = module::Request { source, version, base, project, registry, locked: None };
         let added = module::ensure(request).await.inspect_err(|_| {
             note(&format!("{}:{}: cannot install the module of this call.", call.file, call.line));

@@ -114,7 +114,9 @@ pub(super) async fn choose(
             chosen.advice = Some(format!("hint: to configure a provider, pass {how}"));
         }
         let mut target = TerraformTarget::default();
-        (target.label, target.namespace, target.config) = (label.clone(), namespace.clone(), settings.into());
+        target.label = label.clone();
+        target.namespace = namespace.clone();
+        target.config = settings.into();
         chosen.new.push(target);
         chosen.labels.insert(config.clone(), label);
     }

@@ -53,7 +53,8 @@ impl Team {
             let document = json!({ "statement": [{ "effect": "Allow", "action": actions }] });
             let policy = run(&format!("create-policy --name {directory} --document {document}")).json();
             let account = run(&format!("create-service-account --name {directory}")).json();
-            let (policy, account) = (text(&policy, "id"), text(&account, "id"));
+            let policy = text(&policy, "id");
+            let account = text(&account, "id");
             run(&format!("attach-user-policies {account} --policy-id {policy}"));
             let key = run(&format!(
                 "create-api-key --name ci --project-id {project} --service-account-id {account}"

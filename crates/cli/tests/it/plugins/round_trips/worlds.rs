@@ -123,7 +123,8 @@ pub(super) fn fill_server(chance: &mut Chance, server: &TestPostgres) {
     let [owner, reader] = [0, 1].map(|number| identifier(chance, number));
     let options = ["", "LOGIN PASSWORD 'canary'", "CREATEDB NOINHERIT", "LOGIN CONNECTION LIMIT 3"];
     for role in [&owner, &reader] {
-        let (options, comment) = (one_of(chance, &options), literal(chance));
+        let options = one_of(chance, &options);
+        let comment = literal(chance);
         server.execute(
             "postgres",
             &format!("CREATE ROLE {role} {options}; COMMENT ON ROLE {role} IS {comment}"),

@@ -52,7 +52,8 @@ fn a_root_module_keeps_its_loops_references_guards_and_module_calls(program: Pro
 #[test]
 fn a_configuration_that_does_not_fit_the_state_adopts_nothing() {
     let Some(applied) = applied() else { return };
-    let (original, import) = (applied.read("tf/main.tf"), format!("{IMPORT} --source tf"));
+    let original = applied.read("tf/main.tf");
+    let import = format!("{IMPORT} --source tf");
     applied.home.write("tf/main.tf", original.replace("\"local_file\" \"digest\"", "\"local_file\" \"sum\""));
     let renamed = applied.run(&import).exits(1);
     assert!(

@@ -34,7 +34,8 @@ impl PropertyChange {
             (Some(before), Some(after)) => same(before, after),
             (before, after) => before == after,
         };
-        let (before, after) = (before.map(Stored::Plain), after.map(Planned::Plain));
+        let before = before.map(Stored::Plain);
+        let after = after.map(Planned::Plain);
         (!is_same).then(|| Self { name: name.into(), before, after, ..Self::default() })
     }
 }
@@ -148,7 +149,8 @@ fn old_value(
     after: Option<&Planned>,
 ) -> Option<Stored> {
     let comparable = |value: &Option<Stored>| value.as_ref().map(Stored::comparable);
-    let (was, is) = (comparable(&echo), comparable(&current));
+    let was = comparable(&echo);
+    let is = comparable(&current);
     if was == is {
         let is_scalar = is.is_some_and(|is| !is.is_array() && !is.is_object());
         return match sent {
@@ -185,13 +187,15 @@ mod tests {
 
     #[test]
     fn provider_defaults_inside_a_collection_are_not_shown_as_removed() {
-        let (sent, echo) = (json!([{ "name": "a" }]), json!([{ "name": "a", "nullable": true }]));
+        let sent = json!([{ "name": "a" }]);
+        let echo = json!([{ "name": "a", "nullable": true }]);
         assert_eq!(old(sent.clone(), echo.clone(), echo, json!([{ "name": "b" }])), Some(sent));
     }
 
     #[test]
     fn drift_is_shown_without_the_defaults_beside_it() {
-        let (sent, echo) = (json!({ "size": 1 }), json!({ "size": 1, "zone": "a" }));
+        let sent = json!({ "size": 1 });
+        let echo = json!({ "size": 1, "zone": "a" });
         let current = json!({ "size": 2, "zone": "a", "added": true });
         assert_eq!(old(sent.clone(), echo, current, sent), Some(json!({ "size": 2, "added": true })));
     }

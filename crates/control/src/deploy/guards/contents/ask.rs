@@ -90,7 +90,8 @@ fn request(plan: &Plan, site: &Site<'_>) -> (Vec<ManagedObject>, Vec<usize>) {
         let mut managed =
             ManagedObject::new(object.type_name.clone(), Some(object.native_id.clone()), Fate::Deleted);
         if let Some(Transition { prior, desired }) = Transition::of_replaced(plan, step) {
-            (managed.prior_properties, managed.desired_properties) = (prior, desired);
+            managed.prior_properties = prior;
+            managed.desired_properties = desired;
         }
         objects.push(managed);
     }

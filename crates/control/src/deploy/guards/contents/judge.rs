@@ -83,7 +83,9 @@ impl Loss<'_> {
     /// An error; only a warning if the two objects may be in different scopes, since nobody could then resolve it.
     pub(super) fn diagnostic(&self, same_scope: SameScope, stacks: &BTreeMap<StackId, String>) -> Diagnostic {
         let Self { deletion, resident, relation, .. } = *self;
-        let (step, outer, label) = (deletion.step, &deletion.step.label, resident.label);
+        let step = deletion.step;
+        let outer = &deletion.step.label;
+        let label = resident.label;
         let id = resident.native_id.map(|id| format!(" `{id}`")).unwrap_or_default();
         let stack = stacks.get(resident.stack).filter(|_| *resident.stack != step.stack);
         let stack = stack.map(|name| format!(" of the stack `{name}`")).unwrap_or_default();
@@ -113,7 +115,9 @@ impl Loss<'_> {
 
     /// Like [`diagnostic`](Self::diagnostic), for a resource that the caller may not see.
     pub(super) fn concealed(&self, same_scope: SameScope) -> Diagnostic {
-        let (step, outer, relation) = (self.deletion.step, &self.deletion.step.label, self.relation);
+        let step = self.deletion.step;
+        let outer = &self.deletion.step.label;
+        let relation = self.relation;
         if same_scope != SameScope::Yes {
             let message =
                 format!("`{outer}` {relation} {HIDDEN_RESOURCE}, if their targets lead to the same place");
@@ -128,7 +132,8 @@ impl Loss<'_> {
     }
 
     fn remedy(&self) -> String {
-        let (outer, inner) = (&self.deletion.step.label, self.resident.label);
+        let outer = &self.deletion.step.label;
+        let inner = self.resident.label;
         let is_replaced = self.deletion.step.action != (Action::Delete { replacing: false });
         match self.resident.tenure {
             Tenure::From(step) if is_replaced && step.action != Action::Update => format!(
@@ -147,7 +152,8 @@ impl Loss<'_> {
 
 /// The diagnostics for a plugin's answer: its refusal, its warnings, and the unmanaged contents.
 pub(super) fn answer(deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagnostic> {
-    let (step, label) = (deletion.step, &deletion.step.label);
+    let step = deletion.step;
+    let label = &deletion.step.label;
     let verb = if step.action == (Action::Delete { replacing: true }) { "Replacing" } else { "Deleting" };
     let of_plugin =
         |text: &String| warning(step, ErrorCode::PluginWarning, format!("{verb} `{label}` {text}"));

@@ -134,7 +134,8 @@ impl Call<'_> {
 
     fn error(&self, text: &str, hint: String) -> Diagnostic {
         let label = self.step.label.as_str();
-        let (path, message) = (Path::of(["resources", label]), format!("`{label}` {text}"));
+        let path = Path::of(["resources", label]);
+        let message = format!("`{label}` {text}");
         Diagnostic::error(DiagnosticCode::ProtectedResource, path, message)
             .at(self.step.place.clone())
             .hint(hint)
@@ -152,7 +153,9 @@ fn listed<'a>(addresses: impl Iterator<Item = &'a str>) -> Option<String> {
 
 /// `module.a.b_c.d` for `module.a["x"].b_c.d[0]`.
 fn without_keys(address: &str) -> String {
-    let (mut is_in_key, mut is_quoted, mut is_escaped) = (false, false, false);
+    let mut is_in_key = false;
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let is_outside = |character: &char| {
         let was_in_key = is_in_key;
         is_quoted ^= *character == '"' && !is_escaped;

@@ -105,7 +105,8 @@ fn calls(prepared: &PreparedPlan) -> BTreeMap<&RowId, Call<'_>> {
         let unsaved = seen.and_then(|it| it.at(&Path::of([UNSAVED]))?.masked().as_object().cloned());
         let is_unread = seen.is_none() || !row.deposed.is_empty();
         if unsaved.is_some() || is_unread {
-            let (names, unsaved) = (decision_names(&prepared.plan, step), unsaved.unwrap_or_default());
+            let names = decision_names(&prepared.plan, step);
+            let unsaved = unsaved.unwrap_or_default();
             let call = calls.entry(id).or_insert(Call { step, names, unsaved, is_unread, goes: false });
             call.goes |= matches!(step.action, Action::Delete { .. } | Action::Replace);
         }
@@ -163,7 +164,8 @@ impl Call<'_> {
             Some(id) => format!("{address} (id {id})"),
             None => address.clone(),
         };
-        let (word, lines) = (shell_word(name), open.iter().map(line).collect::<Vec<_>>().join("\n  "));
+        let word = shell_word(name);
+        let lines = open.iter().map(line).collect::<Vec<_>>().join("\n  ");
         let advice = if self.goes {
             format!("Delete those that exist at the provider, and then pass `--discard {word}`")
         } else {

@@ -220,7 +220,8 @@ impl Walk<'_, '_, '_> {
             // A collection that the forma has read is in use.
             None if definition.value.is_some() => None,
             None => {
-                (search.members, search.holds_listed) = (MAX_MEMBERS, false);
+                search.members = MAX_MEMBERS;
+                search.holds_listed = false;
                 let (role, depth) = self.held_declaration(value, 1, search)?;
                 let spread = self.spread(value).filter(|_| depth == 1 && !search.holds_listed);
                 Some(Declared { code, value, role, held: Some(spread.map_or(Held::Otherwise, Held::Spread)) })

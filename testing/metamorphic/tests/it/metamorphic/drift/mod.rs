@@ -7,8 +7,10 @@ const USUAL: u64 = 10;
 
 #[test]
 fn all_drift_is_seen_none_is_invented_and_absorbing_leaves_nothing_to_do() {
-    let (first, count) = (number("FORMWORK_SEED").unwrap_or(1), number("FORMWORK_DRIFTS").unwrap_or(USUAL));
-    let (stage, mut tally) = (Stage::set(life).expect("a stage"), Tally::default());
+    let first = number("FORMWORK_SEED").unwrap_or(1);
+    let count = number("FORMWORK_DRIFTS").unwrap_or(USUAL);
+    let stage = Stage::set(life).expect("a stage");
+    let mut tally = Tally::default();
     let broken = |seed| drift_sequence(&stage, seed, &mut tally).err().map(|it| format!("seed {seed}: {it}"));
     let broken: Vec<String> = (first..first + count).filter_map(broken).take(ENOUGH).collect();
     assert!(broken.is_empty(), "{}", broken.join("\n"));

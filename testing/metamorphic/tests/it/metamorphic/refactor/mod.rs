@@ -11,7 +11,8 @@ const KINDS: usize = 20;
 #[test]
 fn no_refactoring_loses_an_object_or_hides_a_change() {
     let stage = Stage::set(life).expect("a stage");
-    let (first, count) = (number("FORMWORK_SEED"), number("FORMWORK_REFACTORINGS"));
+    let first = number("FORMWORK_SEED");
+    let count = number("FORMWORK_REFACTORINGS");
     let seeds = (first.unwrap_or(1)..).take(usize::try_from(count.unwrap_or(USUAL)).expect("a count"));
     let mut tally = Refactorings::new();
     let broken = seeds.filter_map(|seed| {
