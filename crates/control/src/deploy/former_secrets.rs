@@ -152,17 +152,17 @@ fn declared_secret_paths(plan: &Plan, import: &Step, hints: &PluginHints) -> Vec
             }
         });
     }
-    widened(&paths, &import.type_name, hints)
+    with_related_paths(&paths, &import.type_name, hints)
 }
 
 /// The paths of an object's secrets.
 pub(crate) fn secret_paths(object: &Object, hints: &PluginHints) -> Vec<Path> {
     let secrets: Vec<Path> = [&object.sent, &object.echo].into_iter().flat_map(secret_paths_of).collect();
-    widened(&secrets, &object.type_name, hints)
+    with_related_paths(&secrets, &object.type_name, hints)
 }
 
 /// The paths of secrets with their other spellings and checksums. A list counts as a whole, because its elements may move.
-fn widened(secrets: &[Path], type_name: &TypeName, hints: &PluginHints) -> Vec<Path> {
+fn with_related_paths(secrets: &[Path], type_name: &TypeName, hints: &PluginHints) -> Vec<Path> {
     let mut paths = BTreeSet::new();
     for path in secrets {
         let keys = path.segments().iter().take_while(|segment| matches!(segment, Segment::Key(_)));

@@ -1,4 +1,6 @@
-//! Applies [`HostAccess`] wherever a configuration that is not stored yet could reach a plugin: before planning connects
+//! Keeps targets from reaching parts of the server's own machine, its *host*, that their callers may not use.
+//!
+//! It applies [`HostAccess`] wherever a configuration that is not stored yet could reach a plugin: before planning connects
 //! to it, before an operation starts, and, for a value that is unknown until then, before the operation stores it.
 
 use super::HostChecker;
@@ -55,7 +57,8 @@ impl HostChecker {
         &self,
         p: &Principal,
         desired: &Desired,
-        (rows, moves): (&[Row], &[Move]),
+        rows: &[Row],
+        moves: &[Move],
         may_connect: bool,
     ) -> Result<(), ControlError> {
         let Some(host) = &self.host else { return Ok(()) };
@@ -67,9 +70,13 @@ impl HostChecker {
             refusal_to_connect(host, &change, may_connect && is_limited(p))
         };
         let refused = desired.stacks.iter().find_map(|stack| {
-            let mut labels = stack.resources.iter().filter(|it| is_target(it)).map(|it| it.label.as_str());
+            let mut labels = stack
+                .resources
+                .iter()
+                .filter(|resource| is_target(resource))
+                .map(|target| target.label.as_str());
             let refused = labels.find_map(|label| Some((label, refusal(&stack.id, label)?)));
-            refused.or_else(|| is_limited(p).then(|| misused(stack)).flatten())
+            refused.or_else(|| if is_limited(p) { misused(stack) } else { None })
         });
         self.refuse_host(p, Some(&desired.project), refused).await
     }
@@ -82,16 +89,19 @@ impl HostChecker {
         &self,
         p: &Principal,
         project: &ProjectId,
-        (questions, rows): (&[Question], &[Row]),
+        questions: &[Question],
+        rows: &[Row],
     ) -> Result<(), ControlError> {
         let Some(host) = &self.host else { return Ok(()) };
-        let asked = questions.iter().map(|it| (&it.type_name, &it.target.name));
+        let asked = questions.iter().map(|question| (&question.type_name, &question.target.name));
         self.demand_host_for_modules(p, project, asked.collect()).await?;
         let mut seen = BTreeSet::new();
         let refused = questions.iter().find_map(|question| {
             let label = question.target.name.as_str();
             let declared = question.target.declared.as_ref()?;
-            seen.insert((&question.stack, label)).then_some(())?;
+            if !seen.insert((&question.stack, label)) {
+                return None;
+            }
             let is_visible = |row: &&Row| row.stack == question.stack || is_target_stack(&row.stack);
             let before =
                 rows.iter().filter(is_visible).find(|row| is_target_named(row, label)).and_then(sent);
@@ -141,7 +151,11 @@ impl HostChecker {
             let refusal = change.and_then(|change| refusal_to_connect(host, &change, is_limited(p)));
             let namespace = properties.at(&Path::of(["namespace"])).and_then(Stored::into_plain);
             let mut types = uses.iter().filter(|(target, _)| is_limited(p) && target.as_str() == label);
-            Some((label, refusal.or_else(|| types.find_map(|(_, it)| mismatch(namespace.as_ref(), it)))?))
+            Some((
+                label,
+                refusal
+                    .or_else(|| types.find_map(|(_, type_name)| mismatch(namespace.as_ref(), type_name)))?,
+            ))
         });
         self.refuse_host(p, Some(project), refused).await
     }
@@ -162,7 +176,7 @@ impl HostChecker {
         self.demand_host_for_modules(
             p,
             project,
-            effects.map(|it| (&it.type_name, &it.target.name)).collect(),
+            effects.map(|step| (&step.type_name, &step.target.name)).collect(),
         )
         .await?;
         let mut unchecked = BTreeMap::new();
@@ -173,14 +187,15 @@ impl HostChecker {
             let before = row.and_then(sent);
             let after = step.after.as_ref().map_or_else(|| Config::sent(Json::Null), Config::planned);
             let change = self.target_change(after, before);
-            match host
-                .private(&change)
-                .map(Verdict::Refused)
-                .or_else(|| is_limited(p).then(|| host.judge(&change)))
-            {
-                Some(Verdict::Refused(refusal)) => refused = refused.or(Some((label, refusal))),
-                Some(Verdict::Later) => _ = unchecked.insert(label.to_owned(), before.cloned()),
-                Some(Verdict::Allowed) | None => {}
+            let verdict = match host.private(&change) {
+                Some(refusal) => Verdict::Refused(refusal),
+                None if is_limited(p) => host.judge(&change),
+                None => Verdict::Allowed,
+            };
+            match verdict {
+                Verdict::Refused(refusal) => refused = refused.or(Some((label, refusal))),
+                Verdict::Later => _ = unchecked.insert(label.to_owned(), before.cloned()),
+                Verdict::Allowed => {}
             }
         }
         self.refuse_host(p, Some(project), refused).await?;
@@ -197,8 +212,10 @@ impl HostChecker {
         resource: &ResourceDesired,
         namespace: &str,
     ) -> Result<(), ControlError> {
-        let refusal =
-            self.host.as_ref().filter(|_| is_limited(p)).and_then(|it| it.refusal_to_validate(namespace));
+        let refusal = match &self.host {
+            Some(host) if is_limited(p) => host.refusal_to_validate(namespace),
+            _ => None,
+        };
         let label = resource.target.as_ref().map_or(resource.label.as_str(), TargetName::as_str);
         self.refuse_host(p, p.scope.as_ref(), refusal.map(|refusal| (label, refusal))).await
     }
@@ -221,6 +238,7 @@ impl HostChecker {
         }
     }
 
+    /// Audits the refusal of a target, if there is one, and fails with it.
     async fn refuse_host(
         &self,
         p: &Principal,
@@ -275,11 +293,12 @@ impl TargetGuard for HostGuard {
 
 /// The write that removes an operation's record, if it may have one.
 pub(crate) fn host_check_done(ending: &Ending<'_>) -> Option<ObjectWrite> {
-    let is_open = |step: &Step| stores_target(step) && step.after.as_ref().is_some_and(|it| !it.is_known());
+    let is_open =
+        |step: &Step| stores_target(step) && step.after.as_ref().is_some_and(|after| !after.is_known());
     ending.plan.steps.iter().any(is_open).then(|| ObjectWrite::Delete { id: record_id(ending.operation) })
 }
 
-/// Nothing connects with an unknown value, so one is no reason to refuse.
+/// The reason why a target must not be connected to, if any. Nothing connects with an unknown value, so that is not one.
 fn refusal_to_connect(host: &HostAccess, change: &TargetChange<'_>, is_limited: bool) -> Option<Refusal> {
     host.private(change).or_else(|| match is_limited.then(|| host.judge(change))? {
         Verdict::Refused(refusal) => Some(refusal),
@@ -290,9 +309,10 @@ fn refusal_to_connect(host: &HostAccess, change: &TargetChange<'_>, is_limited: 
 /// A template's target that a resource of another namespace uses. It would be judged as the wrong plugin's. The checks of
 /// a template miss that if a parameter supplies the namespace.
 fn misused(stack: &StackDesired) -> Option<(&str, Refusal)> {
-    let targets = stack.resources.iter().filter(|it| is_target(it));
-    let namespaces: BTreeMap<&str, Option<Expr>> =
-        targets.map(|it| (it.label.as_str(), it.properties.at(&Path::of(["namespace"])))).collect();
+    let targets = stack.resources.iter().filter(|resource| is_target(resource));
+    let namespaces: BTreeMap<&str, Option<Expr>> = targets
+        .map(|target| (target.label.as_str(), target.properties.at(&Path::of(["namespace"]))))
+        .collect();
     stack.resources.iter().find_map(|resource| {
         let (label, namespace) = namespaces.get_key_value(resource.target.as_ref()?.as_str())?;
         Some((*label, mismatch(namespace.as_ref().and_then(Expr::as_plain), &resource.type_name)?))

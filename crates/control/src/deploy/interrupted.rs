@@ -17,7 +17,7 @@ pub struct InterruptedOperation {
     pub project: Option<String>,
     /// The environment of that command, if it had one.
     pub environment: Option<String>,
-    /// Those that the command has selected itself, if the two above come from the saved plan that it applied.
+    /// The project and environment that the command selected itself, if the two above come from the saved plan that it applied.
     started_in: Option<StartedIn>,
     /// Whether ending it changes no object, because it comes from a backup or is canceled by force.
     pub is_inert: bool,

@@ -155,7 +155,7 @@ pub(crate) async fn find_aliases(
                     free.remove(&row.id);
                 }
                 // An object that kept its name is an item of a shifted list, whose labels say nothing.
-                Some(own) if !is_written(resource, own) && is_renamed(request, then, row) => {
+                Some(own) if !is_matched_by_label(resource, own) && is_renamed(request, then, row) => {
                     found.push(ambiguous(request, stack, resource, [row, own]));
                     free.remove(&row.id);
                 }
@@ -236,7 +236,7 @@ fn match_earlier(request: &PlanRequest<'_>, earlier: &[Row]) -> Vec<Option<usize
 }
 
 /// Whether a declaration has a row by its label or its alias, and not only by the name of the object.
-fn is_written(resource: &ResourceDesired, row: &Row) -> bool {
+fn is_matched_by_label(resource: &ResourceDesired, row: &Row) -> bool {
     let prefix = resource.alias.as_ref().and_then(|alias| alias.as_str().strip_suffix(row.label.as_str()));
     resource.label == row.label || prefix.is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('/'))
 }

@@ -1,4 +1,5 @@
-//! Gives declarations from the past the safeguards that their resources have now. Only an edit of the source lifts one.
+//! Gives earlier declarations that are applied again, as in a rollback, the *safeguards* that their resources have at
+//! present: deletion policies, ignored paths and the refusal to lose data. Only an edit of the source lifts one.
 
 use crate::catalog::TypeCatalog;
 use formwork_core_model::{

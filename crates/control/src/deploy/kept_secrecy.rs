@@ -1,4 +1,5 @@
-//! Keeps declarations from the past from revealing what is secret now. Only an edit of the source lifts secrecy.
+//! Keeps earlier declarations that are applied again, as in a rollback, from revealing values that have since become
+//! secret. Only an edit of the source lifts secrecy.
 
 use formwork_core_model::{
     Catalog, Desired, Digest, Expr, ExprLeaf, InstanceKey, Json, Part, Path, Ref, RefTarget, Row, Secret,

@@ -1,5 +1,5 @@
-//! Keeps declarations from the past from removing a write-only secret that was first declared later. Taking a password away
-//! would lock its users out, and nothing could bring it back.
+//! Keeps earlier declarations that are applied again, as in a rollback, from removing a write-only secret that was first
+//! declared later. Taking a password away would lock its users out, and nothing could bring it back.
 
 use super::kept_secrecy::own_digest;
 use formwork_core_model::{ContentHint, Expr, ExprLeaf, Stored, TypeRules};

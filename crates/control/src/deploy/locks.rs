@@ -74,7 +74,7 @@ impl LockChecker {
     pub(super) async fn held(&self, p: &Principal, holder: &LeaseHolder) -> ControlError {
         // A damaged record must not hide the lock.
         let record = self.reader.operation(&holder.operation).await.ok().flatten();
-        let Subject { sentence, stack, lock } = Subject::of(holder, record.as_ref());
+        let LockedItem { sentence, stack, lock } = LockedItem::of(holder, record.as_ref());
         let mut meta = json!({ "formation_id": stack, "lock": lock });
         let is_gone = self.engine.is_gone(holder);
         if !record.as_ref().map_or_else(|| p.is_admin() && p.is_unlimited(), |record| may_know(p, record)) {
@@ -128,13 +128,14 @@ impl LockChecker {
     /// An actor's id, after the name of its user, key or token if it has one.
     async fn name_of(&self, actor: &ActorId) -> String {
         let found = self.reader.object(actor.as_str()).await.ok().flatten();
-        let name = found.as_ref().and_then(|it| it.doc["username"].as_str().or(it.doc["name"].as_str()));
+        let name =
+            found.as_ref().and_then(|object| object.doc["username"].as_str().or(object.doc["name"].as_str()));
         name.map_or_else(|| format!("`{actor}`"), |name| format!("`{name}` ({actor})"))
     }
 }
 
-/// The thing that is locked.
-struct Subject {
+/// The stack, formation or target that is locked.
+struct LockedItem {
     /// The start of a sentence that ends with the holder.
     sentence: String,
     /// The stack that it is, or is in.
@@ -143,7 +144,7 @@ struct Subject {
     lock: Json,
 }
 
-impl Subject {
+impl LockedItem {
     fn of(holder: &LeaseHolder, record: Option<&OperationRecord>) -> Self {
         let (kind, name, state, stack) = match Lock::of_lease(&holder.stack) {
             Lock::Target { project, label, access } => {
@@ -155,7 +156,8 @@ impl Subject {
                 ("target", label.to_string(), state, target_stack(&project))
             }
             Lock::Stack(stack) => {
-                let name = record.and_then(|it| it.names.get(it.stacks.iter().position(|id| *id == stack)?));
+                let name = record
+                    .and_then(|record| record.names.get(record.stacks.iter().position(|id| *id == stack)?));
                 let kind = if record.is_none_or(is_of_formae) { "stack" } else { "formation" };
                 (kind, name.map_or_else(|| stack.to_string(), ToString::to_string), "locked", stack)
             }

@@ -1,4 +1,5 @@
-//! The deploy pipeline. A front end lowers its language to a `Desired`, and then uses these stages:
+//! The deploy pipeline. A *front end*, the code for formae or for templates, lowers its language to a `Desired`, and
+//! then uses these stages:
 //!
 //! | stage | job | where |
 //! |---|---|---|

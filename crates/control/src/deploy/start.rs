@@ -1,7 +1,7 @@
 //! Starts the operation of an assessed plan, and plans again if another operation got there first.
 
-use super::assess::assessment::Facts;
-use super::effects::keeper_writes;
+use super::assess::assessment::GuardFacts;
+use super::effects::target_owner_writes;
 use super::refresh::read_log::Beginning;
 use super::restore::RestoreNote;
 use super::{AssessRequest, AssessedPlan, Clearance, Intent, PreparedPlan, ShownPlan, Starter};
@@ -75,6 +75,7 @@ impl Starter {
             return Ok(Started { operation: None, shown });
         }
         let facts = assessment.facts;
+        // A plan without changes starts no operation, but what planning has learnt is still recorded.
         if !prepared.needs_operation(self.conventions) {
             self.record_stranded(&prepared, &facts.places).await?;
             self.locator.record_places(&prepared, &facts.places).await?;
@@ -105,7 +106,7 @@ impl Starter {
         &self,
         clearance: &Clearance,
         mut prepared: PreparedPlan,
-        mut facts: Facts,
+        mut facts: GuardFacts,
         operation: &NewOperation,
         audit: Vec<AuditRecord>,
     ) -> Result<BeginRequest, ControlError> {
@@ -132,17 +133,15 @@ impl Starter {
         if let Some(review) = &mut facts.review {
             records.extend(review.mark_applied(&operation.id));
         }
-        records.extend(keeper_writes(&plan, clearance));
+        records.extend(target_owner_writes(&plan, clearance));
         records.extend(super::former_secrets::writes(&plan, &rows, self.catalog.hints()));
         records.extend(clearance.guest_writes(&plan, &rows).await?);
         records.extend(clearance.reach_write(&operation.id, &plan).await?);
         records.extend(facts.unchecked_targets.write(&operation.id));
         records.extend(facts.closed_scopes.insertion(&operation.id));
-        let elsewhere = self
-            .locator
-            .owners_elsewhere(clearance, (&plan, &secrets), &minted, &facts.decided_steps)
-            .await?;
-        records.extend(self.locator.place_writes((&plan, &rows), &facts.places, &minted).await?);
+        let elsewhere =
+            self.locator.owners_elsewhere(clearance, &plan, &secrets, &minted, &facts.decided_steps).await?;
+        records.extend(self.locator.place_writes(&plan, &rows, &facts.places, &minted).await?);
         for (target, record) in &facts.displacements {
             records.extend(record.writes(&plan.project, target));
         }
@@ -166,6 +165,7 @@ impl Starter {
         })
     }
 
+    /// Converts the engine's refusal to begin into the caller's error.
     async fn begin_error(
         &self,
         clearance: &Clearance,
@@ -198,7 +198,7 @@ fn audit_records(
     request: AssessRequest<'_>,
     operation: &NewOperation,
     shown: &ShownPlan,
-    facts: &Facts,
+    facts: &GuardFacts,
 ) -> Vec<AuditRecord> {
     let mut detail = serde_json::json!({ "operation_id": operation.id, "plan_hash": shown.hash });
     if !request.options.decisions.is_empty() {

@@ -1,4 +1,4 @@
-//! Target replacement: which configuration changes force it, and which resources prevent it.
+//! Finds the changes of a target's configuration that force its replacement, and the resources that prevent that.
 
 use super::Describer;
 use formwork_core_model::{

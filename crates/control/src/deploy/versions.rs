@@ -228,12 +228,12 @@ impl VersionKeeper {
                 continue;
             }
             let has_stand_in = provider.plugin(used).is_some();
-            let needs_it = |step: &&&Step| match step.action {
+            let needs_version = |step: &&&Step| match step.action {
                 Action::NoOp | Action::Forget => false,
                 Action::Delete { .. } | Action::Cleanup { .. } => !has_stand_in,
                 _ => true,
             };
-            let steps: Vec<&&Step> = part.steps.iter().filter(needs_it).collect();
+            let steps: Vec<&&Step> = part.steps.iter().filter(needs_version).collect();
             // Only the state of a group says which providers it runs.
             let ids: BTreeSet<_> = steps.iter().filter_map(|step| step.row.existing()).collect();
             let rows: Vec<Row> = part.rows.iter().filter(|row| ids.contains(&row.id)).cloned().collect();

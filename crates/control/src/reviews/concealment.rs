@@ -19,7 +19,7 @@ const VALUES: [&str; 5] = ["before", "after", "value", "was", "is"];
 const FIRST_SECRET: usize = 1_000_000;
 
 /// A value in a plan.
-struct Shown<'a> {
+struct ShownValue<'a> {
     value: &'a mut Json,
     /// Its path among its resource's properties.
     at: Path,
@@ -30,6 +30,7 @@ struct Shown<'a> {
 }
 
 impl Reviews {
+    /// Masks the outputs and the properties in a review's stored plan that have become secret since its submission.
     pub(super) async fn conceal_later_secrets(
         &self,
         record: &ReviewRecord,
@@ -74,7 +75,7 @@ fn conceal(plan: &mut Json, secrets: &mut LaterSecrets) {
         secrets.learn(shown.value, &shown.at, &shown.places);
     }
     let mut numbered: Vec<Json> = Vec::new();
-    for Shown { value, at, places, is_numbered } in values {
+    for ShownValue { value, at, places, is_numbered } in values {
         secrets.conceal(value, &at, &places, &mut |secret| {
             if !is_numbered {
                 return mask();
@@ -90,7 +91,7 @@ fn conceal(plan: &mut Json, secrets: &mut LaterSecrets) {
 }
 
 /// Finds the values of properties in a part of a plan. `places` are the paths of the secrets of the resource that it is about.
-fn collect<'a>(part: &'a mut Json, places: &[Path], secrets: &LaterSecrets, found: &mut Vec<Shown<'a>>) {
+fn collect<'a>(part: &'a mut Json, places: &[Path], secrets: &LaterSecrets, found: &mut Vec<ShownValue<'a>>) {
     let own = part["logical_id"].as_str().map(|label| secrets.of_label(None, label));
     let places = own.as_deref().unwrap_or(places);
     let name = part["name"].as_str().map(|name| Path::of([name]));
@@ -111,7 +112,7 @@ fn collect<'a>(part: &'a mut Json, places: &[Path], secrets: &LaterSecrets, foun
                         continue;
                     }
                 };
-                found.push(Shown { value, at, places: places.to_vec(), is_numbered: name.is_some() });
+                found.push(ShownValue { value, at, places: places.to_vec(), is_numbered: name.is_some() });
             }
         }
         _ => {}

@@ -1,4 +1,4 @@
-//! Approves, rejects and applies reviews.
+//! Approves, rejects and applies *reviews*, which are plans that were submitted for approval.
 
 use super::requirements::MAX_APPROVERS;
 use super::{Review, Reviews, sees, view};
@@ -23,7 +23,7 @@ pub(super) fn may_approve(
     record: &ReviewRecord,
     required: &Requirements,
 ) -> Result<(), ControlError> {
-    demand_approver(p, record)?;
+    check_approve_permission(p, record)?;
     let forbidden = |message: &str| Err(ControlError::new(WireCode::Forbidden, message));
     if p.via.login_id.is_none() || p.via.is_job {
         return forbidden(
@@ -43,7 +43,8 @@ pub(super) fn may_approve(
     Ok(())
 }
 
-fn demand_approver(p: &Principal, record: &ReviewRecord) -> Result<(), ControlError> {
+/// Checks that a principal has the permission to approve on each stack that a review affects.
+fn check_approve_permission(p: &Principal, record: &ReviewRecord) -> Result<(), ControlError> {
     for name in &record.doc.affected {
         let is_known = record.doc.stacks.contains(name) || may_name(p, &record.project, name);
         access::demand(p, &stack_request(APPROVE, &record.project, name)).map_err(|mut error| {
@@ -61,7 +62,7 @@ fn demand_approver(p: &Principal, record: &ReviewRecord) -> Result<(), ControlEr
 
 /// The verdict of one person.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Verdict {
+enum ReviewVerdict {
     Approved,
     Rejected,
     /// The submitter has rejected it.
@@ -69,7 +70,7 @@ enum Verdict {
 }
 
 /// Repeats a decision whose review another request has changed meanwhile, so that approvals at the same time all count.
-async fn despite_others<F>(attempt: impl Fn() -> F) -> Result<Review, ControlError>
+async fn retry_on_conflict<F>(attempt: impl Fn() -> F) -> Result<Review, ControlError>
 where
     F: Future<Output = Result<Review, ControlError>>,
 {
@@ -96,7 +97,7 @@ impl Reviews {
         comment: Option<String>,
         plan_hash: Option<PlanHash>,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
-        Box::pin(despite_others(move || self.approve_once(p, id, comment.clone(), plan_hash)))
+        Box::pin(retry_on_conflict(move || self.approve_once(p, id, comment.clone(), plan_hash)))
     }
 
     async fn approve_once(
@@ -117,7 +118,7 @@ impl Reviews {
                 "The review has another plan than `plan_hash`.",
             ));
         }
-        self.decide(p, record, Verdict::Approved, comment).await
+        self.decide(p, record, ReviewVerdict::Approved, comment).await
     }
 
     /// Rejects an open review. Its submitter may do that too, to withdraw it.
@@ -130,7 +131,7 @@ impl Reviews {
         id: &'a str,
         comment: Option<String>,
     ) -> BoxFuture<'a, Result<Review, ControlError>> {
-        Box::pin(despite_others(move || self.reject_once(p, id, comment.clone())))
+        Box::pin(retry_on_conflict(move || self.reject_once(p, id, comment.clone())))
     }
 
     async fn reject_once(
@@ -142,10 +143,10 @@ impl Reviews {
         let record = self.record(p, id).await?;
         let submitter = &record.doc.submitter;
         let verdict = if p.actor == submitter.actor || p.actor == submitter.owner {
-            Verdict::Withdrawn
+            ReviewVerdict::Withdrawn
         } else {
-            demand_approver(p, &record)?;
-            Verdict::Rejected
+            check_approve_permission(p, &record)?;
+            ReviewVerdict::Rejected
         };
         if !record.doc.status.is_open() {
             return Err(record.wrong_status());
@@ -153,11 +154,12 @@ impl Reviews {
         self.decide(p, record, verdict, comment).await
     }
 
+    /// Stores one person's verdict, with its audit records and webhook deliveries.
     async fn decide(
         &self,
         p: &Principal,
         mut record: ReviewRecord,
-        verdict: Verdict,
+        verdict: ReviewVerdict,
         comment: Option<String>,
     ) -> Result<Review, ControlError> {
         if comment.as_ref().is_some_and(|comment| comment.chars().count() > MAX_COMMENT) {
@@ -168,7 +170,7 @@ impl Reviews {
         let required = Requirements::load(&*self.reader, &record.project).await?;
         let decision = Decision { by: self.participant(p).await?, at: self.clock.now(), comment };
         let mut detail = serde_json::json!({ "review": "rejected", "plan_hash": record.doc.plan_hash });
-        if verdict == Verdict::Approved {
+        if verdict == ReviewVerdict::Approved {
             detail["review"] = "approved".into();
             record.doc.approvals.push(decision.clone());
             self.pipeline.approvals.tally(&mut record, &required).await?;
@@ -182,7 +184,7 @@ impl Reviews {
             record.doc.status = ReviewStatus::Rejected;
             record.doc.decision = Some(decision.clone());
         }
-        if verdict == Verdict::Withdrawn {
+        if verdict == ReviewVerdict::Withdrawn {
             detail["withdrawn"] = true.into();
         }
         let mut writes = record.writes();
@@ -202,22 +204,22 @@ impl Reviews {
         &self,
         record: &ReviewRecord,
         required: &Requirements,
-        verdict: Verdict,
+        verdict: ReviewVerdict,
         decision: &Decision,
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let approvals = record.doc.approvals.len();
         let approvals_required = record.doc.approvals_required.unwrap_or(1);
         let opening = match verdict {
-            Verdict::Approved if approvals_required > 1 => {
+            ReviewVerdict::Approved if approvals_required > 1 => {
                 format!("Approved ({approvals} of {approvals_required})")
             }
-            Verdict::Approved => "Approved".to_owned(),
-            Verdict::Rejected => "Rejected".to_owned(),
-            Verdict::Withdrawn => "Withdrawn".to_owned(),
+            ReviewVerdict::Approved => "Approved".to_owned(),
+            ReviewVerdict::Rejected => "Rejected".to_owned(),
+            ReviewVerdict::Withdrawn => "Withdrawn".to_owned(),
         };
         let event = Event {
             project: &record.project,
-            name: if verdict == Verdict::Approved {
+            name: if verdict == ReviewVerdict::Approved {
                 "stacks.review.approved"
             } else {
                 "stacks.review.rejected"

@@ -121,8 +121,10 @@ impl Reviews {
     pub(crate) fn new(
         services: &Services,
         authoriser: &Arc<Authoriser>,
-        (formae, state): (&Arc<Formae>, &Arc<State>),
-        (formations, formation_records): (&Arc<Formations>, &Arc<FormationRecords>),
+        formae: &Arc<Formae>,
+        state: &Arc<State>,
+        formations: &Arc<Formations>,
+        formation_records: &Arc<FormationRecords>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
@@ -150,7 +152,8 @@ impl Reviews {
         p: &'a Principal,
         project: Option<&'a ProjectId>,
         filter: ReviewFilter<'a>,
-        (limit, offset): (usize, usize),
+        limit: usize,
+        offset: usize,
     ) -> BoxFuture<'a, Result<Page<Review>, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
@@ -159,7 +162,7 @@ impl Reviews {
             let mut found = self.all(&project).await?;
             let ReviewFilter { status, stack, source } = filter;
             found.retain(|record| {
-                let project = record.doc.report.project.clone().filter(|_| stack.is_none());
+                let project = if stack.is_none() { record.doc.report.project.clone() } else { None };
                 let owner = Owner { project, environment: record.doc.environment.clone() };
                 sees(p, record)
                     && owner.is_selected_by(p)
@@ -185,7 +188,7 @@ impl Reviews {
         Box::pin(async move {
             let record = self.record(p, id).await?;
             let required = Requirements::load(&*self.reader, &record.project).await?;
-            let mut plan = self.reader.object(&ReviewRecord::plan_id(id)).await?.map(|it| it.doc);
+            let mut plan = self.reader.object(&ReviewRecord::plan_id(id)).await?.map(|object| object.doc);
             if let Some(plan) = &mut plan
                 && !record.doc.status.is_open()
             {
@@ -198,7 +201,7 @@ impl Reviews {
 
     /// A visible review, with its present status.
     async fn record(&self, p: &Principal, id: &str) -> Result<ReviewRecord, ControlError> {
-        let found = ReviewRecord::load(&*self.reader, id).await?.filter(|it| sees(p, it));
+        let found = ReviewRecord::load(&*self.reader, id).await?.filter(|record| sees(p, record));
         self.refreshed(found.ok_or_else(|| ControlError::not_found("Review", id))?).await
     }
 
@@ -283,7 +286,7 @@ fn sees(p: &Principal, record: &ReviewRecord) -> bool {
             }
     };
     access::sees(p, project)
-        && (p.actor == record.doc.submitter.actor || record.doc.stacks.iter().all(|it| may_see(it)))
+        && (p.actor == record.doc.submitter.actor || record.doc.stacks.iter().all(|name| may_see(name)))
 }
 
 /// The affected stacks that a principal may know of.
@@ -293,10 +296,14 @@ fn shown_stacks(p: &Principal, record: &ReviewRecord) -> Vec<String> {
     doc.affected.iter().filter(|name| is_shown(name)).cloned().collect()
 }
 
+/// A review as this principal sees it, without its plan and its outcome.
 fn view(p: &Principal, record: ReviewRecord, required: &Requirements) -> Review {
     let is_pending = record.doc.status == ReviewStatus::Pending;
-    let cannot_approve =
-        decide::may_approve(p, &record, required).err().filter(|_| is_pending).map(|it| it.message);
+    let cannot_approve = if is_pending {
+        decide::may_approve(p, &record, required).err().map(|error| error.message)
+    } else {
+        None
+    };
     let stacks = shown_stacks(p, &record);
     let ReviewRecord { id, project, created_at, doc, .. } = record;
     Review {

@@ -286,7 +286,7 @@ impl Reviews {
                 self.formations.delete(p, &id, &RequestOptions { take_over, environment, ..options }).await?;
             }
             Request::Lift { stack, from, to } => {
-                self.lift(p, record.clone(), &stack, (from, to), options.dry_run).await?;
+                self.lift(p, record.clone(), &stack, from, to, options.dry_run).await?;
             }
         }
         Ok(())

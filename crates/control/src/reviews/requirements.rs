@@ -189,6 +189,7 @@ impl Reviews {
         Ok(ControlError::of(ErrorCode::ApprovalRequired, message))
     }
 
+    /// Plans the lift of a requirement, as a plan without steps whose only change is that setting.
     pub(super) async fn propose_lift(
         &self,
         p: &Principal,
@@ -225,7 +226,7 @@ impl Reviews {
             restore: None,
         };
         let hash = plan.hash();
-        let settings = Vec::from_iter((to != Some(from)).then_some(setting));
+        let settings = if to == Some(from) { Vec::new() } else { vec![setting] };
         let planned = PlannedForma { settings, ..PlannedForma::past(Arc::new(plan), hash, Vec::new()) };
         Ok((planned, Request::Lift { stack, from, to }))
     }
@@ -236,7 +237,8 @@ impl Reviews {
         p: &Principal,
         mut record: ReviewRecord,
         stack: &str,
-        (from, to): (Requirement, Option<Requirement>),
+        from: Requirement,
+        to: Option<Requirement>,
         dry_run: bool,
     ) -> Result<(), ControlError> {
         let may_approve = access::may(p, &stack_request(APPROVE, &record.project, stack));

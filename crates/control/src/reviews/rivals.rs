@@ -1,4 +1,4 @@
-//! Decides what a submission does to the reviews that a project has: which it repeats, outdates or deletes.
+//! Decides which of a project's existing reviews a new submission repeats, outdates or deletes.
 //!
 //! A submission changes only the open reviews of its own submitter, so nobody can close or block those of another.
 
@@ -15,14 +15,14 @@ const MAX_CLOSED: usize = 1000;
 pub(super) const LIFT: &str = "review lift";
 
 /// A review of the project.
-pub(super) struct Rival {
+pub(super) struct ExistingReview {
     /// The record as it is stored.
     pub(super) stored: ReviewRecord,
     /// Its present status, which may not be stored yet.
     pub(super) status: ReviewStatus,
 }
 
-impl Rival {
+impl ExistingReview {
     /// The writes that outdate it. They fail if it was decided or applied since it was read.
     pub(super) fn outdate(&self, reason: String) -> Vec<ObjectWrite> {
         let mut record = self.stored.clone();
@@ -33,23 +33,23 @@ impl Rival {
 }
 
 /// The reviews of a project at one moment, oldest first.
-pub(super) struct Rivals(pub(super) Vec<Rival>);
+pub(super) struct ExistingReviews(pub(super) Vec<ExistingReview>);
 
-impl Rivals {
-    fn open_of(&self, owner: &ActorId) -> Vec<&Rival> {
-        let open = self.0.iter().filter(|rival| rival.status.is_open());
-        open.filter(|rival| rival.stored.doc.submitter.owner == *owner).collect()
+impl ExistingReviews {
+    fn open_of(&self, owner: &ActorId) -> Vec<&ExistingReview> {
+        let open = self.0.iter().filter(|review| review.status.is_open());
+        open.filter(|review| review.stored.doc.submitter.owner == *owner).collect()
     }
 
     /// Whether a submitter has an open review of a source.
     pub(super) fn has_open(&self, owner: &ActorId, source: &str) -> bool {
-        self.open_of(owner).iter().any(|rival| rival.stored.doc.source == source)
+        self.open_of(owner).iter().any(|review| review.stored.doc.source == source)
     }
 
     /// The open reviews that a submission takes the place of.
-    pub(super) fn superseded_by(&self, new: &ReviewDoc) -> Vec<&Rival> {
+    pub(super) fn superseded_by(&self, new: &ReviewDoc) -> Vec<&ExistingReview> {
         let mut open = self.open_of(&new.submitter.owner);
-        open.retain(|rival| has_same_subject(&rival.stored.doc, new));
+        open.retain(|review| has_same_subject(&review.stored.doc, new));
         open
     }
 
@@ -58,38 +58,38 @@ impl Rivals {
         &self,
         new: &ReviewDoc,
         required: &Requirements,
-    ) -> Option<(&Rival, String)> {
+    ) -> Option<(&ExistingReview, String)> {
         let guarded = |doc: &ReviewDoc| -> BTreeSet<String> {
             doc.affected.iter().filter(|name| required.stacks.contains_key(*name)).cloned().collect()
         };
         let stacks = guarded(new);
         let mut open = self.open_of(&new.submitter.owner);
-        open.retain(|rival| {
-            guarded(&rival.stored.doc) == stacks && !has_same_subject(&rival.stored.doc, new)
+        open.retain(|review| {
+            guarded(&review.stored.doc) == stacks && !has_same_subject(&review.stored.doc, new)
         });
         if open.len() < MAX_OPEN {
             return None;
         }
         // Pending ones go first, and among them those of the same stacks, so that previews leave other stacks alone.
-        let oldest = open.into_iter().min_by_key(|rival| {
-            (rival.status == ReviewStatus::Approved, rival.stored.doc.stacks != new.stacks)
+        let oldest = open.into_iter().min_by_key(|review| {
+            (review.status == ReviewStatus::Approved, review.stored.doc.stacks != new.stacks)
         })?;
         Some((oldest, format!("Its submitter has more than {MAX_OPEN} open reviews. Submit the plan again.")))
     }
 
     /// The writes that delete the oldest closed reviews, and the secrets of those that have become outdated.
     pub(super) fn tidy_up(&self) -> Vec<ObjectWrite> {
-        let closed: Vec<&Rival> = self.0.iter().filter(|rival| !rival.status.is_open()).collect();
+        let closed: Vec<&ExistingReview> = self.0.iter().filter(|review| !review.status.is_open()).collect();
         let (old, kept) = closed.split_at(closed.len().saturating_sub(MAX_CLOSED));
-        let deleted = old.iter().flat_map(|rival| ReviewRecord::object_ids(&rival.stored.id));
-        let outdated = kept.iter().filter(|rival| rival.stored.doc.status.is_open());
-        let requests = outdated.map(|rival| ReviewRecord::request_id(&rival.stored.id));
+        let deleted = old.iter().flat_map(|review| ReviewRecord::object_ids(&review.stored.id));
+        let outdated = kept.iter().filter(|review| review.stored.doc.status.is_open());
+        let requests = outdated.map(|review| ReviewRecord::request_id(&review.stored.id));
         deleted.chain(requests).map(|id| ObjectWrite::Delete { id }).collect()
     }
 
     /// The ids of all of them.
     pub(super) fn ids(&self) -> BTreeSet<String> {
-        self.0.iter().map(|rival| rival.stored.id.clone()).collect()
+        self.0.iter().map(|review| review.stored.id.clone()).collect()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Plans a proposal and stores it as a pending review.
 
 use super::proposal::{Proposed, Request};
-use super::rivals::{Rival, Rivals, has_newer};
+use super::rivals::{ExistingReview, ExistingReviews, has_newer};
 use super::{Proposal, Review, Reviews, sees, view};
 use crate::access::authorise::Permit;
 use crate::access::notifier::described;
@@ -86,7 +86,7 @@ impl Reviews {
                 return Err(ControlError::validation(message));
             }
             // These describe the submitter's preview, and not the review.
-            planned.warnings.retain(|it| it.precise_code != Some(ErrorCode::NeedsApproval));
+            planned.warnings.retain(|warning| warning.precise_code != Some(ErrorCode::NeedsApproval));
             planned.warnings.extend(recording);
             planned.unauthorized.clear();
             planned.settings.iter_mut().for_each(crate::SettingChange::hide_users);
@@ -146,7 +146,7 @@ impl Reviews {
             // Most runs of a pipeline have no change and no open review, and need not read every object again.
             if let Proposal::Apply(request) = &submission.proposal {
                 let project = crate::access::project_of(p, request.project_id.as_ref())?;
-                if !self.rivals(&project).await?.has_open(&p.owner, &submission.source) {
+                if !self.existing_reviews(&project).await?.has_open(&p.owner, &submission.source) {
                     return Ok(Vec::new());
                 }
             }
@@ -204,12 +204,12 @@ impl Reviews {
     /// applies one of the submitter's reviews in between, that transaction does nothing, and the effects are found again.
     async fn store_draft(&self, p: &Principal, draft: &Draft) -> Result<Submitted, ControlError> {
         for _ in 0..ATTEMPTS {
-            let rivals = self.rivals(&draft.record.project).await?;
-            let (stored, writes) = self.effects(p, draft, &rivals).await?;
+            let existing = self.existing_reviews(&draft.record.project).await?;
+            let (stored, writes) = self.effects(p, draft, &existing).await?;
             let audit = self.submission_record(p, draft, &stored);
             let project = draft.record.project.clone();
             let owner = p.owner.clone();
-            let known = rivals.ids();
+            let known = existing.ids();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 if has_newer(tx, &project, &owner, &known)? {
                     return Ok(Json::Bool(false));
@@ -227,14 +227,15 @@ impl Reviews {
         Err(ControlError::new(WireCode::VersionConflict, message))
     }
 
-    async fn rivals(&self, project: &ProjectId) -> Result<Rivals, ControlError> {
-        let mut rivals = Vec::new();
+    /// The reviews of a project, each with its present status.
+    async fn existing_reviews(&self, project: &ProjectId) -> Result<ExistingReviews, ControlError> {
+        let mut existing = Vec::new();
         for object in self.reader.objects(&ReviewRecord::all_of(project)).await?.items {
             let stored = ReviewRecord::read(object)?;
             let status = self.refreshed(stored.clone()).await?.doc.status;
-            rivals.push(Rival { stored, status });
+            existing.push(ExistingReview { stored, status });
         }
-        Ok(Rivals(rivals))
+        Ok(ExistingReviews(existing))
     }
 
     /// The effect of a submission among these reviews, and the writes that bring it about.
@@ -242,24 +243,24 @@ impl Reviews {
         &self,
         p: &Principal,
         draft: &Draft,
-        rivals: &Rivals,
+        existing: &ExistingReviews,
     ) -> Result<(Submitted, Vec<ObjectWrite>), ControlError> {
         let mut record = draft.record.clone();
-        let mut superseded = rivals.superseded_by(&record.doc);
-        let mut writes = rivals.tidy_up();
+        let mut superseded = existing.superseded_by(&record.doc);
+        let mut writes = existing.tidy_up();
         let mut reason = "A later plan of its source has no changes.".to_owned();
         if !draft.objects.is_empty() {
             let required = Requirements::load(&*self.reader, &record.project).await?;
             record.doc.triggered_by = self.triggerers(p, &record.project, &record.doc).await?;
             record.doc.approvals_required = Some(record.doc.requirement(&required).approvers());
-            let equal = superseded.iter().position(|rival| rival.stored.doc.content == record.doc.content);
+            let equal = superseded.iter().position(|review| review.stored.doc.content == record.doc.content);
             if let Some(index) = equal {
                 let earlier = superseded.remove(index).stored.clone();
                 record = resubmitted(earlier, record);
                 // The person who triggered this submission may be one of its approvers.
                 self.pipeline.approvals.tally(&mut record, &required).await?;
             } else {
-                if let Some((oldest, reason)) = rivals.crowded_out_by(&record.doc, &required) {
+                if let Some((oldest, reason)) = existing.crowded_out_by(&record.doc, &required) {
                     writes.extend(oldest.outdate(reason));
                 }
                 writes.extend(draft.objects.iter().cloned());
@@ -269,10 +270,10 @@ impl Reviews {
             reason = format!("`{}` has a later plan of its source.", record.id);
         }
         let mut supersedes = Vec::new();
-        for rival in superseded {
-            writes.extend(rival.outdate(reason.clone()));
-            if sees(p, &rival.stored) {
-                supersedes.push(rival.stored.id.clone());
+        for review in superseded {
+            writes.extend(review.outdate(reason.clone()));
+            if sees(p, &review.stored) {
+                supersedes.push(review.stored.id.clone());
             }
         }
         Ok((Submitted { record, supersedes }, writes))
@@ -329,6 +330,7 @@ impl Reviews {
         }))
     }
 
+    /// The record of a pending review of a planned request.
     async fn new_doc(
         &self,
         p: &Principal,
@@ -387,8 +389,12 @@ impl Reviews {
 
     /// The stored request of an open review.
     pub(super) async fn request_of(&self, id: &str) -> Result<Request, ControlError> {
-        let mut doc =
-            self.reader.object(&ReviewRecord::request_id(id)).await?.map(|it| it.doc).unwrap_or_default();
+        let mut doc = self
+            .reader
+            .object(&ReviewRecord::request_id(id))
+            .await?
+            .map(|object| object.doc)
+            .unwrap_or_default();
         let sealed = serde_json::from_value(doc["sealed"].take()).ok();
         let text = sealed.and_then(|sealed| self.key.open(aad(id).as_bytes(), &sealed).ok());
         let text = text.and_then(|text| String::from_utf8(text.into_exposed()).ok());
@@ -458,6 +464,7 @@ fn saved_inputs(proposal: &Proposal) -> Json {
     }
 }
 
+/// The associated data that binds an encrypted request to its review.
 fn aad(id: &str) -> String {
     format!("review:{id}")
 }

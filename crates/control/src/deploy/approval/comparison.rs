@@ -70,7 +70,7 @@ fn is_data_read(plan: &Plan, step: &Step) -> bool {
     step.action == Action::Read && is_data_source(plan, step)
 }
 
-/// All that a step does, without its place in the source or in the plan. Secrets are their keyed digests.
+/// A step's effect as JSON, without its position in the source or the plan. Secrets appear as their keyed digests.
 ///
 /// The state that it starts from is left out, since the run of the approved plan checks that.
 fn effect(plan: &Plan, step: &Step) -> Json {

@@ -1,4 +1,5 @@
-//! The places of the stacks that require approval.
+//! Finds the places that are guarded by stacks which require approval. A *place* is the account, cluster or directory
+//! that a target leads to.
 //!
 //! A stack guards each target at which it has an object, unless that target is *shared*: a stack without a requirement has an
 //! object there too, and needed no approval to get there. Every arrival at a guarded target needs one and is recorded, so no
@@ -21,10 +22,10 @@ type SharedTargets = BTreeMap<String, BTreeSet<String>>;
 /// The stored facts about the places of one stack. They end with its requirement.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PlaceRecord {
-    /// The other stacks that came to one of them with its approval, or in an emergency, each with its targets' labels.
+    /// The other stacks that were admitted to those places, by approval or in an emergency, with their targets' labels.
     #[serde(default)]
     pub(crate) admitted: BTreeMap<StackId, BTreeSet<String>>,
-    /// Those that it guarded before its latest removal of a resource. They count while it has no other.
+    /// The targets that the stack guarded before it last removed a resource. They count while it has no other target.
     #[serde(default)]
     pub(crate) former: Vec<StackTarget>,
 }
@@ -49,7 +50,7 @@ pub(crate) struct StackTarget {
 
 /// A place that a stack guards, unless its target is shared.
 pub(crate) struct GuardedPlace {
-    /// The name of that stack.
+    /// The name of the guarding stack.
     pub(crate) guardian: String,
     /// Its id, unless it is destroyed.
     pub(crate) stack: Option<StackId>,

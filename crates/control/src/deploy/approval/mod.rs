@@ -1,4 +1,5 @@
-//! The stacks that require approval, the records of reviews, and the stacks that a change affects.
+//! Decides which approvals a plan needs. A *guarded* stack is one that requires approval, and a *review* is a plan that
+//! was submitted for approval.
 
 mod comparison;
 pub(super) mod emergency;
@@ -74,7 +75,12 @@ impl Approvals {
 
     /// Whether a project has a stack or a formation of this name.
     pub(crate) async fn has_stack(&self, project: &ProjectId, name: &str) -> Result<bool, ControlError> {
-        Ok(self.conventions.stack_names(&*self.reader, project).await?.values().any(|it| it == name))
+        Ok(self
+            .conventions
+            .stack_names(&*self.reader, project)
+            .await?
+            .values()
+            .any(|existing| existing == name))
     }
 
     /// The requirements of the stacks that a plan changes, or whose targets or policies it changes. `redirected` has the
@@ -94,10 +100,13 @@ impl Approvals {
         let of_targets = plan.steps.iter().filter(|step| is_target_stack(&step.stack) && changes_state(step));
         let targets: BTreeSet<&str> =
             of_targets.map(|step| step.label.as_str()).chain(redirected.iter().map(String::as_str)).collect();
-        for name in guarded.keys().filter(|_| !targets.is_empty()) {
-            let rows = self.reader.rows(&self.conventions.stack_id(&plan.project, name)).await?;
-            if rows.iter().filter_map(|row| row.target()).any(|target| targets.contains(target.as_str())) {
-                affected.insert(name.clone());
+        if !targets.is_empty() {
+            for name in guarded.keys() {
+                let rows = self.reader.rows(&self.conventions.stack_id(&plan.project, name)).await?;
+                if rows.iter().filter_map(|row| row.target()).any(|target| targets.contains(target.as_str()))
+                {
+                    affected.insert(name.clone());
+                }
             }
         }
         guarded.retain(|name, _| affected.contains(name));

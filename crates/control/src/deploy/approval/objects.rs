@@ -107,7 +107,7 @@ impl Approvals {
         Ok(None)
     }
 
-    /// Refuses a direct write, unless it lacks no stack's approval.
+    /// Audits and refuses a direct write if it needs the approval of any stack.
     pub(crate) async fn refuse_write(
         &self,
         p: &Principal,

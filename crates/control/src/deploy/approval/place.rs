@@ -1,4 +1,6 @@
-//! The place that a target leads to, as far as its scope and its configuration show it. No plugin is called.
+//! Decides whether two targets lead to the same *place*, such as an account, a cluster or a directory.
+//!
+//! It compares their *scopes* (the ids that plugins report for places) and their configurations. No plugin is called.
 
 use crate::TypeCatalog;
 use crate::access::host_config::{Config, Opaque};
@@ -33,7 +35,7 @@ enum Setting {
     Unknown,
 }
 
-/// The roots of a place.
+/// The local directories in which a place's objects are kept.
 #[derive(Default)]
 pub(crate) struct Roots<'h> {
     pub(crate) known: Vec<Root<'h>>,
@@ -82,10 +84,11 @@ impl Place {
     }
 
     /// Its scope, unless that stands for every target of a provider with nothing to configure.
-    pub(crate) fn telling_scope(&self) -> Option<Scope> {
+    pub(crate) fn distinguishing_scope(&self) -> Option<Scope> {
         self.scope.clone().map(Scope::new).filter(|scope| !scope.is_only_place())
     }
 
+    /// The directories that its settings name as roots.
     pub(crate) fn roots<'h>(&self, hints: &'h PluginHints) -> Roots<'h> {
         let mut roots = Roots::default();
         let Some(namespace) = &self.namespace else { return roots };
@@ -119,14 +122,15 @@ impl Place {
         self.leads_to(other, catalog) || other.roots(catalog.hints()).known.iter().any(meets)
     }
 
+    /// Whether two places may be the same one. Scopes decide where both have one; otherwise addresses do.
     fn is_same(&self, other: &Self, catalog: &TypeCatalog) -> bool {
         let hints = catalog.hints();
         let Some(namespace) = &self.namespace else { return true };
         let has_one_namespace = self.namespace == other.namespace;
-        if [self, other].iter().any(|place| place.scope.is_some() && place.telling_scope().is_none()) {
+        if [self, other].iter().any(|place| place.scope.is_some() && place.distinguishing_scope().is_none()) {
             return false;
         }
-        if let Some((own, theirs)) = self.telling_scope().zip(other.telling_scope()) {
+        if let Some((own, theirs)) = self.distinguishing_scope().zip(other.distinguishing_scope()) {
             // Two plugins can reach one cluster, and each may put its own name before the cluster's id.
             let is_apart = if has_one_namespace {
                 own.is_apart_from(&theirs)
@@ -205,6 +209,7 @@ impl Place {
     }
 }
 
+/// Flattens a configuration into `settings`, with one dotted key for each leaf.
 fn add_settings(key: &str, value: &Tree<Opaque>, settings: &mut BTreeMap<String, Setting>) {
     let below = |name: &str| if key.is_empty() { name.to_owned() } else { format!("{key}.{name}") };
     let setting = match value {
@@ -225,6 +230,7 @@ fn add_settings(key: &str, value: &Tree<Opaque>, settings: &mut BTreeMap<String,
     settings.insert(key.to_owned(), setting);
 }
 
+/// Whether two strings are spellings of one address.
 fn is_spelling_of(one: &str, other: &str) -> bool {
     let [one, other] = [one, other].map(|text| serde_json::json!({ "address": text }));
     !formwork_engine::addresses_differ(&one, &other, false)

@@ -28,7 +28,7 @@ impl Requirement {
         Self { approvers: (approvers > 1).then_some(approvers), ..self }
     }
 
-    /// The requirement that demands all that either does.
+    /// Combines two requirements, taking the stricter value of each setting.
     pub(crate) fn and(self, other: Self) -> Self {
         let both = Self { allow_self: self.allow_self && other.allow_self, approvers: None };
         both.with_approvers(self.approvers().max(other.approvers()))

@@ -48,7 +48,7 @@ impl ReviewStatus {
     }
 }
 
-/// Someone who submits or decides a review.
+/// The submitter, approver or rejecter of a review.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Participant {
     /// The credential.
@@ -77,6 +77,7 @@ pub(crate) struct OperationEnd {
     pub(crate) code: Option<String>,
 }
 
+/// The stored fields of a review, which is a plan that was submitted for approval.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ReviewDoc {
     pub(crate) status: ReviewStatus,
@@ -158,6 +159,7 @@ impl ReviewDoc {
     }
 }
 
+/// A review with its id, its project and the stored version that it was read from.
 #[derive(Clone)]
 pub(crate) struct ReviewRecord {
     pub(crate) id: String,
@@ -226,7 +228,8 @@ impl ReviewRecord {
     pub(crate) fn wrong_status(&self) -> ControlError {
         let id = &self.id;
         let doc = &self.doc;
-        let by = doc.decision.as_ref().map(|it| format!(" by {}", it.by.name)).unwrap_or_default();
+        let by =
+            doc.decision.as_ref().map(|decision| format!(" by {}", decision.by.name)).unwrap_or_default();
         let count = match doc.approvals_required {
             Some(required @ 2..) => format!(": it has {} of {required} approvals", doc.approvals.len()),
             _ => String::new(),
@@ -245,7 +248,8 @@ impl ReviewRecord {
                 ControlError::validation(format!("The review was rejected{by}. Submit a new plan."))
             }
             ReviewStatus::Applied => {
-                let operation = doc.operation.as_ref().map(|it| format!(", as `{it}`")).unwrap_or_default();
+                let operation =
+                    doc.operation.as_ref().map(|operation| format!(", as `{operation}`")).unwrap_or_default();
                 let message = format!("The review was already applied{operation}, and does not run again.");
                 self.closed(message)
             }

@@ -1,4 +1,6 @@
-//! The verdict on a plan, as data. A preview prints it, a review stores it, and a start enforces it.
+//! The refusals, warnings and facts that the *guards* (the checks before a plan runs) collect about a plan.
+//!
+//! A preview prints them, a review stores them, and a start enforces them.
 
 use crate::ControlError;
 use crate::deploy::approval::AppliedReview;
@@ -14,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The member of a listed refusal's `meta` that has its diagnostics.
 pub const REFUSAL_DIAGNOSTICS: &str = "diagnostics";
 
-/// The use that a request makes of its plan.
+/// The purpose for which a request makes its plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Intent {
     /// Shows it.
@@ -34,7 +36,7 @@ impl Intent {
     }
 }
 
-/// The thing that must change for a refused plan to run. That decides which requests a refusal stops.
+/// Classifies a refusal by what must change for the plan to run. The kind decides which requests it stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RefusalKind {
     /// The plan itself. It stops a run and a review, and a preview lists it.
@@ -104,12 +106,12 @@ pub(crate) struct Assessment {
     pub(crate) object_marks: ObjectMarks,
     /// How many rules have checked how many changes, if there are rules.
     pub(crate) rule_checks: Option<crate::RuleChecks>,
-    pub(crate) facts: Facts,
+    pub(crate) facts: GuardFacts,
 }
 
 /// The findings of guards, for later guards and for the start.
 #[derive(Default)]
-pub(crate) struct Facts {
+pub(crate) struct GuardFacts {
     /// Where the plan's targets lead.
     pub(crate) places: Places,
     /// The changed records of the resources that targets have left behind, by target.

@@ -43,9 +43,9 @@ impl Assessor {
                 if let (Some(row), Some(after)) = (unready.iter().find(|row| writes(step, row)), &step.after)
                 {
                     attempts.entry(row.id.clone()).or_default().push(after.clone());
-                    created.extend(
-                        (step.action != Action::Update && step.when == Condition::Always).then_some(&row.id),
-                    );
+                    if step.action != Action::Update && step.when == Condition::Always {
+                        created.insert(&row.id);
+                    }
                 }
             }
         }
@@ -54,6 +54,7 @@ impl Assessor {
     }
 }
 
+/// Whether a step creates, updates or replaces the object of this row.
 fn writes(step: &Step, row: &Row) -> bool {
     let is_of_row = match &step.row {
         RowRef::Existing(id) => *id == row.id,

@@ -1,4 +1,5 @@
-//! Tells the gaps that Formwork itself has left in a covering object from drift.
+//! Distinguishes drift from gaps that Formwork itself has left in a *covering* object: one that applies to all objects
+//! of some type.
 //!
 //! A grant on all tables lacks a table that another stack, a patch or a failed apply has added since it was written.
 

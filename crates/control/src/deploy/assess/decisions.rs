@@ -38,13 +38,15 @@ pub(crate) fn adopted_by<'d>(
     decision_names(plan, step).into_iter().filter_map(|name| decisions.get(&name)?.as_ref())
 }
 
+/// The one `resolve` step that a decision's name matches.
 fn named_step<'p>(
     plan: &'p Plan,
     name: &str,
     may_decide: impl Fn(&Step) -> bool,
 ) -> Result<&'p Step, ControlError> {
     let open = plan.steps.iter().filter(|step| step.action == Action::Resolve && may_decide(step));
-    let named: Vec<_> = open.filter(|step| decision_names(plan, step).iter().any(|it| it == name)).collect();
+    let named: Vec<_> =
+        open.filter(|step| decision_names(plan, step).iter().any(|candidate| candidate == name)).collect();
     match named[..] {
         [step] => Ok(step),
         [] => Err(ControlError::validation(format!(
@@ -64,6 +66,7 @@ fn named_step<'p>(
     }
 }
 
+/// Whether a row has an interrupted create that the user may decide.
 fn is_create(plan: &Plan, row: &RowRef, rows: &[Row]) -> bool {
     let RowRef::Existing(id) = row else { return false };
     let intent = rows.iter().find(|row| row.id == *id).and_then(|row| row.intent.as_ref());

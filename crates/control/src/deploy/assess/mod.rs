@@ -148,8 +148,8 @@ impl Assessor {
         })
     }
 
-    /// The findings that the stored state alone gives for a saved plan. Only a dry run also reads its objects. This is no
-    /// assessment: applying it makes one.
+    /// Checks a saved plan against the stored state. Only a dry run also reads its objects. The full assessment is made
+    /// when the plan is applied.
     ///
     /// # Errors
     /// `PLAN_OUTDATED`; the store fails.

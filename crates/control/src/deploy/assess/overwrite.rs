@@ -78,7 +78,7 @@ impl Assessor {
         let first = steps.first()?;
         let seen = &*self.describer.quietly_for(first, row, seen);
         let undeclared: Vec<_> =
-            self.describer.reverted(first, row, seen).into_iter().map(|it| it.name).collect();
+            self.describer.reverted(first, row, seen).into_iter().map(|property| property.name).collect();
         let mut drift = self.describer.row_drift(row, seen, &undeclared)?;
         let mut is_undeclared = false;
         match &mut drift.found {
@@ -86,14 +86,17 @@ impl Assessor {
             DriftFound::Changed(_) if leaves_object_behind(first, !undeclared.is_empty()) => return None,
             DriftFound::Changed(changes) => {
                 let is_group = self.catalog.is_group(&first.type_name);
-                let is_reverted =
-                    |it: &DriftChange| is_group || undeclared.iter().any(|name| Path::of([name]) == it.path);
-                let is_lost =
-                    |it: &DriftChange| steps.iter().any(|step| !self.keeps_live_value(step, row, seen, it));
-                let is_own = |it: &DriftChange| {
-                    is_own_change(row, seen, &it.path) || self.is_attempted(row, seen, &it.path, attempts)
+                let is_reverted = |change: &DriftChange| {
+                    is_group || undeclared.iter().any(|name| Path::of([name]) == change.path)
                 };
-                changes.retain(|it| !is_own(it) && (is_reverted(it) || is_lost(it)));
+                let is_lost = |change: &DriftChange| {
+                    steps.iter().any(|step| !self.keeps_live_value(step, row, seen, change))
+                };
+                let is_own = |change: &DriftChange| {
+                    is_own_change(row, seen, &change.path)
+                        || self.is_attempted(row, seen, &change.path, attempts)
+                };
+                changes.retain(|change| !is_own(change) && (is_reverted(change) || is_lost(change)));
                 if changes.is_empty() {
                     return None;
                 }
@@ -116,7 +119,7 @@ impl Assessor {
         };
         let explains = |after: &Planned| {
             let open = unabsorbed(rules.schema(), rules.capabilities(), object, properties, after);
-            after.at(path).is_some_and(|it| it.as_plain().is_none())
+            after.at(path).is_some_and(|value| value.as_plain().is_none())
                 || open.iter().all(|property| Path::of([&property.name]) != *path)
         };
         sent.iter().any(explains)
@@ -175,12 +178,14 @@ fn leaves_object_behind(step: &Step, has_undeclared_drift: bool) -> bool {
     step.action == Action::Replace
         && step.deletion_policy == DeletionPolicy::Retain
         && !has_undeclared_drift
-        && final_patch(step).is_some_and(|patch| patch.iter().all(|it| !(it.drift && it.immutable)))
+        && final_patch(step)
+            .is_some_and(|patch| patch.iter().all(|operation| !(operation.drift && operation.immutable)))
 }
 
 /// Whether a live value is the one that an interrupted update sent.
 fn is_own_change(row: &Row, seen: &Observation, path: &Path) -> bool {
     let (Some(intent), Observation::Present { properties, .. }) = (&row.intent, seen) else { return false };
-    let [sent, live] = [&intent.sent, properties].map(|it| it.at(path).unwrap_or_default().comparable());
+    let [sent, live] =
+        [&intent.sent, properties].map(|value| value.at(path).unwrap_or_default().comparable());
     intent.kind == IntentKind::Update && same(&sent, &live)
 }

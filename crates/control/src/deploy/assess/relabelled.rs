@@ -27,30 +27,43 @@ pub(in crate::deploy) fn recreated(prepared: &PreparedPlan) -> BTreeSet<StepId> 
     let creates = plan.steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Replace));
     let declared: BTreeSet<_> = creates.filter_map(|step| declared_key(plan, step)).collect();
     let is_declared = |row: &Row| sent_key(plan, row).is_some_and(|key| declared.contains(&key));
-    let steps = prepared.rows.iter().filter_map(|row| forgotten.get(&row.id).filter(|_| is_declared(row)));
-    steps.copied().collect()
+    let mut steps = BTreeSet::new();
+    for row in &prepared.rows {
+        if let Some(step) = forgotten.get(&row.id)
+            && is_declared(row)
+        {
+            steps.insert(*step);
+        }
+    }
+    steps
 }
 
 fn declared_key(plan: &Plan, step: &Step) -> Option<(TypeName, String)> {
     let after = step.after.as_ref()?;
-    key(plan, &step.type_name, |path| after.at(path).map_or(Some(Json::Null), |it| it.comparable()))
+    key(plan, &step.type_name, |path| after.at(path).map_or(Some(Json::Null), |value| value.comparable()))
 }
 
 /// An object with an identity has no key: it is gone only if nothing has that identity.
 fn sent_key(plan: &Plan, row: &Row) -> Option<(TypeName, String)> {
-    let object = row.current.as_ref().filter(|it| without_id_suffix(it.native_id.as_str()).is_some())?;
-    key(plan, &object.type_name, |path| Some(object.sent.at(path).map_or(Json::Null, |it| it.comparable())))
+    let object =
+        row.current.as_ref().filter(|object| without_id_suffix(object.native_id.as_str()).is_some())?;
+    key(plan, &object.type_name, |path| {
+        Some(object.sent.at(path).map_or(Json::Null, |value| value.comparable()))
+    })
 }
 
-/// A type whose provider plans, with the values of its required properties.
+/// Identifies an object by its type and the values of its required properties; `None` unless its provider plans.
 fn key(
     plan: &Plan,
     type_name: &TypeName,
     value: impl Fn(&Path) -> Option<Json>,
 ) -> Option<(TypeName, String)> {
-    let pinned = plan.types.get(type_name).filter(|it| it.abilities.plans)?;
-    let required =
-        pinned.schema.properties.iter().filter(|(_, it)| it.hint.required || it.hint.required_on_create);
+    let pinned = plan.types.get(type_name).filter(|pinned| pinned.abilities.plans)?;
+    let required = pinned
+        .schema
+        .properties
+        .iter()
+        .filter(|(_, property)| property.hint.required || property.hint.required_on_create);
     let paths: Vec<Path> = required.map(|(name, _)| Path::of([name])).collect();
     Some((type_name.clone(), ObjectName::values_at(&paths, |path| value(path).map(with_plain_path))?))
 }

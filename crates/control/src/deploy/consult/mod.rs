@@ -7,7 +7,7 @@ pub(super) mod provider_validation;
 pub(super) mod shown_reads;
 
 use super::consult::shown_reads::TargetRead;
-use super::refresh::{DeferredReads, Next};
+use super::refresh::{DeferredReads, NextStep};
 use super::{Clearance, Consultant};
 use crate::ControlError;
 use formwork_core_model::{Diagnostics, RowId};
@@ -26,7 +26,7 @@ pub(crate) struct Consultation {
     target_reads: Vec<TargetRead>,
 }
 
-/// The end of the rounds of one consultation.
+/// The result of a consultation.
 pub(crate) enum Consulted {
     /// The plan, or the planner's errors.
     Done(Box<Result<PlanOutput, Diagnostics>>),
@@ -47,7 +47,7 @@ impl Consultant {
     ) -> Result<Consulted, ControlError> {
         loop {
             let Round { mut result, mut questions } = plan_with(request, &consultation.opinions);
-            if let Next::Read(rows) = consultation.after_round(request, &result, &mut questions) {
+            if let NextStep::Read(rows) = consultation.after_round(request, &result, &mut questions) {
                 return Ok(Consulted::NeedsReads(rows));
             }
             if questions.is_empty() {
@@ -59,7 +59,7 @@ impl Consultant {
             }
             drop(result);
             self.host
-                .demand_host_for_questions(p, &request.desired.project, (&questions, request.rows))
+                .demand_host_for_questions(p, &request.desired.project, &questions, request.rows)
                 .await?;
             let asked = AskRequest {
                 project: &request.desired.project,
@@ -75,7 +75,7 @@ impl Consultant {
             consultation.opinions.answers.extend(answers);
             for question in &questions {
                 let Some(opinion) = consultation.opinions.answers.get(&question.key) else { continue };
-                let read = TargetRead::of(request.desired, (question, opinion), &consultation.fresh);
+                let read = TargetRead::of(request.desired, question, opinion, &consultation.fresh);
                 consultation.target_reads.extend(read);
             }
         }

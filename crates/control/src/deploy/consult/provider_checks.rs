@@ -48,7 +48,8 @@ impl Consultant {
         desired: &Desired,
         resources: impl Iterator<Item = &'r ResourceDesired> + Send,
     ) -> Result<Diagnostics, ControlError> {
-        let asked: Vec<_> = resources.filter_map(|it| Some((it, self.validator(it)?))).collect();
+        let asked: Vec<_> =
+            resources.filter_map(|resource| Some((resource, self.validator(resource)?))).collect();
         let mut all = Diagnostics::default();
         if asked.is_empty() {
             return Ok(all);
@@ -83,10 +84,10 @@ impl Consultant {
 }
 
 /// A resource, with the plugin that validates it and its type's schema.
-type Asked<'r> = (&'r ResourceDesired, (Arc<dyn ResourcePlugin>, Arc<Schema>));
+type ResourceToValidate<'r> = (&'r ResourceDesired, (Arc<dyn ResourcePlugin>, Arc<Schema>));
 
 /// Groups neighbours that can share a call to a plugin's process. A handler, which has no target, gets one at a time.
-fn batches<'a, 'r>(asked: &'a [Asked<'r>]) -> Vec<&'a [Asked<'r>]> {
+fn batches<'a, 'r>(asked: &'a [ResourceToValidate<'r>]) -> Vec<&'a [ResourceToValidate<'r>]> {
     let runs = asked
         .chunk_by(|(resource, (one, _)), (_, (next, _))| resource.target.is_some() && Arc::ptr_eq(one, next));
     runs.flat_map(|run| run.chunks(PARALLEL)).collect()
@@ -94,7 +95,7 @@ fn batches<'a, 'r>(asked: &'a [Asked<'r>]) -> Vec<&'a [Asked<'r>]> {
 
 /// Validates resources that have one plugin.
 async fn validate(
-    batch: &[Asked<'_>],
+    batch: &[ResourceToValidate<'_>],
     slot: &RequestSlot,
     source: &SourceMap,
 ) -> Result<Vec<Diagnostic>, ControlError> {
@@ -176,8 +177,9 @@ impl<'r> Validation<'r> {
             return None;
         }
         let is_public = matches!(problem.path.segments(), [Segment::Key(name)]
-            if self.schema.property(name).is_some_and(|it| !it.hint.write_only && !it.hint.opaque));
-        let written = source.node(path).filter(|_| is_public).and_then(|node| {
+            if self.schema.property(name).is_some_and(|property| !property.hint.write_only && !property.hint.opaque));
+        let node = if is_public { source.node(path) } else { None };
+        let written = node.and_then(|node| {
             source
                 .files
                 .get(usize::from(node.span.file))?
@@ -189,6 +191,7 @@ impl<'r> Validation<'r> {
     }
 }
 
+/// The error for a `validate` call that failed, with the resource's secrets redacted.
 pub(in crate::deploy) fn failed(
     error: PluginError,
     resource: &ResourceDesired,

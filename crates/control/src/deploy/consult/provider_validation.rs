@@ -26,8 +26,9 @@ impl Consultant {
     ) -> Result<Diagnostics, ControlError> {
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
         self.versions.demand_installed(resources.clone().map(|resource| &resource.type_name))?;
-        let asked: Vec<_> =
-            resources.filter_map(|it| Some((it, self.catalog.provider_of(&namespace_of(it)?)?))).collect();
+        let asked: Vec<_> = resources
+            .filter_map(|resource| Some((resource, self.catalog.provider_of(&namespace_of(resource)?)?)))
+            .collect();
         for (resource, plugin) in &asked {
             self.host.demand_host_to_validate(p, resource, plugin.namespace()).await?;
         }
@@ -45,6 +46,7 @@ impl Consultant {
         Ok(all)
     }
 
+    /// Asks a provider to validate one resource, or a target's configuration, and returns its problems as diagnostics.
     async fn objections(
         &self,
         plugin: &dyn ResourcePlugin,

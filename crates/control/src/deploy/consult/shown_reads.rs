@@ -16,7 +16,7 @@ const KEPT_MILLIS: u64 = 600_000;
 /// How long those of groups are kept. No later read renews them, so it only bounds the memory.
 const KEPT_FOR_GROUPS_MILLIS: u64 = 86_400_000;
 /// The most plans whose values are kept.
-const MOST_PLANS: usize = 64;
+const MAX_PLANS: usize = 64;
 
 /// One read of a data source that a target refers to.
 #[derive(Clone, Debug)]
@@ -31,13 +31,14 @@ impl TargetRead {
     /// `None` unless the answer has the values of such a data source.
     pub(in crate::deploy) fn of(
         desired: &Desired,
-        (question, opinion): (&Question, &Opinion),
+        question: &Question,
+        opinion: &Opinion,
         fresh: &FreshPrivate,
     ) -> Option<Self> {
         let id = data_id(opinion.values.as_ref()?);
         let mut is_referred_to = false;
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        for target in resources.filter(|it| it.type_name.as_str() == TARGET_TYPE) {
+        for target in resources.filter(|resource| resource.type_name.as_str() == TARGET_TYPE) {
             target.properties.for_each_leaf(&mut |_, leaf| {
                 each_ref(leaf, &mut |reference| {
                     is_referred_to |=
@@ -45,13 +46,16 @@ impl TargetRead {
                 });
             });
         }
-        let private =
-            fresh.get(&question.type_name, &question.target.name, &id).filter(|_| is_referred_to)?;
+        if !is_referred_to {
+            return None;
+        }
+        let private = fresh.get(&question.type_name, &question.target.name, &id)?;
         Some(Self { question: question.clone(), opinion: opinion.clone(), id, private })
     }
 }
 
-struct Shown {
+/// The reads behind one plan that a caller was shown.
+struct ReadsOfPlan {
     actor: ActorId,
     hash: PlanHash,
     at: Timestamp,
@@ -59,17 +63,18 @@ struct Shown {
     group_reads: Vec<(QuestionKey, GroupReads)>,
 }
 
-/// They are only in this process's memory, oldest first.
+/// The reads of recently shown plans, oldest first. They exist only in this process's memory.
 #[derive(Default)]
-pub(in crate::deploy) struct ShownReads(Mutex<VecDeque<Shown>>);
+pub(in crate::deploy) struct ShownReads(Mutex<VecDeque<ReadsOfPlan>>);
 
 impl Consultant {
     /// Starts the consultation for a plan. If the caller was just shown the `approved` plan, it has that plan's reads.
     pub(crate) fn consultation(&self, p: &Clearance, approved: Option<PlanHash>) -> Consultation {
         let mut consultation = Consultation::default();
         let recent = self.recent_reads();
-        let shown = recent.iter().rev().find(|it| Some(it.hash) == approved && it.actor == p.actor);
-        for TargetRead { question, opinion, id, private } in shown.into_iter().flat_map(|it| &it.reads) {
+        let shown = recent.iter().rev().find(|shown| Some(shown.hash) == approved && shown.actor == p.actor);
+        for TargetRead { question, opinion, id, private } in shown.into_iter().flat_map(|shown| &shown.reads)
+        {
             consultation.opinions.answers.insert(question.key, opinion.clone());
             consultation.fresh.insert(&question.type_name, &question.target.name, id, private.clone());
         }
@@ -89,13 +94,20 @@ impl Consultant {
             return;
         }
         let mut recent = self.recent_reads();
-        if recent.len() == MOST_PLANS {
+        if recent.len() == MAX_PLANS {
             recent.pop_front();
         }
-        recent.push_back(Shown { actor: p.actor.clone(), hash, at: self.clock.now(), reads, group_reads });
+        recent.push_back(ReadsOfPlan {
+            actor: p.actor.clone(),
+            hash,
+            at: self.clock.now(),
+            reads,
+            group_reads,
+        });
     }
 
-    fn recent_reads(&self) -> MutexGuard<'_, VecDeque<Shown>> {
+    /// Locks the kept reads, and drops those that have expired.
+    fn recent_reads(&self) -> MutexGuard<'_, VecDeque<ReadsOfPlan>> {
         let mut recent = self.shown_reads.0.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.clock.now();
         recent.retain_mut(|shown| {

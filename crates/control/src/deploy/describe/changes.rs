@@ -45,7 +45,7 @@ pub struct PlanDiff {
 }
 
 /// A plan, with as much as is known of the state that it was made from.
-struct Basis<'a> {
+struct PlanWithState<'a> {
     plan: &'a Plan,
     rows: &'a [Row],
     observed: &'a BTreeMap<RowId, Observation>,
@@ -70,14 +70,14 @@ impl StoredSettings {
         let label_of = labels(&prepared.plan, &rows);
         let of_step = |step: &Step| {
             let id = step.row.existing()?;
-            let changes = super::details::settings(
-                conventions,
-                (&prepared.plan, step),
-                rows.get(id).copied(),
-                &label_of,
-            );
-            let plain = |it: PropertyChange| {
-                (it.name.to_string(), it.before.map(|it| it.masked()), it.after.map(|it| it.masked()))
+            let changes =
+                super::details::settings(conventions, &prepared.plan, step, rows.get(id).copied(), &label_of);
+            let plain = |change: PropertyChange| {
+                (
+                    change.name.to_string(),
+                    change.before.map(|value| value.masked()),
+                    change.after.map(|value| value.masked()),
+                )
             };
             (!changes.is_empty()).then(|| (step.id, changes.into_iter().map(plain).collect()))
         };
@@ -118,7 +118,7 @@ fn concealed(
         Some(Observation::Present { properties, .. }) => Some(properties),
         _ => None,
     };
-    for value in row.current.iter_mut().flat_map(|it| [&mut it.sent, &mut it.echo]).chain(seen) {
+    for value in row.current.iter_mut().flat_map(|object| [&mut object.sent, &mut object.echo]).chain(seen) {
         formwork_planner::conceal_like(step, value, Some(key));
     }
     Some((row, observed))
@@ -129,7 +129,7 @@ impl Describer {
     pub(crate) fn changes(&self, prepared: &PreparedPlan) -> Vec<PlanChange> {
         let PreparedPlan { plan, rows, observed, partial_texts, provider_values, .. } = prepared;
         let recreated = crate::deploy::assess::relabelled::recreated(prepared);
-        self.changes_of(&Basis {
+        self.changes_of(&PlanWithState {
             plan,
             rows,
             observed,
@@ -148,7 +148,7 @@ impl Describer {
         observed: &BTreeMap<RowId, Observation>,
     ) -> Vec<PlanChange> {
         let recreated = BTreeSet::new();
-        self.changes_of(&Basis {
+        self.changes_of(&PlanWithState {
             plan,
             rows,
             observed,
@@ -164,7 +164,7 @@ impl Describer {
         let observed = &BTreeMap::new();
         let recreated = BTreeSet::new();
         let settings = Some(settings);
-        self.changes_of(&Basis {
+        self.changes_of(&PlanWithState {
             plan,
             rows: &[],
             observed,
@@ -175,7 +175,7 @@ impl Describer {
         })
     }
 
-    fn changes_of(&self, basis: &Basis<'_>) -> Vec<PlanChange> {
+    fn changes_of(&self, basis: &PlanWithState<'_>) -> Vec<PlanChange> {
         let rows: HashMap<_, _> = basis.rows.iter().map(|row| (&row.id, row)).collect();
         let mut changes: Vec<PlanChange> = Vec::with_capacity(basis.plan.steps.len());
         let label_of = labels(basis.plan, &rows);
@@ -202,7 +202,7 @@ impl Describer {
                 let (row, observed) =
                     concealed.as_ref().map_or((row, observed), |(row, seen)| (Some(row), seen.as_ref()));
                 let mut details =
-                    ChangeDetails::of(self.conventions, basis.plan, step, (row, observed), &label_of)
+                    ChangeDetails::of(self.conventions, basis.plan, step, row, observed, &label_of)
                         .with_outputs(step, &*self.catalog);
                 if matches!(step.action, Action::Create | Action::Update)
                     && let (Some(target), Some(used)) = (&details.target, targets.get(&step.stack))
@@ -219,7 +219,8 @@ impl Describer {
                 details.add_defaults(basis.plan, step, basis.provider_values);
                 details.add_inner_ids(row, observed, self.catalog.hints());
                 // Settings that are recorded ahead of an update are shown once, with the update.
-                let is_same_row = |id: &StepId| basis.plan.step(*id).is_some_and(|it| it.row == step.row);
+                let is_same_row =
+                    |id: &StepId| basis.plan.step(*id).is_some_and(|earlier| earlier.row == step.row);
                 if let Some(last) =
                     changes.last_mut().filter(|last| last.details.steps.iter().any(is_same_row))
                     && !details.settings.is_empty()
@@ -249,6 +250,7 @@ impl Describer {
         changes
     }
 
+    /// The change that a step makes, without its details.
     fn change(
         &self,
         step: &Step,
@@ -278,6 +280,7 @@ impl Describer {
             Action::Cleanup { native_id } => native_id.as_ref(),
             _ => None,
         };
+        let existing = if action == "create" { None } else { object.map(|object| &object.native_id) };
         let diff = match action {
             "delete" | "replace-cleanup" | "replace-retained" => None,
             "create" => Some(PlanDiff { desired: desired(step, row), current: None }),
@@ -288,11 +291,7 @@ impl Describer {
             logical_id: step.label.to_string(),
             resource_type: step.type_name.clone(),
             action,
-            physical_resource_id: adopted
-                .map(|(native_id, _)| native_id)
-                .or(leftover)
-                .or(object.filter(|_| action != "create").map(|object| &object.native_id))
-                .cloned(),
+            physical_resource_id: adopted.map(|(native_id, _)| native_id).or(leftover).or(existing).cloned(),
             diff,
             drift: row.zip(observed).and_then(|(row, seen)| self.unabsorbed(step, row, seen)),
             cause: (!step.cause.0.is_empty()).then(|| step.cause.clone()),
@@ -397,7 +396,9 @@ pub(in crate::deploy) fn wire_action(plan: &Plan, step: &Step) -> Option<&'stati
         Action::Edit { role } => (!matches!(role, EditRole::Gives | EditRole::Leaves)).then_some("update"),
         Action::Update | Action::Rename { .. } => Some("update"),
         Action::Replace => Some("replace"),
-        Action::Forget if plan.types.get(&step.type_name).is_some_and(|it| it.abilities.data_source) => {
+        Action::Forget
+            if plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source) =>
+        {
             Some("no-op")
         }
         Action::Delete { replacing: false } | Action::Forget => Some("delete"),

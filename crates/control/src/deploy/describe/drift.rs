@@ -1,4 +1,4 @@
-//! Compares an observed object with what was last applied.
+//! Finds drift, by comparing the live properties of an object (its *observation*) with those last applied.
 
 use super::attributes::shown_inner_attributes;
 use crate::deploy::Describer;
@@ -59,7 +59,7 @@ pub struct DriftChange {
 }
 
 impl Describer {
-    /// An observation of a row's object without some ignored changes.
+    /// An observation of a row's object, with the ignored properties reset to their last response.
     pub(crate) fn quietly<'o>(
         &self,
         ignored: Option<&IgnoredChanges>,
@@ -71,7 +71,7 @@ impl Describer {
         if let Observation::Present { properties, .. } = &mut seen {
             let rules = self.catalog.get(&object.type_name);
             *properties =
-                ignored.as_answered(rules.as_ref().map(|it| &**it.schema()), properties, &object.echo);
+                ignored.as_answered(rules.as_ref().map(|rules| &**rules.schema()), properties, &object.echo);
         }
         Cow::Owned(seen)
     }
@@ -86,7 +86,7 @@ impl Describer {
         self.quietly(self.ignored_by(step).as_ref(), row, seen)
     }
 
-    /// A row in whose object the values that other resources of its stack have put there are no drift.
+    /// Adjusts a row so that the values which other resources of its stack have put in its object are not drift.
     pub(crate) fn unshared<'r>(&self, row: &'r Row, seen: &Observation, rows: &[Row]) -> Cow<'r, Row> {
         let (Some(object), Observation::Present { properties, .. }) = (&row.current, seen) else {
             return Cow::Borrowed(row);
@@ -103,7 +103,8 @@ impl Describer {
         IgnoredChanges::of(&step.metadata).or_else(|| {
             let paths = step.after.as_ref()?.at(&Path::of([Lifecycle::PROPERTY]))?;
             let rules = self.catalog.get(&step.type_name)?;
-            IgnoredChanges::of_provider(&paths.masked()).filter(|_| Lifecycle::is_left_to_provider(&*rules))
+            let ignored = IgnoredChanges::of_provider(&paths.masked())?;
+            Lifecycle::is_left_to_provider(&*rules).then_some(ignored)
         })
     }
 
@@ -137,7 +138,9 @@ impl Describer {
                 {
                     // The provider leaves the other properties alone: their values are equivalent, or their changes
                     // are ignored.
-                    open.retain(|it| patch.iter().any(|change| Path::of([&it.name]).contains(&change.path)));
+                    open.retain(|property| {
+                        patch.iter().any(|change| Path::of([&property.name]).contains(&change.path))
+                    });
                 }
                 if let (Action::Update, Patch::Final(patch)) = (&step.action, &step.patch) {
                     // A value in an omitted property that the plan leaves alone may be another resource's.
@@ -202,12 +205,13 @@ impl Describer {
             resource_type: object.type_name.clone(),
             physical_resource_id: object.native_id.clone(),
             changed_after: as_applied.map(|(_, at)| *at),
-            first_seen: object.drifted_since.filter(|_| matches!(found, DriftFound::Changed(_))),
+            first_seen: if matches!(found, DriftFound::Changed(_)) { object.drifted_since } else { None },
             place: None,
             found,
         })
     }
 
+    /// The differences between a row's object as applied and its live properties; `None` if there are none.
     fn changed(&self, row: &Row, live: &Stored, reverted: &[Arc<str>]) -> Option<DriftFound> {
         let object = row.current.as_ref()?;
         let Some(rules) = self.catalog.get(&object.type_name) else {
@@ -218,7 +222,7 @@ impl Describer {
             return (!changes.is_empty()).then_some(DriftFound::Changed(changes));
         }
         let ignored = IgnoredChanges::of(row.declared_metadata());
-        let quiet = ignored.map(|it| it.as_answered(Some(&**rules.schema()), live, &object.echo));
+        let quiet = ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), live, &object.echo));
         let live = quiet.as_ref().unwrap_or(live);
         let as_declared = rules.abilities().plans.then(|| observed_as_declared(object, live));
         let seen = as_declared.as_ref().unwrap_or(live);
@@ -230,7 +234,8 @@ impl Describer {
         };
         let undeclared = reverted.iter().filter_map(|name| {
             let path = Path::of([name]);
-            let [was, is] = [&object.echo, live].map(|it| it.at(&path).map(|it| it.masked()));
+            let [was, is] =
+                [&object.echo, live].map(|response| response.at(&path).map(|value| value.masked()));
             (was != is).then_some(DriftChange { path, was, is })
         });
         let secrets = changed_secrets(rules.schema(), object, live);
@@ -272,7 +277,7 @@ fn is_declared_away(change: &PatchOp, declared: &Planned) -> bool {
 fn add_secret(open: &mut Vec<DriftedProperty>, path: &Path) {
     let Some(Segment::Key(name)) = path.segments().first() else { return };
     let amendment = Amendment { path: path.clone(), op: Amend::Replace(mask()) };
-    match open.iter_mut().find(|it| it.name == *name) {
+    match open.iter_mut().find(|property| property.name == *name) {
         Some(property) => property.amendments.push(amendment),
         None => open.push(DriftedProperty {
             name: Arc::clone(name),

@@ -9,17 +9,17 @@ use std::collections::BTreeMap;
 
 /// The drift of one object. It holds until a sync finds none, or an operation changes the row.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Finding {
+struct DriftFinding {
     generation: Generation,
     native_id: NativeId,
     is_gone: bool,
     since: Timestamp,
 }
 
-impl Finding {
+impl DriftFinding {
     fn is_about(&self, row: &Row) -> bool {
         row.generation == self.generation
-            && row.current.as_ref().is_some_and(|it| it.native_id == self.native_id)
+            && row.current.as_ref().is_some_and(|object| object.native_id == self.native_id)
     }
 }
 
@@ -33,7 +33,7 @@ pub(crate) enum Seen {
 
 #[derive(Serialize, Deserialize)]
 struct DriftDoc {
-    findings: BTreeMap<RowId, Finding>,
+    findings: BTreeMap<RowId, DriftFinding>,
 }
 
 impl Record for DriftDoc {
@@ -46,7 +46,7 @@ pub(crate) struct KnownDrift {
     id: String,
     /// `None` until it is first written.
     original: Option<Original>,
-    findings: BTreeMap<RowId, Finding>,
+    findings: BTreeMap<RowId, DriftFinding>,
     /// Whether it must be replaced, even if a sync finds nothing.
     is_damaged: bool,
 }
@@ -79,7 +79,10 @@ impl KnownDrift {
 
     /// When a sync first found a row's object deleted, if the last one did.
     pub(crate) fn gone_since(&self, row: &Row) -> Option<Timestamp> {
-        self.findings.get(&row.id).filter(|it| it.is_gone && it.is_about(row)).map(|it| it.since)
+        self.findings
+            .get(&row.id)
+            .filter(|finding| finding.is_gone && finding.is_about(row))
+            .map(|finding| finding.since)
     }
 
     /// Whether there is neither a finding nor damage.
@@ -91,7 +94,8 @@ impl KnownDrift {
     /// the stack's, and `seen` has the generation at which each object was read. The write fails if the record has changed.
     pub(crate) fn updated<'r>(
         self,
-        (project, rows): (&ProjectId, &'r [Row]),
+        project: &ProjectId,
+        rows: &'r [Row],
         seen: &BTreeMap<RowId, (Generation, Seen)>,
         now: Timestamp,
     ) -> Option<(ObjectWrite, Vec<(&'r Row, Seen)>)> {
@@ -99,18 +103,18 @@ impl KnownDrift {
         let mut new = Vec::new();
         for row in rows {
             let Some(object) = &row.current else { continue };
-            let known = self.findings.get(&row.id).filter(|it| it.is_about(row));
+            let known = self.findings.get(&row.id).filter(|finding| finding.is_about(row));
             let seen = seen.get(&row.id).filter(|(generation, _)| *generation == row.generation);
             let finding = match (seen.map(|(_, seen)| *seen), known) {
                 (Some(Seen::AsApplied), _) | (None, None) => continue,
-                (seen, Some(known)) if seen.is_none_or(|it| (it == Seen::Gone) == known.is_gone) => {
+                (seen, Some(known)) if seen.is_none_or(|result| (result == Seen::Gone) == known.is_gone) => {
                     known.clone()
                 }
                 (seen, _) => {
                     new.extend(seen.map(|seen| (row, seen)));
                     let native_id = object.native_id.clone();
                     let is_gone = seen == Some(Seen::Gone);
-                    Finding { generation: row.generation, native_id, is_gone, since: now }
+                    DriftFinding { generation: row.generation, native_id, is_gone, since: now }
                 }
             };
             findings.insert(row.id.clone(), finding);

@@ -1,4 +1,4 @@
-//! Drift in what a declaration leaves out, for the types whose providers plan. Only the provider knows whether an apply
+//! Finds drift in undeclared properties, for the types whose providers plan. Only the provider knows whether an apply
 //! would undo such a change.
 
 use crate::deploy::{Clearance, Describer, Observer, ResourceDrift};
@@ -23,7 +23,8 @@ impl Observer {
         &self,
         p: &Clearance,
         project: &ProjectId,
-        (rows, all): (&[Row], &[Row]),
+        rows: &[Row],
+        all: &[Row],
         observed: &BTreeMap<RowId, Observation>,
         share: Share,
     ) -> Result<BTreeMap<RowId, ResourceDrift>, ControlError> {
@@ -48,7 +49,7 @@ impl Observer {
         }
         // A provider plans from the private bytes of a read, which the first one did not keep.
         let fresh = Arc::<FreshPrivate>::default();
-        let again = self.observe_into(p, project, (doubtful.clone(), all), share, &fresh).await?;
+        let again = self.observe_into(p, project, doubtful.clone(), all, share, &fresh).await?;
         let mut asked = Vec::new();
         let mut questions = Vec::new();
         for row in &doubtful {
@@ -58,7 +59,7 @@ impl Observer {
                 continue;
             };
             if let Some(question) =
-                self.describer.undeclared(row, seen, |it| it.question(row, properties, &self.key))
+                self.describer.undeclared(row, seen, |changes| changes.question(row, properties, &self.key))
             {
                 asked.push((question.key, row, seen));
                 questions.push(question);
@@ -80,8 +81,10 @@ impl Observer {
         let answers: HashMap<_, _> = answers.into_iter().collect();
         for (key, row, seen) in asked {
             let Some(opinion) = answers.get(&key) else { continue };
-            let names =
-                self.describer.undeclared(row, seen, |it| it.reverted_in(opinion)).unwrap_or_default();
+            let names = self
+                .describer
+                .undeclared(row, seen, |changes| changes.reverted_in(opinion))
+                .unwrap_or_default();
             let failure = opinion.failure.as_ref().or(opinion.problems.first().map(|(_, text)| text));
             let unsure = || {
                 let why =
@@ -108,7 +111,7 @@ impl Describer {
         seen: &Observation,
     ) -> Vec<DriftedProperty> {
         let (Patch::Final(patch), Some(declared)) = (&step.patch, &step.after) else { return Vec::new() };
-        self.undeclared(row, seen, |it| it.reverted_by(patch, declared)).unwrap_or_default()
+        self.undeclared(row, seen, |changes| changes.reverted_by(patch, declared)).unwrap_or_default()
     }
 
     /// Inspects the changes outside a row's declaration; `None` if there are none, or its provider does not plan.
@@ -128,7 +131,8 @@ impl Describer {
             return None;
         }
         let ignored = IgnoredChanges::of(row.declared_metadata());
-        let quiet = ignored.map(|it| it.as_answered(Some(&**rules.schema()), properties, &object.echo));
+        let quiet =
+            ignored.map(|ignored| ignored.as_answered(Some(&**rules.schema()), properties, &object.echo));
         let properties = quiet.as_ref().unwrap_or(properties);
         let changes = if is_group {
             UndeclaredChanges::of_group(object, properties)?

@@ -17,7 +17,7 @@ const USERS: [&str; 2] = ["User", "Username"];
 
 /// A target's configuration without its secrets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Address {
+pub(crate) struct TargetAddress {
     namespace: String,
     /// The create-only keys, which say where the target leads.
     place: BTreeMap<String, Setting>,
@@ -62,11 +62,13 @@ impl Setting {
     }
 }
 
-impl Address {
+impl TargetAddress {
+    /// The address in a target's declaration.
     pub(super) fn declared(properties: &Expr, catalog: &dyn Catalog) -> Self {
         Self::of(properties, catalog, |value| Setting::of(has_leaf(value, is_secret), value.as_plain()))
     }
 
+    /// The address that a plan gives a target.
     pub(super) fn planned(properties: &Planned, catalog: &dyn Catalog) -> Self {
         let is_secret = |leaf: &PlannedLeaf| !matches!(leaf, PlannedLeaf::Unknown { secret: false, .. });
         let mut address =
@@ -80,6 +82,7 @@ impl Address {
         address
     }
 
+    /// The address of a stored target.
     pub(super) fn stored(properties: &Stored, catalog: &dyn Catalog) -> Self {
         Self::of(properties, catalog, |value| {
             Setting::of(has_leaf(value, |leaf| leaf.digest().is_some()), Some(&value.masked()))
@@ -106,7 +109,7 @@ impl Address {
         self.place != before.place
     }
 
-    /// Whether it is not known to reach more than `before` did: a wider directory, another place or another user.
+    /// Whether it stays within `before`. A wider directory, another place or another user does not.
     pub(super) fn stays_within(&self, before: &Self) -> bool {
         let now = self.resolved();
         let was = before.resolved();
@@ -119,7 +122,7 @@ impl Address {
             _ => true,
         };
         let mut users =
-            now.others.iter().filter(|(key, _)| USERS.iter().any(|it| key.eq_ignore_ascii_case(it)));
+            now.others.iter().filter(|(key, _)| USERS.iter().any(|name| key.eq_ignore_ascii_case(name)));
         now.place.iter().all(|(key, own)| stays(own, was.place.get(key)))
             && users.all(|(key, own)| stays(own, was.others.get(key)))
     }
@@ -131,7 +134,7 @@ impl Address {
             let Setting::Text(text) = setting else { continue };
             let path = std::path::Path::new(text.as_str());
             // The last parts may not exist yet.
-            let found = path.ancestors().filter(|it| it.has_root()).find_map(|start| {
+            let found = path.ancestors().filter(|ancestor| ancestor.has_root()).find_map(|start| {
                 let rest = path.strip_prefix(start).ok()?;
                 let start = start.canonicalize().ok()?;
                 Some(if rest.as_os_str().is_empty() { start } else { start.join(rest) })
@@ -152,20 +155,24 @@ impl Address {
     /// Whether a target with this configuration would act at a stored target's place without an identity of its own.
     /// It has one if it brings a secret and names another user, or differs in another setting where there are no users.
     pub(super) fn reaches(&self, stored: &Self) -> bool {
-        let is_spelled =
-            |settings: &BTreeMap<String, Setting>| settings.values().any(|it| matches!(it, Setting::Text(_)));
-        let user = stored.others.iter().find(|(key, _)| USERS.iter().any(|it| key.eq_ignore_ascii_case(it)));
-        let is_alike = match user.filter(|_| is_spelled(&stored.place)) {
-            Some((key, user)) => self.others.get(key).is_none_or(|own| own.overlaps(user)),
-            None => overlap(&self.others, &stored.others),
+        let has_plain_text = |settings: &BTreeMap<String, Setting>| {
+            settings.values().any(|setting| matches!(setting, Setting::Text(_)))
         };
-        let has_secret = self.others.values().any(|it| *it == Setting::Secret);
+        let user =
+            stored.others.iter().find(|(key, _)| USERS.iter().any(|name| key.eq_ignore_ascii_case(name)));
+        let is_alike = match user {
+            Some((key, user)) if has_plain_text(&stored.place) => {
+                self.others.get(key).is_none_or(|own| own.overlaps(user))
+            }
+            _ => overlap(&self.others, &stored.others),
+        };
+        let has_secret = self.others.values().any(|setting| *setting == Setting::Secret);
         self.namespace == stored.namespace
             && overlap(&self.place, &stored.place)
-            && if is_spelled(&stored.place) {
+            && if has_plain_text(&stored.place) {
                 is_alike || !has_secret
             } else {
-                is_alike && is_spelled(&stored.others)
+                is_alike && has_plain_text(&stored.others)
             }
     }
 }
@@ -185,9 +192,10 @@ fn overlap(one: &BTreeMap<String, Setting>, other: &BTreeMap<String, Setting>) -
     })
 }
 
-pub(super) fn has_leaf<L>(value: &Tree<L>, is_such: impl Fn(&L) -> bool) -> bool {
+/// Whether any leaf of a tree satisfies the predicate.
+pub(super) fn has_leaf<L>(value: &Tree<L>, predicate: impl Fn(&L) -> bool) -> bool {
     let mut found = false;
-    value.for_each_leaf(&mut |_, leaf| found |= is_such(leaf));
+    value.for_each_leaf(&mut |_, leaf| found |= predicate(leaf));
     found
 }
 
@@ -196,14 +204,14 @@ mod tests {
     use super::*;
 
     /// `place` and `others` are lists of `key=value`, where `!` is a secret.
-    fn address(place: &str, others: &str) -> Address {
+    fn address(place: &str, others: &str) -> TargetAddress {
         let settings = |list: &str| {
             let setting =
                 |value: &str| if value == "!" { Setting::Secret } else { Setting::Text(value.into()) };
-            let pairs = list.split(' ').filter_map(|it| it.split_once('='));
+            let pairs = list.split(' ').filter_map(|pair| pair.split_once('='));
             pairs.map(|(key, value)| (key.to_owned(), setting(value))).collect()
         };
-        Address { namespace: "A".to_owned(), place: settings(place), others: settings(others) }
+        TargetAddress { namespace: "A".to_owned(), place: settings(place), others: settings(others) }
     }
 
     #[test]
@@ -229,7 +237,7 @@ mod tests {
         std::fs::create_dir(&prod).expect("it is created");
         std::os::unix::fs::symlink(&prod, &link).expect("it is linked");
         let [stored, linked] =
-            [prod, link.join("new")].map(|it| address(&format!("root={}", it.display()), ""));
+            [prod, link.join("new")].map(|root| address(&format!("root={}", root.display()), ""));
         assert!(linked.leads_to(&stored) && !linked.reaches(&stored));
     }
 

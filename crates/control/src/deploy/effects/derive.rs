@@ -1,6 +1,7 @@
-//! Derives effects from a desired state, before anything is read, and from a finished plan. No I/O.
+//! Derives a request's *effects*, the things that it does and that need a permission. They are derived first from its
+//! desired state, before anything is read, and again from its finished plan. No I/O.
 
-use super::address::{Address, has_leaf};
+use super::address::{TargetAddress, has_leaf};
 use super::list::{Effect, Effects, each_ref};
 use super::targets::configures;
 use crate::deploy::EffectAuthoriser;
@@ -19,7 +20,7 @@ impl EffectAuthoriser {
     /// The effects of planning a desired state. `rows` has the stored targets, and the rows that references may name.
     pub(super) fn declared_effects(&self, desired: &Desired, rows: &[Row]) -> Effects {
         let mut effects = Effects::default();
-        let sealed = LazyCell::new(|| SealedPaths::of(rows));
+        let sealed = LazyCell::new(|| SecretPaths::of(rows));
         for stack in &desired.stacks {
             let name = &*stack.key.name;
             let is_shared = self.conventions.shares_targets(&stack.id);
@@ -61,7 +62,7 @@ impl EffectAuthoriser {
         rows: &[Row],
     ) -> Effects {
         let mut effects = Effects::default();
-        let sealed = LazyCell::new(|| SealedPaths::of(rows));
+        let sealed = LazyCell::new(|| SecretPaths::of(rows));
         for (stack, value) in outputs {
             let within = self.conventions.stack_id(project, stack);
             value.for_each_leaf(&mut |_, leaf| {
@@ -75,6 +76,7 @@ impl EffectAuthoriser {
         effects
     }
 
+    /// Adds the effects of declaring a target, by comparing it with the stored one.
     fn add_declared_target(
         &self,
         stack: &StackId,
@@ -84,8 +86,8 @@ impl EffectAuthoriser {
     ) {
         let label = target.label.to_string();
         let stored = stored_target(rows, stack, &label);
-        let address = Address::declared(&target.properties, &*self.catalog);
-        let before = stored.map(|sent| Address::stored(sent, &*self.catalog));
+        let address = TargetAddress::declared(&target.properties, &*self.catalog);
+        let before = stored.map(|sent| TargetAddress::stored(sent, &*self.catalog));
         if is_target_stack(stack) {
             let is_own = target.handling.follows.is_none();
             let changes =
@@ -114,7 +116,7 @@ impl EffectAuthoriser {
         let mut effects = Effects::default();
         for row in targets {
             let Some(object) = &row.current else { continue };
-            let address = Address::stored(&object.sent, &*self.catalog);
+            let address = TargetAddress::stored(&object.sent, &*self.catalog);
             effects.add(Effect::ChangeTarget(row.label.to_string()));
             effects.add(Effect::Place { target: row.label.to_string(), address, before: None });
         }
@@ -123,25 +125,30 @@ impl EffectAuthoriser {
 
     /// The imports at targets that the request creates or reconfigures.
     pub(super) fn import_effects(&self, desired: &Desired, rows: &[Row]) -> Effects {
-        let resources =
-            || desired.stacks.iter().flat_map(|it| it.resources.iter().map(move |one| (&it.id, one)));
+        let resources = || {
+            desired
+                .stacks
+                .iter()
+                .flat_map(|stack| stack.resources.iter().map(move |resource| (&stack.id, resource)))
+        };
         let is_unstored = |(stack, target): &(&StackId, &ResourceDesired)| {
             stored_target(rows, stack, target.label.as_str()).is_none_or(|sent| {
                 changed_keys(&target.properties, sent, &self.key).iter().any(|key| key == "config")
             })
         };
-        let targets = resources().filter(|(_, it)| is_target(it)).filter(is_unstored);
-        let unstored: BTreeSet<&str> = targets.map(|(_, it)| it.label.as_str()).collect();
+        let targets = resources().filter(|(_, target)| is_target(target)).filter(is_unstored);
+        let unstored: BTreeSet<&str> = targets.map(|(_, target)| target.label.as_str()).collect();
         // A template keeps its `import` after the resource has an object. A forma's has been dropped by now.
         let is_spent = |stack: &StackId, label: &Label| {
             !self.conventions.shares_targets(stack)
                 && rows.iter().any(|row| row.label == *label && row.current.is_some())
         };
-        let imports = resources().filter(|(_, it)| it.import.is_some() && !it.handling.found);
+        let imports =
+            resources().filter(|(_, resource)| resource.import.is_some() && !resource.handling.found);
         imports
-            .filter_map(|(stack, it)| {
-                let target = it.target.as_ref().filter(|target| unstored.contains(target.as_str()))?;
-                (!is_spent(stack, &it.label)).then(|| Effect::Import(target.to_string()))
+            .filter_map(|(stack, resource)| {
+                let target = resource.target.as_ref().filter(|target| unstored.contains(target.as_str()))?;
+                (!is_spent(stack, &resource.label)).then(|| Effect::Import(target.to_string()))
             })
             .collect()
     }
@@ -149,10 +156,11 @@ impl EffectAuthoriser {
     /// The effects of running a plan. `known` has those of its request.
     pub(super) fn planned_effects(&self, plan: &Plan, rows: &[Row], known: &Effects) -> Effects {
         let is_shared = |stack: &StackId| self.conventions.shares_targets(stack);
-        let names: BTreeMap<&StackId, &str> = plan.stacks.iter().map(|it| (&it.id, &*it.key.name)).collect();
+        let names: BTreeMap<&StackId, &str> =
+            plan.stacks.iter().map(|stack| (&stack.id, &*stack.key.name)).collect();
         let stacks = names.iter().filter(|(id, _)| is_shared(id) && !is_target_stack(id));
         let mut effects: Effects = stacks.map(|(_, name)| Effect::Stack((*name).to_owned())).collect();
-        let sealed = LazyCell::new(|| SealedPaths::of(rows));
+        let sealed = LazyCell::new(|| SecretPaths::of(rows));
         let mut used = BTreeSet::new();
         for step in plan.steps.iter().filter(|step| step.action != Action::NoOp) {
             if step.type_name.as_str() == TARGET_TYPE {
@@ -161,13 +169,15 @@ impl EffectAuthoriser {
             if !is_shared(&step.stack) {
                 continue;
             }
-            used.extend(uses_target(step).then_some(&step.target.name));
+            if uses_target(step) {
+                used.insert(&step.target.name);
+            }
             let Some((inputs, name)) = step.inputs.as_ref().zip(names.get(&step.stack)) else { continue };
             inputs.for_each_leaf(&mut |_, leaf| {
                 for BoundRef { reference, row } in bound_references(leaf) {
                     let is_secret = || {
                         self.is_secret(&plan.project, &step.stack, reference, &sealed)
-                            || matches!(row, RowRef::Existing(id) if sealed.has_row(id, reference))
+                            || matches!(row, RowRef::Existing(id) if sealed.selects_secret(id, reference))
                     };
                     effects.add_reference(name, reference, is_secret);
                 }
@@ -179,15 +189,16 @@ impl EffectAuthoriser {
         effects
     }
 
+    /// Adds the effects of a step that changes a target.
     fn add_planned_target(&self, step: &Step, rows: &[Row], known: &Effects, effects: &mut Effects) {
         let label = step.label.to_string();
         if is_target_stack(&step.stack) {
             effects.add(Effect::ChangeTarget(label.clone()));
         }
         let Some(after) = &step.after else { return };
-        let address = Address::planned(after, &*self.catalog);
+        let address = TargetAddress::planned(after, &*self.catalog);
         let before =
-            stored_target(rows, &step.stack, &label).map(|sent| Address::stored(sent, &*self.catalog));
+            stored_target(rows, &step.stack, &label).map(|sent| TargetAddress::stored(sent, &*self.catalog));
         // A plan does not tell a kept secret from one that is declared again. The declaration did.
         let moves = Effect::MoveSecrets(label.clone());
         if before.as_ref().is_some_and(|before| address.may_move_from(before))
@@ -209,7 +220,7 @@ impl EffectAuthoriser {
         project: &ProjectId,
         within: &StackId,
         reference: &Ref,
-        sealed: &SealedPaths<'_>,
+        sealed: &SecretPaths<'_>,
     ) -> bool {
         if reference.visibility == Visibility::Opaque {
             return true;
@@ -221,7 +232,7 @@ impl EffectAuthoriser {
             Some(key) => self.conventions.stack_id(project, &key.name),
         };
         let mut rows = sealed.by_label.get(label).into_iter().flatten();
-        rows.any(|row| row.stack == stack && sealed.has_row(&row.id, reference))
+        rows.any(|row| row.stack == stack && sealed.selects_secret(&row.id, reference))
     }
 }
 
@@ -233,19 +244,21 @@ fn reported_secrets(object: &Object) -> Vec<Path> {
 }
 
 /// The rows that keep secrets, and where in their properties.
-struct SealedPaths<'r> {
+struct SecretPaths<'r> {
     by_label: BTreeMap<&'r Label, Vec<&'r Row>>,
     paths: BTreeMap<&'r RowId, Vec<Path>>,
 }
 
-impl<'r> SealedPaths<'r> {
+impl<'r> SecretPaths<'r> {
     fn of(rows: &'r [Row]) -> Self {
         let mut all = Self { by_label: BTreeMap::new(), paths: BTreeMap::new() };
         for row in rows {
             let Some(object) = &row.current else { continue };
             let mut paths = reported_secrets(object);
             object.sent.for_each_leaf(&mut |path, leaf| {
-                paths.extend(matches!(leaf, StoredLeaf::Sealed { .. }).then(|| path.clone()));
+                if matches!(leaf, StoredLeaf::Sealed { .. }) {
+                    paths.push(path.clone());
+                }
             });
             if !paths.is_empty() {
                 all.by_label.entry(&row.label).or_default().push(row);
@@ -256,13 +269,17 @@ impl<'r> SealedPaths<'r> {
     }
 
     /// Whether the part of a row that a reference selects is, contains or lies within a secret.
-    fn has_row(&self, row: &RowId, reference: &Ref) -> bool {
+    fn selects_secret(&self, row: &RowId, reference: &Ref) -> bool {
         let selected = match &reference.path {
             RefPath::NativeId => return false,
             RefPath::Property(path) => path.clone(),
             RefPath::Output(name) => Path::root().key(name.clone()),
         };
-        self.paths.get(row).into_iter().flatten().any(|it| it.contains(&selected) || selected.contains(it))
+        self.paths
+            .get(row)
+            .into_iter()
+            .flatten()
+            .any(|path| path.contains(&selected) || selected.contains(path))
     }
 }
 
@@ -304,7 +321,7 @@ fn bound_references(leaf: &InputLeaf) -> Vec<&BoundRef> {
         InputLeaf::Ref(bound) => vec![bound],
         InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => parts
             .iter()
-            .filter_map(|it| if let InputPart::Ref(bound) = it { Some(bound) } else { None })
+            .filter_map(|part| if let InputPart::Ref(bound) = part { Some(bound) } else { None })
             .collect(),
         InputLeaf::Secret { .. } | InputLeaf::Kept(_) => Vec::new(),
     }

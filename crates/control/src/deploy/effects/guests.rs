@@ -1,4 +1,5 @@
-//! The stacks that are guests at a shared target: whoever put them there could use the target, but not change it.
+//! Records which stacks are *guests* at a shared target. A stack is a guest if the caller who first applied it there
+//! had the permission to use the target, but not to change it.
 //!
 //! A guest gives nobody a right to the target, and its owners keep using it. Otherwise the permission to use a target
 //! would be enough to take it over, or to shut its owners out. A new configuration reaches the guests, so it needs a
@@ -66,7 +67,7 @@ impl Clearance {
         rows: &[Row],
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let mut arrivals = arrivals(plan, rows);
-        arrivals.retain(|it| self.authoriser.conventions.shares_targets(it.stack));
+        arrivals.retain(|arrival| self.authoriser.conventions.shares_targets(arrival.stack));
         if arrivals.is_empty() {
             return Ok(Vec::new());
         }
@@ -82,7 +83,9 @@ impl Clearance {
             let targets =
                 after.entry(stack.clone()).or_insert_with(|| before.get(stack).cloned().unwrap_or_default());
             targets.remove(target);
-            targets.extend(is_guest.then(|| target.to_owned()));
+            if is_guest {
+                targets.insert(target.to_owned());
+            }
         }
         let mut writes = Vec::new();
         for (stack, targets) in after {
@@ -102,6 +105,7 @@ impl Clearance {
         Ok(writes)
     }
 
+    /// Whether a stack arrives at a target as a guest. An object that moves keeps the status of its old stack.
     async fn is_guest(&self, arrival: &Arrival<'_>, guests: &Guests) -> Result<bool, ControlError> {
         let target = arrival.target;
         if let Some(label) = arrival.from {
@@ -111,7 +115,8 @@ impl Clearance {
         if !may_all(self, &self.project, &[APPLY]) {
             return Ok(!self.would_allow(Effect::ChangeTarget(target.to_owned())).await?);
         }
-        // Whoever may apply this stack must not gain a target at which the guests are all that is closed to them.
+        // At a target that has only guests, the new stack is a guest too. If `web` became the only user of a target
+        // where `db` is a guest, the permission to apply `web` would imply the permission to use that target.
         if !guests.values().any(|targets| targets.contains(target)) {
             return Ok(false);
         }
@@ -120,6 +125,7 @@ impl Clearance {
     }
 }
 
+/// The stacks that a plan brings to targets at which they have no object yet.
 fn arrivals<'p>(plan: &'p Plan, rows: &[Row]) -> BTreeSet<Arrival<'p>> {
     let mut arrivals = BTreeSet::new();
     for step in plan.steps.iter().filter(|step| !is_target_stack(&step.stack)) {
@@ -133,7 +139,7 @@ fn arrivals<'p>(plan: &'p Plan, rows: &[Row]) -> BTreeSet<Arrival<'p>> {
     let live = rows.iter().filter(|row| row.is_live());
     let present: BTreeSet<(&str, &str)> =
         live.filter_map(|row| Some((row.stack.as_str(), row.target()?.as_str()))).collect();
-    arrivals.retain(|it| !present.contains(&(it.stack.as_str(), it.target)));
+    arrivals.retain(|arrival| !present.contains(&(arrival.stack.as_str(), arrival.target)));
     arrivals
 }
 

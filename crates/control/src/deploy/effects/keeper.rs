@@ -1,4 +1,5 @@
-//! The credential that an unused target or named policy belongs to, and the ones that take its place.
+//! Identifies the credential that owns a target or a named policy while no stack uses it, and decides which callers
+//! count as that credential.
 
 use crate::{ControlError, Principal, Role};
 use formwork_core_model::{ActorId, Timestamp};
@@ -7,22 +8,22 @@ use formwork_store_core::Record;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// Whoever last configured something.
+/// The credential that last configured a target or a named policy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Keeper {
     pub(crate) actor: ActorId,
     /// The user or service account that it acted for, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     owner: Option<ActorId>,
-    /// The ids of the policies of each key between the two.
+    /// The policy ids of each key in the chain from the credential to its owner. They limit its permissions.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     ceilings: BTreeSet<BTreeSet<String>>,
-    /// Whether it no longer works. Only [`checked`](Self::checked) sets this.
+    /// Whether the credential has stopped working. Only [`checked`](Self::checked) sets this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_gone: bool,
 }
 
-/// As a record of its own, it names whoever last configured a target.
+/// A target's owner is stored as a record of its own.
 impl Record for Keeper {
     const TYPE: &'static str = "target_keeper";
     const REMEDY: &'static str = "have an admin change or destroy its target";
@@ -35,8 +36,8 @@ impl Keeper {
         Self { actor, owner, ceilings: p.subject.ceilings(), is_gone: false }
     }
 
-    /// A keeper of which only the id is known.
-    pub(super) fn only(actor: ActorId) -> Self {
+    /// An owner of which only the credential's id is known.
+    pub(super) fn of_actor(actor: ActorId) -> Self {
         Self { actor, owner: None, ceilings: BTreeSet::new(), is_gone: false }
     }
 
@@ -58,7 +59,7 @@ impl Keeper {
     /// One more policy could be a denial.
     ///
     /// An admin creates keys for different people. One of those succeeds another only when that has ended.
-    pub(super) fn is(&self, p: &Principal) -> bool {
+    pub(super) fn matches_caller(&self, p: &Principal) -> bool {
         self.actor == p.actor
             || self.owner.as_ref() == Some(&p.owner)
                 && p.subject.ceilings().is_subset(&self.ceilings)

@@ -1,6 +1,6 @@
 //! The effects of a request: everything that it reads, connects to, changes or schedules.
 
-use super::address::Address;
+use super::address::TargetAddress;
 use super::keeper::Keeper;
 use formwork_core_model::{
     Expr, ExprLeaf, Part, Plan, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK,
@@ -36,7 +36,7 @@ pub(crate) enum Effect {
     /// It reconfigures a shared target or points it at another place, also for the stacks that are guests there.
     AffectGuests(String),
     /// It gives a target an address, which may be that of somebody else's target.
-    Place { target: String, address: Address, before: Option<Address> },
+    Place { target: String, address: TargetAddress, before: Option<TargetAddress> },
     /// It imports at a target whose configuration is not stored yet, so even planning connects there.
     Import(String),
     /// It creates, changes or deletes a named policy.
@@ -44,7 +44,7 @@ pub(crate) enum Effect {
         label: String,
         /// The stacks that refer to it, apart from its guests.
         users: BTreeSet<String>,
-        /// Whoever last changed it, if that is known.
+        /// The credential that last changed it, if that is known.
         #[serde(default)]
         keeper: Option<Keeper>,
         /// Whether it will destroy its stacks.
@@ -65,6 +65,7 @@ impl Effect {
         format!("{stack}/* (move)")
     }
 
+    /// Marks an effect as one that the plan may turn out not to have.
     pub(super) fn perhaps(self) -> Self {
         Self::Perhaps(Box::new(self))
     }
@@ -106,7 +107,9 @@ impl Effects {
 
     /// Adds the references in a value that is only shown, such as an output.
     pub(crate) fn add_shown(&mut self, stack: &str, value: &Expr) {
-        value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |it| self.add_reference(stack, it, || false)));
+        value.for_each_leaf(&mut |_, leaf| {
+            each_ref(leaf, &mut |reference| self.add_reference(stack, reference, || false))
+        });
     }
 
     /// Adds the effects of sending the stored properties of a stack's rows again.
@@ -132,7 +135,7 @@ impl Effects {
     pub(super) fn add_reference(&mut self, within: &str, reference: &Ref, is_secret: impl FnOnce() -> bool) {
         let (stack, label) = match &reference.to {
             RefTarget::Resource { stack, label, .. } => {
-                (stack.as_ref().map_or(within, |it| &*it.name), label)
+                (stack.as_ref().map_or(within, |key| &*key.name), label)
             }
             RefTarget::Target(name) => return self.add_use(name.as_str()),
             RefTarget::Stack(_) | RefTarget::Policy(_) => return,
@@ -140,7 +143,9 @@ impl Effects {
         // Targets are rows too, and a forma in JSON can name their stack.
         if stack == TARGET_STACK {
             self.add_use(label.as_str());
-            self.0.extend(is_secret().then(|| Effect::MoveSecrets(label.to_string())));
+            if is_secret() {
+                self.add(Effect::MoveSecrets(label.to_string()));
+            }
         } else if stack != within {
             self.add(Effect::Refer(stack.to_owned()));
             if is_secret() {

@@ -1,6 +1,7 @@
-//! The effects of a lookup. It belongs to no stack, and otherwise needs what a resource with the same references needs.
+//! Authorises a *lookup*: a read of a data source while a forma is evaluated. It belongs to no stack, and otherwise
+//! needs the same permissions as a resource with the same references.
 
-use super::rules::Lack;
+use super::rules::MissingPermission;
 use super::{Clearance, Effect, Effects, Purpose};
 use crate::access::stacks::{PLAN, STACK_SRN_TYPE};
 use crate::deploy::EffectAuthoriser;
@@ -44,7 +45,10 @@ impl Clearance {
             return self.refusal_to_connect(target).await;
         }
         let reason = format!("it reads a data source at `{target}` with inputs that were never applied");
-        self.refusal(&lacks.into_iter().map(|it| Lack { reason: reason.clone(), ..it }).collect()).await
+        self.refusal(
+            &lacks.into_iter().map(|lack| MissingPermission { reason: reason.clone(), ..lack }).collect(),
+        )
+        .await
     }
 
     /// Audits the secrets of stacks that a lookup sends to a provider.

@@ -23,26 +23,26 @@ pub(crate) use list::{Effect, Effects, each_ref};
 pub(crate) use reach::{forgotten_reach, stored_reach};
 pub(crate) use rules::Purpose;
 pub(crate) use targets::forgotten_keeper;
-pub(super) use targets::keeper_writes;
+pub(super) use targets::target_owner_writes;
 pub(crate) use visibility::HIDDEN_RESOURCE;
 
 use super::import::is_stand_in;
-use super::locate::places::{Finding, Places, Reason};
+use super::locate::places::{PlaceFinding, Places, Reason};
 use super::{DeniedAction, EffectAuthoriser};
 use crate::access::authorise::{Permit, Permits, audit_record, forbidden_all};
 use crate::access::stacks::{
     APPLY, CHANGE_TARGET, DESTROY, READ_SECRETS, STACK_SRN_TYPE, TARGET_SRN_TYPE, stack_request,
 };
 use crate::{ControlError, Principal};
-use address::Address;
+use address::TargetAddress;
 use formwork_core_model::{Desired, Expr, Json, Plan, ProjectId, Row};
 use formwork_iam::{Context, Srn};
 use formwork_rules::Law;
 use formwork_store_core::AuditRecord;
-use rules::{Judge, Lack, may_all};
+use rules::{EffectChecker, MissingPermission, may_all};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use targets::Usage;
+use targets::TargetUsage;
 use tokio::sync::OnceCell;
 
 /// The most missing permissions that one refusal lists and audits, and the most references in one audit entry.
@@ -54,17 +54,18 @@ pub(crate) struct Clearance {
     project: ProjectId,
     purpose: Purpose,
     authoriser: Arc<EffectAuthoriser>,
-    usage: OnceCell<Usage>,
-    covered: Mutex<Covered>,
+    usage: OnceCell<TargetUsage>,
+    covered: Mutex<CoveredEffects>,
     /// For a formation: the decision on the request as a whole, and the id or name that a denial is audited with.
     formation_permit: Option<(Permit, String)>,
 }
 
+/// The effects that a [`Clearance`] has authorised so far, and the limits that it found on the way.
 #[derive(Default)]
-struct Covered {
+struct CoveredEffects {
     effects: Effects,
     /// The permissions that the caller of a preview would lack for its run.
-    lacks_to_run: BTreeSet<Lack>,
+    lacks_to_run: BTreeSet<MissingPermission>,
     /// Whether the caller lacks the permission for an effect that is not certain yet.
     is_doubtful: bool,
     /// Whether it may read no stack that it does not change.
@@ -75,9 +76,9 @@ struct Covered {
 
 /// The permissions that a caller lacks for some effects.
 #[derive(Default)]
-struct Verdict {
-    lacks: BTreeSet<Lack>,
-    lacks_to_run: BTreeSet<Lack>,
+struct AccessVerdict {
+    lacks: BTreeSet<MissingPermission>,
+    lacks_to_run: BTreeSet<MissingPermission>,
     is_doubtful: bool,
     /// The effects that `lacks` is about.
     refused: BTreeSet<Effect>,
@@ -123,13 +124,14 @@ impl Clearance {
     /// # Errors
     /// `FORBIDDEN`, naming each missing action and its resource, after auditing them.
     pub(crate) async fn cover(&self, effects: Effects) -> Result<(), ControlError> {
-        let Verdict { mut lacks, lacks_to_run, is_doubtful, .. } =
+        let AccessVerdict { mut lacks, lacks_to_run, is_doubtful, .. } =
             self.verdict(self.purpose, &effects).await?;
         {
             let mut covered = self.covered();
             covered.effects.0.extend(effects.0);
             covered.lacks_to_run.extend(lacks_to_run);
             covered.is_doubtful |= is_doubtful;
+            // Planning such an import already connects to the target, so it needs the permissions of a run.
             let import = covered.effects.0.iter().find_map(|effect| match effect {
                 Effect::Import(target) if lacks.is_empty() && Law::Effects.is_enforced() => Some(target),
                 _ => None,
@@ -140,7 +142,7 @@ impl Clearance {
                 lacks = covered
                     .lacks_to_run
                     .iter()
-                    .map(|it| Lack { reason: reason.clone(), ..it.clone() })
+                    .map(|lack| MissingPermission { reason: reason.clone(), ..lack.clone() })
                     .collect();
             }
         }
@@ -187,7 +189,7 @@ impl Clearance {
         if connects && !self.may_connect() {
             // So far the declared targets have passed as ones that nothing connects to.
             let stored: Vec<Row> = rows.iter().filter(|row| !is_stand_in(row)).cloned().collect();
-            self.authoriser.host.demand_host(self, desired, (&stored, &[]), true).await?;
+            self.authoriser.host.demand_host(self, desired, &stored, &[], true).await?;
         }
         Ok(())
     }
@@ -207,7 +209,7 @@ impl Clearance {
             return Ok(());
         }
         let moved = places.found.iter().filter(|(_, finding)| {
-            matches!(finding, Finding::Arrived(it) if matches!(it.reason, Reason::TakenOver | Reason::Readdressed))
+            matches!(finding, PlaceFinding::Arrived(arrival) if matches!(arrival.reason, Reason::TakenOver | Reason::Readdressed))
         });
         let effects = moved
             .flat_map(|(name, _)| [Effect::ChangeTarget(name.clone()), Effect::AffectGuests(name.clone())]);
@@ -233,23 +235,26 @@ impl Clearance {
         let mut lacks = self.covered().lacks_to_run.clone();
         if lacks.is_empty() {
             let name = target.to_owned();
-            lacks.insert(Lack {
+            lacks.insert(MissingPermission {
                 action: CHANGE_TARGET,
                 srn_type: TARGET_SRN_TYPE,
                 name,
                 reason: String::new(),
             });
         }
-        self.refusal(&lacks.into_iter().map(|it| Lack { reason: reason.clone(), ..it }).collect()).await
+        self.refusal(
+            &lacks.into_iter().map(|lack| MissingPermission { reason: reason.clone(), ..lack }).collect(),
+        )
+        .await
     }
 
     /// The further permissions that a caller who may apply the request's stacks would need to apply its plan.
     pub(super) fn missing_to_run(&self) -> Vec<DeniedAction> {
         let covered = self.covered();
-        if covered.lacks_to_run.iter().any(Lack::is_basic) {
+        if covered.lacks_to_run.iter().any(MissingPermission::is_basic) {
             return Vec::new();
         }
-        let denied = |lack: &Lack| DeniedAction {
+        let denied = |lack: &MissingPermission| DeniedAction {
             logical_id: lack.name.clone(),
             resource_type: lack.srn_type.into(),
             action: lack.action.to_owned(),
@@ -321,7 +326,7 @@ impl Clearance {
     /// One record for each stack whose secrets are read, unless those reads were audited before.
     pub(super) fn secret_records(&self) -> Vec<AuditRecord> {
         let mut covered = self.covered();
-        let Covered { effects, audited, .. } = &mut *covered;
+        let CoveredEffects { effects, audited, .. } = &mut *covered;
         let mut by_stack: BTreeMap<&String, Vec<&String>> = BTreeMap::new();
         for effect in &effects.0 {
             if let Effect::Secret { stack, reference } = effect
@@ -342,8 +347,9 @@ impl Clearance {
         audit_record(self, &stack_request(action, &self.project, stack), stack, self.authoriser.clock.now())
     }
 
-    async fn verdict(&self, purpose: Purpose, effects: &Effects) -> Result<Verdict, ControlError> {
-        let mut verdict = Verdict::default();
+    /// Finds the permissions that the caller lacks for these effects. Nothing is refused or audited.
+    async fn verdict(&self, purpose: Purpose, effects: &Effects) -> Result<AccessVerdict, ControlError> {
+        let mut verdict = AccessVerdict::default();
         if self.is_unlimited() {
             return Ok(verdict);
         }
@@ -352,17 +358,19 @@ impl Clearance {
             |effect: &&Effect| is_enforced || matches!(effect, Effect::Stack(_) | Effect::Formation(_));
         let effects: Vec<&Effect> = effects.0.iter().filter(is_checked).collect();
         let mut targets = BTreeMap::new();
-        let unused = Usage::default();
+        let unused = TargetUsage::default();
         let mut usage = &unused;
-        if effects.iter().any(|it| is_about_target(it)) && !may_all(self, &self.project, &[APPLY]) {
+        if effects.iter().any(|effect| is_about_target(effect)) && !may_all(self, &self.project, &[APPLY]) {
             usage = self.usage.get_or_try_init(|| self.authoriser.usage(&self.project)).await?;
             // The targets are read each time, so one that appeared meanwhile counts as somebody else's.
-            let matters =
-                |label: &str, address: &Address| effects.iter().any(|it| concerns(it, label, address));
+            let matters = |label: &str, address: &TargetAddress| {
+                effects.iter().any(|effect| concerns(effect, label, address))
+            };
             targets = self.authoriser.shared_targets(&self.project, usage, &matters).await?;
         }
-        let now = Judge { p: self, project: &self.project, purpose, usage, targets: &targets };
-        let later = Judge { purpose: purpose.carried_out(), ..now };
+        // A preview is checked twice: for itself, and for the apply that would follow it.
+        let now = EffectChecker { p: self, project: &self.project, purpose, usage, targets: &targets };
+        let later = EffectChecker { purpose: purpose.carried_out(), ..now };
         for effect in effects {
             if let Some(lack) = now.lack(effect) {
                 verdict.lacks.insert(lack);
@@ -377,8 +385,8 @@ impl Clearance {
     }
 
     /// Audits missing permissions, and returns the error that names them.
-    async fn refusal(&self, lacks: &BTreeSet<Lack>) -> Result<ControlError, ControlError> {
-        let mut listed: Vec<&Lack> = lacks.iter().collect();
+    async fn refusal(&self, lacks: &BTreeSet<MissingPermission>) -> Result<ControlError, ControlError> {
+        let mut listed: Vec<&MissingPermission> = lacks.iter().collect();
         listed.dedup_by_key(|lack| (lack.action, lack.name.clone()));
         listed.truncate(MAX_LISTED);
         let mut missing = Vec::new();
@@ -395,7 +403,7 @@ impl Clearance {
         Ok(forbidden_all(&missing))
     }
 
-    fn covered(&self) -> MutexGuard<'_, Covered> {
+    fn covered(&self) -> MutexGuard<'_, CoveredEffects> {
         self.covered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -413,7 +421,7 @@ fn is_about_target(effect: &Effect) -> bool {
 }
 
 /// Whether the decision on an effect may depend on who configured a stored target.
-fn concerns(effect: &Effect, label: &str, stored: &Address) -> bool {
+fn concerns(effect: &Effect, label: &str, stored: &TargetAddress) -> bool {
     match effect {
         Effect::UseTarget(name) | Effect::ChangeTarget(name) => name == label,
         Effect::Place { address, .. } => address.leads_to(stored),

@@ -1,4 +1,4 @@
-//! The stacks that a request may read although it does not change them.
+//! A request's *reach*: the stacks that it may read although it does not change them.
 //!
 //! Before a delete, and before some creates, the engine compares the object with those of other stacks. It may connect only to the targets of
 //! stacks that the caller could plan. An operation outlasts its request, so it keeps a record of those stacks.
@@ -86,6 +86,7 @@ pub(crate) fn forgotten_reach(operation: &OperationId, plan: &Plan) -> Option<Ob
     may_search(plan).then(|| ObjectWrite::Delete { id: record_id(operation) })
 }
 
+/// Whether running a plan may compare an object with those of other stacks.
 fn may_search(plan: &Plan) -> bool {
     let searches =
         |step: &Step| step.deletes_object() || step.undo != Undo::Nothing || may_take_over(plan, step);

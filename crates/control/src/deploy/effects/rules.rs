@@ -1,12 +1,12 @@
-//! The permission that each effect needs. Neither the store nor a plugin is called.
+//! Decides which permission each [`Effect`] of a request needs. Neither the store nor a plugin is called.
 //!
 //! Permission on a stack implies permission on the things that only such stacks depend on. An action of its own grants
 //! the rest, and a statement that denies that action always wins.
 
-use super::address::Address;
+use super::address::TargetAddress;
 use super::keeper::Keeper;
 use super::list::Effect;
-use super::targets::{SharedTarget, Usage};
+use super::targets::{SharedTarget, TargetUsage};
 use crate::Principal;
 use crate::access;
 use crate::access::authorise::AccessRequest;
@@ -65,7 +65,7 @@ impl Purpose {
 
 /// An action on a resource that a request needs and its caller lacks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Lack {
+pub(super) struct MissingPermission {
     pub(super) action: &'static str,
     pub(super) srn_type: &'static str,
     pub(super) name: String,
@@ -73,7 +73,7 @@ pub(super) struct Lack {
     pub(super) reason: String,
 }
 
-impl Lack {
+impl MissingPermission {
     fn new(action: &'static str, srn_type: &'static str, name: &str, reason: impl Into<String>) -> Self {
         Self { action, srn_type, name: name.to_owned(), reason: reason.into() }
     }
@@ -90,12 +90,12 @@ impl Lack {
 
 /// Decides the effects of one caller's request.
 #[derive(Clone, Copy)]
-pub(super) struct Judge<'a> {
+pub(super) struct EffectChecker<'a> {
     pub(super) p: &'a Principal,
     pub(super) project: &'a ProjectId,
     pub(super) purpose: Purpose,
     /// Both are empty for a caller who may apply all stacks.
-    pub(super) usage: &'a Usage,
+    pub(super) usage: &'a TargetUsage,
     pub(super) targets: &'a BTreeMap<String, SharedTarget>,
 }
 
@@ -106,12 +106,12 @@ pub(super) fn may_all(p: &Principal, project: &ProjectId, actions: &[&str]) -> b
     actions.iter().any(|action| access::may(p, &AccessRequest::new(*action, project, srn.clone())))
 }
 
-impl<'a> Judge<'a> {
+impl<'a> EffectChecker<'a> {
     /// The permission that the caller lacks for an effect, if any.
-    pub(super) fn lack(self, effect: &Effect) -> Option<Lack> {
+    pub(super) fn lack(self, effect: &Effect) -> Option<MissingPermission> {
         let own = self.purpose.action();
         let on_stack = |is_allowed: bool, action, stack: &str, reason: &str| {
-            (!is_allowed).then(|| Lack::new(action, STACK_SRN_TYPE, stack, reason))
+            (!is_allowed).then(|| MissingPermission::new(action, STACK_SRN_TYPE, stack, reason))
         };
         match effect {
             Effect::Stack(stack) => on_stack(self.may_stack(&[own], stack), own, stack, ""),
@@ -125,7 +125,7 @@ impl<'a> Judge<'a> {
                 let action = self.purpose.formation_action(id.is_some());
                 let name = id.as_ref().map_or("*", StackId::as_str);
                 (!self.may(action, FORMATION_SRN_TYPE, name))
-                    .then(|| Lack::new(action, FORMATION_SRN_TYPE, name, ""))
+                    .then(|| MissingPermission::new(action, FORMATION_SRN_TYPE, name, ""))
             }
             Effect::Inspect(stack) => {
                 on_stack(self.may_stack(&[PLAN, APPLY], stack), PLAN, stack, "an alias names that stack")
@@ -135,7 +135,7 @@ impl<'a> Judge<'a> {
             }
             Effect::Secret { stack, reference } => {
                 let is_implied = self.may_stack(self.purpose.actions(), stack);
-                let is_allowed = self.holds((READ_SECRETS, STACK_SRN_TYPE, stack), [stack], is_implied);
+                let is_allowed = self.is_permitted(READ_SECRETS, STACK_SRN_TYPE, stack, [stack], is_implied);
                 let why = if *reference == Effect::exported_secrets(stack) {
                     "an export has the stack's secrets"
                 } else if *reference == Effect::moved_secrets(stack) {
@@ -149,22 +149,23 @@ impl<'a> Judge<'a> {
                 let is_allowed = !self.purpose.changes() || self.may_expire(stack);
                 on_stack(is_allowed, DESTROY, stack, "a TTL policy would delete resources of that stack")
             }
-            Effect::UseTarget(label) if self.may_use(label) => self.link_lack(label),
-            Effect::UseTarget(label) => Some(self.target_lack(USE_TARGET, label)),
+            Effect::UseTarget(label) if self.may_use(label) => self.missing_to_follow_links(label),
+            Effect::UseTarget(label) => Some(self.missing_on_target(USE_TARGET, label)),
             // Planning a change shows no more than using the target does.
             Effect::ChangeTarget(label) if !self.purpose.changes() => {
                 self.lack(&Effect::UseTarget(label.clone()))
             }
-            Effect::ChangeTarget(label) => {
-                (!self.holds_target(CHANGE_TARGET, label)).then(|| self.target_lack(CHANGE_TARGET, label))
-            }
-            Effect::MoveSecrets(label) if self.purpose.changes() => self.secrets_lack(label),
-            Effect::AffectGuests(label) if self.purpose.changes() => self.guests_lack(label),
-            Effect::Place { target, address, before } if self.purpose.changes() => {
-                self.place_lack(target, address, before.as_ref().filter(|it| address.stays_within(it)))
-            }
+            Effect::ChangeTarget(label) => (!self.is_permitted_on_target(CHANGE_TARGET, label))
+                .then(|| self.missing_on_target(CHANGE_TARGET, label)),
+            Effect::MoveSecrets(label) if self.purpose.changes() => self.missing_to_move_secrets(label),
+            Effect::AffectGuests(label) if self.purpose.changes() => self.missing_to_affect_guests(label),
+            Effect::Place { target, address, before } if self.purpose.changes() => self.missing_for_address(
+                target,
+                address,
+                before.as_ref().filter(|before| address.stays_within(before)),
+            ),
             Effect::Policy { label, users, keeper, destroys } => {
-                self.policy_lack(label, users, keeper.as_ref(), *destroys)
+                self.missing_on_policy(label, users, keeper.as_ref(), *destroys)
             }
             Effect::MoveSecrets(_)
             | Effect::AffectGuests(_)
@@ -193,9 +194,11 @@ impl<'a> Judge<'a> {
 
     /// Whether an action that affects `stacks` is implied or granted. A policy that allows `*` and denies some stacks
     /// was not written to open those, so a grant by `*` alone yields to such a denial.
-    fn holds<'s>(
+    fn is_permitted<'s>(
         self,
-        (action, srn_type, name): (&str, &str, &str),
+        action: &str,
+        srn_type: &str,
+        name: &str,
         stacks: impl IntoIterator<Item = &'s String>,
         is_implied: bool,
     ) -> bool {
@@ -208,18 +211,20 @@ impl<'a> Judge<'a> {
                 || stacks.into_iter().all(|stack| !self.is_denied(APPLY, STACK_SRN_TYPE, stack)))
     }
 
-    fn holds_target(self, action: &str, label: &str) -> bool {
+    /// Whether the caller has an action on a target. It is implied for a caller who may act on all of the target's
+    /// stacks, for the owner of an unused target, and for a new target.
+    fn is_permitted_on_target(self, action: &str, label: &str) -> bool {
         let actions = self.purpose.actions();
         let users = self.usage.users.get(label);
         let is_implied = match (users, self.targets.get(label)) {
             (Some(users), _) => users.iter().all(|stack| self.may_stack(actions, stack)),
             (None, Some(target)) => {
-                target.keeper.as_ref().is_some_and(|it| it.is(self.p))
+                target.keeper.as_ref().is_some_and(|owner| owner.matches_caller(self.p))
                     || may_all(self.p, self.project, actions)
             }
             (None, None) => true,
         };
-        self.holds((action, TARGET_SRN_TYPE, label), self.stacks_at(label), is_implied)
+        self.is_permitted(action, TARGET_SRN_TYPE, label, self.stacks_at(label), is_implied)
     }
 
     /// The stacks that have resources at a target, its guests included.
@@ -228,12 +233,15 @@ impl<'a> Judge<'a> {
     }
 
     fn may_use(self, label: &str) -> bool {
-        self.holds_target(USE_TARGET, label)
-            || self.holds_target(CHANGE_TARGET, label) && !self.is_denied(USE_TARGET, TARGET_SRN_TYPE, label)
+        self.is_permitted_on_target(USE_TARGET, label)
+            || self.is_permitted_on_target(CHANGE_TARGET, label)
+                && !self.is_denied(USE_TARGET, TARGET_SRN_TYPE, label)
     }
 
+    /// The missing permission on a target, with its reason.
+    ///
     /// The reason does not name the target's stacks, which the caller may not be allowed to list.
-    fn target_lack(self, action: &'static str, label: &str) -> Lack {
+    fn missing_on_target(self, action: &'static str, label: &str) -> MissingPermission {
         let reason = if self.is_denied(action, TARGET_SRN_TYPE, label) {
             "a policy denies that"
         } else if self.usage.guests.contains_key(label) && !self.usage.users.contains_key(label) {
@@ -243,67 +251,88 @@ impl<'a> Judge<'a> {
         } else {
             "another credential configured that target, and no stack uses it"
         };
-        Lack::new(action, TARGET_SRN_TYPE, label, reason)
+        MissingPermission::new(action, TARGET_SRN_TYPE, label, reason)
     }
 
+    /// Checks the permission to send a target's stored secrets to another address.
+    ///
     /// Being a target's only user is not enough: somebody else may have stored its credentials.
-    fn secrets_lack(self, label: &str) -> Option<Lack> {
+    fn missing_to_move_secrets(self, label: &str) -> Option<MissingPermission> {
         let users = self.stacks_at(label);
         let is_implied = may_all(self.p, self.project, &[APPLY]);
         let reason =
             "it sends that target's stored secrets to another address; state them in the forma instead";
-        (!self.holds((CHANGE_TARGET, TARGET_SRN_TYPE, label), users, is_implied))
-            .then(|| Lack::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
+        (!self.is_permitted(CHANGE_TARGET, TARGET_SRN_TYPE, label, users, is_implied))
+            .then(|| MissingPermission::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
     }
 
+    /// Checks the permission to reconfigure a target that has guests.
+    ///
     /// Owning a target is not enough: its guests would send their values and secrets with the new configuration.
-    fn guests_lack(self, label: &str) -> Option<Lack> {
+    fn missing_to_affect_guests(self, label: &str) -> Option<MissingPermission> {
         let is_implied = self.usage.guests.get(label)?.iter().all(|stack| self.may_stack(&[APPLY], stack));
         let reason = "stacks that are closed to this credential use that target too";
-        (!self.holds((CHANGE_TARGET, TARGET_SRN_TYPE, label), self.stacks_at(label), is_implied))
-            .then(|| Lack::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
+        (!self.is_permitted(CHANGE_TARGET, TARGET_SRN_TYPE, label, self.stacks_at(label), is_implied))
+            .then(|| MissingPermission::new(CHANGE_TARGET, TARGET_SRN_TYPE, label, reason))
     }
 
+    /// Checks the place that a stored target leads to through symbolic links.
+    ///
     /// A link in a stored target's path may have been pointed at somebody else's directory since it was stored.
-    fn link_lack(self, label: &str) -> Option<Lack> {
+    fn missing_to_follow_links(self, label: &str) -> Option<MissingPermission> {
         let stored = &self.targets.get(label)?.address;
         let resolved = Some(stored.resolved()).filter(|resolved| resolved != stored)?;
-        self.place_lack(label, &resolved, Some(stored))
+        self.missing_for_address(label, &resolved, Some(stored))
     }
 
+    /// Checks the permission to give a target the address of another target or of a formation's.
+    ///
     /// A target may stay at an address that it already shares.
-    fn place_lack(self, target: &str, address: &Address, before: Option<&Address>) -> Option<Lack> {
-        let is_reached =
-            |other: &Address| address.leads_to(other) && !before.is_some_and(|it| it.reaches(other));
+    fn missing_for_address(
+        self,
+        target: &str,
+        address: &TargetAddress,
+        before: Option<&TargetAddress>,
+    ) -> Option<MissingPermission> {
+        let is_reached = |other: &TargetAddress| {
+            address.leads_to(other) && !before.is_some_and(|before| before.reaches(other))
+        };
         let reason = |whose: &str| format!("the target `{target}` has the address of {whose}");
-        let mut shared = self.targets.iter().filter(|(_, it)| is_reached(&it.address));
+        let mut shared = self.targets.iter().filter(|(_, shared)| is_reached(&shared.address));
         if let Some((label, _)) = shared.find(|(label, _)| !self.may_use(label)) {
-            return Some(Lack::new(USE_TARGET, TARGET_SRN_TYPE, label, reason("that one")));
+            return Some(MissingPermission::new(USE_TARGET, TARGET_SRN_TYPE, label, reason("that one")));
         }
         let action = Purpose::Apply.formation_action(true);
-        let mut formations = self.usage.of_formations.iter().filter(|(_, it)| is_reached(it));
+        let mut formations = self.usage.of_formations.iter().filter(|(_, other)| is_reached(other));
         let (id, _) = formations.find(|(id, _)| !self.may(action, FORMATION_SRN_TYPE, id.as_str()))?;
-        Some(Lack::new(action, FORMATION_SRN_TYPE, id.as_str(), reason("one of that formation's")))
+        Some(MissingPermission::new(
+            action,
+            FORMATION_SRN_TYPE,
+            id.as_str(),
+            reason("one of that formation's"),
+        ))
     }
 
-    fn policy_lack(
+    /// Checks the permission to change a named policy. It is implied for a caller who may act on all of the policy's
+    /// stacks, and for the owner of an unused policy.
+    fn missing_on_policy(
         self,
         label: &str,
         users: &BTreeSet<String>,
         keeper: Option<&Keeper>,
         destroys: bool,
-    ) -> Option<Lack> {
+    ) -> Option<MissingPermission> {
         let actions = self.purpose.actions();
         let may_affect = |stack: &String| {
             self.may_stack(actions, stack) && (!destroys || !self.purpose.changes() || self.may_expire(stack))
         };
         let (is_implied, reason) = if users.is_empty() {
-            let is_own = keeper.is_none_or(|keeper| keeper.is(self.p));
+            let is_own = keeper.is_none_or(|owner| owner.matches_caller(self.p));
             (is_own || may_all(self.p, self.project, actions), "another credential wrote that policy")
         } else {
             (users.iter().all(may_affect), "that policy acts on stacks that are closed to this credential")
         };
-        (!self.holds((CHANGE_POLICY, POLICY_SRN_TYPE, label), users, is_implied))
-            .then(|| Lack::new(CHANGE_POLICY, POLICY_SRN_TYPE, label, reason))
+        (!self.is_permitted(CHANGE_POLICY, POLICY_SRN_TYPE, label, users, is_implied))
+            .then(|| MissingPermission::new(CHANGE_POLICY, POLICY_SRN_TYPE, label, reason))
     }
 }

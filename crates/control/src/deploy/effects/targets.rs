@@ -1,7 +1,7 @@
-//! Whose a target is: the stacks that have resources there and are not guests or, if there are none, whoever last
-//! configured it.
+//! Finds out who a shared target belongs to: the stacks that have resources there or, if there are none, the credential
+//! that last configured it. *Guests*, stacks that were only allowed to use the target, do not count.
 
-use super::address::Address;
+use super::address::TargetAddress;
 use super::guests::guests;
 use super::keeper::Keeper;
 use crate::deploy::EffectAuthoriser;
@@ -14,36 +14,38 @@ use formwork_store_core::{ObjectWrite, Record as _};
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many operations are searched for whoever configured a target that has no such record.
-const HISTORY: usize = 64;
+/// How many operations are searched for the owner of a target that has no owner record.
+const MAX_SEARCHED_OPERATIONS: usize = 64;
 
 /// The use that a project's stacks and formations make of targets. Finding it costs one read for each of them.
 #[derive(Debug, Default)]
-pub(super) struct Usage {
+pub(super) struct TargetUsage {
     /// For each shared target, the stacks that have, or may have, an object there, apart from its guests.
     pub(super) users: BTreeMap<String, BTreeSet<String>>,
     /// For each shared target, its guests.
     pub(super) guests: BTreeMap<String, BTreeSet<String>>,
     /// The addresses of the targets that formations declare for themselves.
-    pub(super) of_formations: Vec<(StackId, Address)>,
+    pub(super) of_formations: Vec<(StackId, TargetAddress)>,
 }
 
 /// A stored, shared target.
 #[derive(Debug)]
 pub(super) struct SharedTarget {
-    pub(super) address: Address,
-    /// Whoever last configured it. Only looked up if no stack uses it.
+    pub(super) address: TargetAddress,
+    /// The credential that last configured it. Only looked up if no stack uses it.
     pub(super) keeper: Option<Keeper>,
 }
 
 impl EffectAuthoriser {
-    pub(super) async fn usage(&self, project: &ProjectId) -> Result<Usage, ControlError> {
-        let mut usage = Usage::default();
+    pub(super) async fn usage(&self, project: &ProjectId) -> Result<TargetUsage, ControlError> {
+        let mut usage = TargetUsage::default();
         let guests = guests(&*self.reader, project).await?;
         for (stack, name) in self.conventions.stack_names(&*self.reader, project).await? {
             let rows = self.reader.rows(&stack).await?;
             if !self.conventions.shares_targets(&stack) {
-                usage.of_formations.extend(self.addresses(&rows).map(|(_, it)| (stack.clone(), it)));
+                usage
+                    .of_formations
+                    .extend(self.addresses(&rows).map(|(_, address)| (stack.clone(), address)));
                 continue;
             }
             let objects = rows.iter().flat_map(|row| row.current.iter().chain(&row.deposed));
@@ -58,42 +60,46 @@ impl EffectAuthoriser {
         Ok(usage)
     }
 
-    /// The shared targets of a project, by label. Keepers are looked up for the unused ones that `matters` selects.
+    /// The shared targets of a project, by label. Owners are looked up for the unused ones that `matters` selects.
     pub(super) async fn shared_targets(
         &self,
         project: &ProjectId,
-        usage: &Usage,
-        matters: &(dyn Fn(&str, &Address) -> bool + Sync),
+        usage: &TargetUsage,
+        matters: &(dyn Fn(&str, &TargetAddress) -> bool + Sync),
     ) -> Result<BTreeMap<String, SharedTarget>, ControlError> {
         let rows = self.reader.rows(&target_stack(project)).await?;
         let stored: Vec<_> = self.addresses(&rows).collect();
         let mut targets = BTreeMap::new();
         for (label, address) in stored {
             let is_asked = !usage.users.contains_key(&label) && matters(&label, &address);
-            let keeper = if is_asked { self.keeper(project, &label).await? } else { None };
+            let keeper = if is_asked { self.target_owner(project, &label).await? } else { None };
             targets.insert(label, SharedTarget { address, keeper });
         }
         Ok(targets)
     }
 
-    fn addresses<'r>(&'r self, rows: &'r [Row]) -> impl Iterator<Item = (String, Address)> + 'r {
+    fn addresses<'r>(&'r self, rows: &'r [Row]) -> impl Iterator<Item = (String, TargetAddress)> + 'r {
         rows.iter().filter(|row| is_target_named(row, row.label.as_str())).filter_map(|row| {
-            Some((row.label.to_string(), Address::stored(&row.current.as_ref()?.sent, &*self.catalog)))
+            Some((row.label.to_string(), TargetAddress::stored(&row.current.as_ref()?.sent, &*self.catalog)))
         })
     }
 
-    /// Whoever last configured a target. Earlier releases kept no record, so for their targets the history decides.
-    async fn keeper(&self, project: &ProjectId, label: &str) -> Result<Option<Keeper>, ControlError> {
-        if let Some(record) = Keeper::load(&*self.reader, &keeper_id(project, label)).await? {
+    /// The credential that last configured a target. For a target without an owner record, the history decides.
+    async fn target_owner(&self, project: &ProjectId, label: &str) -> Result<Option<Keeper>, ControlError> {
+        if let Some(record) = Keeper::load(&*self.reader, &owner_record_id(project, label)).await? {
             return Ok(Some(record.doc.checked(&self.authenticator, self.clock.now()).await?));
         }
         let stack = target_stack(project);
         let total = self.reader.operations(&stack, 1, 0).await?.total;
-        let latest = self.reader.operations(&stack, HISTORY, total.saturating_sub(HISTORY)).await?.items;
+        let latest = self
+            .reader
+            .operations(&stack, MAX_SEARCHED_OPERATIONS, total.saturating_sub(MAX_SEARCHED_OPERATIONS))
+            .await?
+            .items;
         for operation in latest.into_iter().rev() {
             let Some(plan) = self.reader.plan_outline(&operation.id).await? else { continue };
             if plan.steps.iter().any(|step| configures(step) && step.label.as_str() == label) {
-                return Ok(Some(Keeper::only(operation.actor)));
+                return Ok(Some(Keeper::of_actor(operation.actor)));
             }
         }
         Ok(None)
@@ -102,11 +108,11 @@ impl EffectAuthoriser {
 
 /// The writes that record a caller for the shared targets that a plan configures. A change counts as much as a creation:
 /// otherwise whoever first took a label would get the credentials that somebody else stored under it later.
-pub(in crate::deploy) fn keeper_writes(plan: &Plan, p: &Principal) -> Vec<ObjectWrite> {
+pub(in crate::deploy) fn target_owner_writes(plan: &Plan, p: &Principal) -> Vec<ObjectWrite> {
     let record = |step: &Step| {
         // Nothing is kept of an earlier record: it describes another credential.
-        let object =
-            Keeper::of(p).new_object(&keeper_id(&plan.project, step.label.as_str()), Some(&plan.project));
+        let object = Keeper::of(p)
+            .new_object(&owner_record_id(&plan.project, step.label.as_str()), Some(&plan.project));
         [forgotten_keeper(&plan.project, step.label.as_str()), ObjectWrite::Insert(object)]
     };
     plan.steps.iter().filter(|step| configures(step)).flat_map(record).collect()
@@ -114,7 +120,7 @@ pub(in crate::deploy) fn keeper_writes(plan: &Plan, p: &Principal) -> Vec<Object
 
 /// The write that deletes a target's record.
 pub(crate) fn forgotten_keeper(project: &ProjectId, label: &str) -> ObjectWrite {
-    ObjectWrite::Delete { id: keeper_id(project, label) }
+    ObjectWrite::Delete { id: owner_record_id(project, label) }
 }
 
 /// Whether a step gives a shared target a new configuration.
@@ -122,12 +128,12 @@ pub(super) fn configures(step: &Step) -> bool {
     is_target_stack(&step.stack)
         && match (&step.action, &step.patch) {
             (Action::Update, Patch::Final(patch)) => {
-                patch.iter().any(|it| Path::of(["config"]).contains(&it.path))
+                patch.iter().any(|change| Path::of(["config"]).contains(&change.path))
             }
             (action, _) => matches!(action, Action::Create | Action::Update | Action::Replace),
         }
 }
 
-fn keeper_id(project: &ProjectId, label: &str) -> String {
+fn owner_record_id(project: &ProjectId, label: &str) -> String {
     format!("tkp_{}", &sha256_hex(format!("{project}\n{label}").as_bytes())[..24])
 }

@@ -46,7 +46,7 @@ impl Clearance {
             return Ok(row.stack == target_stack(&self.project));
         }
         let record = self.authoriser.reader.object(row.stack.as_str()).await?;
-        let Some(record) = record.filter(|it| it.project.as_ref() == Some(&self.project)) else {
+        let Some(record) = record.filter(|record| record.project.as_ref() == Some(&self.project)) else {
             return Ok(false);
         };
         Ok(if self.authoriser.conventions.shares_targets(&row.stack) {
@@ -66,7 +66,9 @@ impl Clearance {
         let conventions = self.authoriser.conventions;
         let mut names = conventions.stack_names(&*self.authoriser.reader, &self.project).await?;
         names.retain(|id, name| {
-            !if conventions.shares_targets(id) { self.sees_stack(name) } else { self.sees_formation(id) }
+            let is_visible =
+                if conventions.shares_targets(id) { self.sees_stack(name) } else { self.sees_formation(id) };
+            !is_visible
         });
         Ok(names.into_keys().collect())
     }

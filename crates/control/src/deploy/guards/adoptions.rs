@@ -1,4 +1,5 @@
-//! An object that discovery found under a resource's label is adopted only as it is, unless the source imports it.
+//! Refuses a plan that would change an unmanaged object which it adopts only because discovery found it under a
+//! resource's label. Changing it needs an explicit import in the source.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, ResourceKey, key_of};

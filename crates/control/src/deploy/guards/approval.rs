@@ -1,5 +1,5 @@
-//! A stack that requires approval, and its place, are changed only by the plan of an approved review, and that runs at most
-//! once.
+//! Refuses a plan that changes a *guarded* stack (one that requires approval) or the place that its targets lead to,
+//! unless the plan is that of an approved review. Such a plan runs at most once.
 //!
 //! The review is marked as applied in the transaction that begins its operation.
 
@@ -20,6 +20,7 @@ use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, RowRef, WireCode, same};
 use std::collections::BTreeMap;
 
+/// Finds the approvals that the plan needs, then accepts its review or emergency, or else refuses it.
 pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
@@ -30,9 +31,10 @@ pub(super) async fn check(
     let changed = assessor.approvals.changed_stacks(plan);
     let mut guarded = assessor.approvals.guarded_stacks(&required, plan, &taken_over).await?;
     let stored_places = required.places.clone();
+    // The plan also needs the approval of stacks that it does not change, if it reaches their places or objects.
     let mut guardians = Box::pin(places::guardians(context, &mut assessment.facts, &mut required)).await?;
     if !required.stacks.is_empty() {
-        let deleted = super::in_use::Touched::of(context).deleted;
+        let deleted = super::in_use::PlatformChanges::of(context).deleted;
         for name in assessor.approvals.reached_by_deletion(&plan.project, &deleted, false).await? {
             guardians.insert(name, "A delete would take one of its objects along, or detach it.".to_owned());
         }

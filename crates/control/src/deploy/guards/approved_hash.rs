@@ -1,4 +1,4 @@
-//! A request that names the hash of an approved plan gets that plan or none.
+//! Refuses a plan whose hash is not the approved one that its request names.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};

@@ -51,9 +51,12 @@ pub(super) async fn check(
     let (moved, others): (Vec<Row>, Vec<Row>) = rows.iter().cloned().partition(is_taken_over);
     let observer = &assessor.observer;
     let mut observed = observer.observe(clearance, &plan.project, &others, &prepared.rows).await?;
-    let moved = (moved, prepared.rows.as_slice());
-    observed
-        .extend(observer.observe_into(clearance, &plan.project, moved, Share::Whole, &Arc::default()).await?);
+
+    observed.extend(
+        observer
+            .observe_into(clearance, &plan.project, moved, &prepared.rows, Share::Whole, &Arc::default())
+            .await?,
+    );
     for row in &rows {
         let (Some(object), Some(seen)) = (&row.current, observed.get(&row.id)) else { continue };
         if let Some(failure) = failure(plan, first_steps[&row.id], object, seen) {
@@ -75,6 +78,7 @@ fn compares_object(step: &Step) -> bool {
     }
 }
 
+/// The error that a step would end with, given what was just read of its object.
 fn failure(plan: &Plan, step: &Step, object: &Object, seen: &Observation) -> Option<ControlError> {
     let label = &step.label;
     let change = match (seen, &step.action) {

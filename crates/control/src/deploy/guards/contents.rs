@@ -1,5 +1,4 @@
-//! A delete includes the objects that go with it: a plan may not lose a declared, protected or retained resource with
-//! its container.
+//! Refuses a plan that would lose a declared, protected or retained resource by deleting the object that contains it.
 //!
 //! Plugins say which objects those are (`ask.rs`). Where they say nothing, the parents in their schemas do
 //! (`parents.rs`). A plan without deletes costs one pass over its steps.
@@ -14,7 +13,7 @@ use crate::deploy::locate::scopes::{Location, ScopeSource, Scopes};
 use crate::deploy::{Assessment, Assessor, Clearance, GuardContext, Places, PreparedPlan};
 use formwork_core_model::{Catalog as _, Diagnostics, ProjectId, Row, RowId, StackId, TargetName};
 use formwork_rules::Law;
-use inventory::{Deletion, Resident};
+use inventory::{Deletion, ObjectState};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether two objects are in the same scope.
@@ -26,10 +25,10 @@ enum SameScope {
     Unknown,
 }
 
-/// The deletes of a plan at one target, and the objects that could go with them.
-struct Site<'a> {
+/// The deletes of a plan at one target, and the *residents*: the managed objects that could go with them.
+struct DeletionSite<'a> {
     deletions: Vec<&'a Deletion<'a>>,
-    residents: Vec<(&'a Resident<'a>, SameScope)>,
+    residents: Vec<(&'a ObjectState<'a>, SameScope)>,
 }
 
 /// A target: its name, and the stack in which that is resolved unless the stack uses the shared targets.
@@ -53,6 +52,7 @@ pub(super) async fn check(
 }
 
 impl Assessor {
+    /// The errors and warnings about the contents of all objects that a plan deletes.
     async fn contents_of(
         &self,
         p: &Clearance,
@@ -89,16 +89,17 @@ impl Assessor {
             facts.inside.extend(parents::inside(&site, &facts.answered, &*self.catalog));
             facts.diagnostics.extend(judge::retained_referrers(prepared, &site, &facts.answered));
             for loss in judge::losses(plan, &site, &facts.inside) {
+                // The recorded scopes may not show whether two targets lead to one place. Only then are plugins asked.
                 let same_scope = match loss.same_scope {
                     SameScope::Unknown => {
                         let inner = loss.resident.location(project);
                         let outer = loss.deletion.location(project);
                         let stack = loss.resident.stack;
-                        if !reach.includes(stack) && plan.stacks.iter().all(|it| it.id != *stack) {
+                        if !reach.includes(stack) && plan.stacks.iter().all(|planned| planned.id != *stack) {
                             reported.use_only_record_of(inner).await?;
                         }
                         let rules = self.catalog.get(&loss.deletion.object.type_name);
-                        let plans = rules.is_some_and(|it| it.abilities().plans);
+                        let plans = rules.is_some_and(|rules| rules.abilities().plans);
                         match compare(&mut reported, inner, outer).await? {
                             SameScope::Unknown
                                 if reported.are_configured_alike(inner, outer, plans).await? =>
@@ -144,10 +145,10 @@ impl Assessor {
         scopes: &mut Scopes<'_>,
         project: &ProjectId,
         mut deletions: Vec<&'a Deletion<'a>>,
-        all: &'a [Resident<'a>],
-    ) -> Result<Site<'a>, ControlError> {
+        all: &'a [ObjectState<'a>],
+    ) -> Result<DeletionSite<'a>, ControlError> {
         let mut residents = Vec::new();
-        let Some(&first) = deletions.first() else { return Ok(Site { deletions, residents }) };
+        let Some(&first) = deletions.first() else { return Ok(DeletionSite { deletions, residents }) };
         let plugin = self.plugin_key(&first.object.type_name);
         let own = self.target_key(&first.step.stack, &first.object.target.name);
         let mut known = BTreeMap::from([(own, SameScope::Yes)]);
@@ -170,8 +171,9 @@ impl Assessor {
             }
         }
         // No delete is sent for an object that a remaining resource also has.
-        deletions.retain(|it| !kept.contains(&(&it.object.type_name, &it.object.native_id)));
-        Ok(Site { deletions, residents })
+        deletions
+            .retain(|deletion| !kept.contains(&(&deletion.object.type_name, &deletion.object.native_id)));
+        Ok(DeletionSite { deletions, residents })
     }
 
     fn target_key<'a>(&self, stack: &'a StackId, target: &'a TargetName) -> TargetKey<'a> {
@@ -184,6 +186,7 @@ impl Assessor {
     }
 }
 
+/// Compares the scopes of two targets. A scope is the id of the place that a target leads to.
 async fn compare(
     scopes: &mut Scopes<'_>,
     one: Location<'_>,

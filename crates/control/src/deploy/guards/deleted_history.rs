@@ -1,6 +1,6 @@
 //! Warns of each delete that takes along what was written at run time, such as a memory's entries.
 
-use super::in_use::{Touched, how_to_keep};
+use super::in_use::{PlatformChanges, how_to_keep};
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path};
@@ -9,7 +9,7 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let Touched { deletes, deleted, .. } = Touched::of(context);
+    let PlatformChanges { deletes, deleted, .. } = PlatformChanges::of(context);
     if deleted.is_empty() {
         return Ok(());
     }

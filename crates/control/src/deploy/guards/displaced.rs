@@ -1,4 +1,5 @@
-//! A resource is not deleted or forgotten at a place that its shared target was pointed at for another stack.
+//! Refuses to delete or forget a *displaced* resource: one whose shared target was pointed at another place for another
+//! stack.
 //!
 //! Suppose that dev points a target at its own directory with `--take-over`. Prod's destroy would then forget the files
 //! that it does not find there, and delete those that have the same names. So the change records prod's resources, and
@@ -6,7 +7,7 @@
 
 use crate::ControlError;
 use crate::deploy::locate::displacement::{Displacement, Displacements, FormerPlace};
-use crate::deploy::locate::places::{Finding, Places, Reason, known};
+use crate::deploy::locate::places::{PlaceFinding, Places, Reason, known};
 use crate::deploy::locate::scopes::is_target_named;
 use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{
@@ -40,7 +41,7 @@ pub(super) async fn check(
         let mut record = stored.clone().unwrap_or_default();
         let places = &assessment.facts.places;
         let is_changed = step.is_some_and(|step| step.action == Action::Update)
-            || matches!(places.found.get(target.label.as_str()), Some(Finding::Arrived(_)));
+            || matches!(places.found.get(target.label.as_str()), Some(PlaceFinding::Arrived(_)));
         if is_changed || !record.entries.is_empty() {
             let change = TargetChange::of(context, places, target, step).await?;
             change.check(&mut record).await?;
@@ -54,7 +55,7 @@ pub(super) async fn check(
 }
 
 /// The facts that show where a target leads.
-struct Whereabouts {
+struct TargetLocation {
     scope: Option<String>,
     /// The settings that are not null; `None` for a value that only the run knows.
     settings: BTreeMap<String, Option<Digest>>,
@@ -62,7 +63,7 @@ struct Whereabouts {
     unset: Digest,
 }
 
-impl Whereabouts {
+impl TargetLocation {
     fn setting(&self, key: &str) -> Option<Digest> {
         self.settings.get(key).copied().unwrap_or(Some(self.unset))
     }
@@ -85,8 +86,8 @@ struct TargetChange<'a> {
     is_readdressed: bool,
     /// Whether its plugin tells where it leads, so that its settings do not matter.
     has_scope: bool,
-    before: Whereabouts,
-    after: Whereabouts,
+    before: TargetLocation,
+    after: TargetLocation,
 }
 
 impl<'a> TargetChange<'a> {
@@ -102,7 +103,7 @@ impl<'a> TargetChange<'a> {
         let record = ScopeRecord::to_replace(&*assessor.reader, target).await?;
         let scope = record.scope.as_ref().and_then(known);
         let arrival = match places.found.get(target.label.as_str()) {
-            Some(Finding::Arrived(arrival)) => Some(arrival),
+            Some(PlaceFinding::Arrived(arrival)) => Some(arrival),
             _ => None,
         };
         let new_scope = arrival.and_then(|arrival| arrival.to.clone());
@@ -126,8 +127,12 @@ impl<'a> TargetChange<'a> {
             target,
             is_readdressed: arrival.is_some_and(|arrival| arrival.reason == Reason::Readdressed),
             has_scope,
-            after: Whereabouts { scope: new_scope.or_else(|| scope.clone()), settings: new_settings, unset },
-            before: Whereabouts { scope, settings, unset },
+            after: TargetLocation {
+                scope: new_scope.or_else(|| scope.clone()),
+                settings: new_settings,
+                unset,
+            },
+            before: TargetLocation { scope, settings, unset },
         })
     }
 

@@ -1,4 +1,4 @@
-//! The caller may do all that the plan does to stacks, targets and secrets.
+//! Checks that the caller is permitted everything that the plan does to stacks, targets and secrets: its *effects*.
 //!
 //! The effects are derived from the plan itself, so a front end that forgets one still cannot show or start that plan.
 

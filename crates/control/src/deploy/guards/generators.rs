@@ -1,4 +1,5 @@
-//! Only a forma has generators, and a draw reaches every resource that uses the value.
+//! Checks the steps of *generators*, the resources that produce random secrets. Only a forma may declare one, and a plan
+//! that generates a new value must include every resource that uses it.
 //!
 //! Planning adds those resources. A saved plan or a review lacks the ones that have been bound since.
 

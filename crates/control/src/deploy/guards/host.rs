@@ -1,4 +1,4 @@
-//! A plan stores no target that reaches a part of the server's machine which is closed to its caller.
+//! Refuses a plan with a target that reaches a part of the server's machine which its caller may not use.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, Intent};

@@ -1,5 +1,7 @@
-//! A resource that gets another label, stack or target keeps the values that it has ignored (INV-37). Its new declaration may
-//! lack a path only because nobody copied it, or because it was written for another object.
+//! Refuses a plan that gives a resource another label, stack or target and also overwrites a value whose changes the
+//! resource has ignored so far (INV-37).
+//!
+//! Its new declaration may lack a path only because nobody copied it, or because it was written for another object.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};

@@ -1,4 +1,4 @@
-//! No update changes a property that a type of the platform never changes. The type rejects that update when it runs.
+//! Foresees the failure of an update to an immutable property of a built-in platform type, which rejects it when it runs.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, RefusalKind};

@@ -13,7 +13,7 @@ use std::collections::HashMap;
 
 /// The objects of the platform that a plan touches.
 #[derive(Default)]
-pub(super) struct Touched<'p> {
+pub(super) struct PlatformChanges<'p> {
     pub(super) deletes: Vec<&'p Step>,
     /// The object of each of those steps.
     pub(super) deleted: Vec<NativeId>,
@@ -28,7 +28,7 @@ pub(super) async fn check(
     if assessment.facts.is_locked && context.intent != Intent::Run {
         return Ok(());
     }
-    let Touched { deletes, deleted, updated } = Touched::of(context);
+    let PlatformChanges { deletes, deleted, updated } = PlatformChanges::of(context);
     if deleted.is_empty() {
         return Ok(());
     }
@@ -62,7 +62,7 @@ pub(super) async fn check(
     Ok(())
 }
 
-impl<'p> Touched<'p> {
+impl<'p> PlatformChanges<'p> {
     pub(super) fn of(context: &GuardContext<'p>) -> Self {
         let plan = context.plan;
         let rows = &context.prepared.rows;

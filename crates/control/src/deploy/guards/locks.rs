@@ -1,4 +1,4 @@
-//! No other operation holds a lock that the plan needs. The engine checks that again when it takes the locks.
+//! Checks that no other operation holds a lock that the plan needs. The engine checks that again when it takes the locks.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext, RefusalKind};

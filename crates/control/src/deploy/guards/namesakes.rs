@@ -1,5 +1,5 @@
-//! One object, one owner, for creates: no create is sent for an object that a remaining resource has, and none
-//! without a safeguard for an object that the plan retains.
+//! Refuses a create whose object would have the same name as that of a remaining resource (its *namesake*). For an object
+//! that the plan retains, it refuses or warns.
 //!
 //! A provider's create may overwrite an object of the same name. Where the name or the place is known only during the run,
 //! the engine makes this check before the call.

@@ -46,8 +46,10 @@ pub(super) async fn check(
         assessor.engine.owner_search(Arc::clone(&prepared.plan), ACTOR.into(), clearance.reach().await?);
     let mut owners = Vec::with_capacity(deletions.len());
     for batch in deletions.chunks(PARALLEL) {
-        let searches: Vec<_> =
-            batch.iter().map(|it| search.find(it.row, it.step.id, &it.object.native_id)).collect();
+        let searches: Vec<_> = batch
+            .iter()
+            .map(|deletion| search.find(deletion.row, deletion.step.id, &deletion.object.native_id))
+            .collect();
         // A search that fails proves nothing, and the engine repeats it before the delete.
         owners.extend(join_all(searches).await.into_iter().map(Result::unwrap_or_default));
     }
@@ -90,8 +92,8 @@ fn judge(
     owners: &[Vec<OtherOwner>],
     catalog: &dyn Catalog,
 ) -> Diagnostics {
-    let rows_with = |is_such: fn(&Step) -> bool| -> BTreeSet<&RowId> {
-        plan.steps.iter().filter(|step| is_such(step)).filter_map(|step| step.row.existing()).collect()
+    let rows_with = |predicate: fn(&Step) -> bool| -> BTreeSet<&RowId> {
+        plan.steps.iter().filter(|step| predicate(step)).filter_map(|step| step.row.existing()).collect()
     };
     let leaving = rows_with(|step| match step.action {
         Action::Delete { .. } | Action::Replace => step.when == Condition::Always,
@@ -158,10 +160,10 @@ impl<'p> Creates<'p> {
         let steps = self.by_name.entry(key).or_insert_with_key(|(type_name, paths)| {
             let mut steps = StepsByName::new();
             let creates =
-                plan.steps.iter().filter(|it| matches!(it.action, Action::Create | Action::Replace));
-            for create in creates.filter(|it| it.type_name == *type_name) {
+                plan.steps.iter().filter(|step| matches!(step.action, Action::Create | Action::Replace));
+            for create in creates.filter(|step| step.type_name == *type_name) {
                 let value = |path: &Path| {
-                    create.after.as_ref()?.at(path).map_or(Some(Json::Null), |it| it.comparable())
+                    create.after.as_ref()?.at(path).map_or(Some(Json::Null), |value| value.comparable())
                 };
                 if let Some(values) = ObjectName::values_at(paths, value) {
                     steps.entry((&create.target.name, values)).or_default().push(create);

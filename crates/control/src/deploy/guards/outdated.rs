@@ -1,4 +1,4 @@
-//! A saved plan does not run once a later operation, or an apply without changes, has had the last word on what it changes.
+//! Refuses a saved plan if a later operation, or a later apply without changes, covered the resources that it changes.
 //!
 //! The revisions of the rows do not show that. An apply that declares a resource again as it is leaves its row alone, and
 //! an older plan would still delete it.
@@ -24,7 +24,7 @@ pub(super) async fn check(
     let steps = plan.steps.iter().filter(|step| changes_state(step) && !is_target_stack(&step.stack));
     let changed: BTreeSet<&RowId> = steps.filter_map(|step| step.row.existing()).collect();
     for stack in plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
-        if is_overtaken(context, stack, &changed, saved_at).await? {
+        if is_superseded(context, stack, &changed, saved_at).await? {
             let message = format!(
                 "`{}` has had another operation since the plan was made, which the plan could undo. Plan again.",
                 stack.key.name
@@ -47,7 +47,7 @@ pub(super) async fn check(
 
 /// Whether a later operation on a stack outdates the plan. Any does if the plan removes something there, or changes the
 /// stack's settings or a target. Otherwise only one that has planned a row which the plan changes, even as unchanged.
-async fn is_overtaken(
+async fn is_superseded(
     context: &GuardContext<'_>,
     stack: &PlannedStack,
     changed: &BTreeSet<&RowId>,
@@ -57,10 +57,10 @@ async fn is_overtaken(
     let has_settings = stack.metadata.is_some() && assessor.conventions.shares_targets(&stack.id);
     let changes_target =
         |step: &Step| is_target_stack(&step.stack) && matches!(step.action, Action::Update | Action::Replace);
-    let yields_to_any = has_settings
+    let is_outdated_by_any = has_settings
         || plan.steps.iter().any(changes_target)
         || plan.steps.iter().any(|step| step.stack == stack.id && removes(step));
-    if !yields_to_any && changed.is_empty() {
+    if !is_outdated_by_any && changed.is_empty() {
         return Ok(false);
     }
     let key = HistoryKey::of_stack(&plan.project, &stack.key.name);
@@ -75,7 +75,7 @@ async fn is_overtaken(
         if !operation.stacks.contains(&stack.id) {
             continue;
         }
-        if yields_to_any {
+        if is_outdated_by_any {
             return Ok(true);
         }
         let Some(later) = assessor.reader.plan_outline(&operation.id).await? else { return Ok(true) };

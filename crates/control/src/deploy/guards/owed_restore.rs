@@ -1,4 +1,5 @@
-//! No operation comes between a failed apply and its restore. The locks of the apply have ended by then.
+//! Blocks a plan while a failed apply of its stacks waits for its *restore*, the operation that undoes it. The locks of
+//! the apply have ended by then, so they cannot do this.
 
 use crate::ControlError;
 use crate::access::operations::may_know;

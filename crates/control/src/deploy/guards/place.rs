@@ -1,4 +1,4 @@
-//! The right place: a target that has resources still leads to the cluster, server or account where they were created.
+//! Checks that each target with resources still leads to the cluster, server or account where they were created.
 //!
 //! The same configuration can lead somewhere else, as a kubeconfig's current context or `AWS_PROFILE` can. An object
 //! of the same name there is another object. `deploy/locate/places.rs` gathers the facts.
@@ -7,7 +7,7 @@
 //! call there until it has an answer.
 
 use crate::ControlError;
-use crate::deploy::locate::places::{Finding, Places, Reason};
+use crate::deploy::locate::places::{PlaceFinding, Places, Reason};
 use crate::deploy::locate::scopes::is_target_named;
 use crate::deploy::{Assessment, GuardContext};
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Row};
@@ -30,7 +30,7 @@ pub(super) async fn check(
         return Ok(());
     }
     let mut places = prepared.known_places.clone();
-    context.assessor.locator.complete_places((plan, &prepared.rows), options.take_over, &mut places).await?;
+    context.assessor.locator.complete_places(plan, &prepared.rows, options.take_over, &mut places).await?;
     demand_none_redirected(&places)?;
     if !options.take_over {
         reject(unverified_forgets(&places, plan, &prepared.rows))?;
@@ -45,7 +45,7 @@ pub(super) async fn check(
 pub(in crate::deploy) fn demand_none_redirected(places: &Places) -> Result<(), ControlError> {
     let mut found = Vec::new();
     for (name, finding) in &places.found {
-        let Finding::Redirected { recorded, now, may_readdress } = finding else { continue };
+        let PlaceFinding::Redirected { recorded, now, may_readdress } = finding else { continue };
         let hint = if now.is_empty() {
             "switch back, or grant that permission. If this is the right place, apply once with `--take-over`"
                 .to_owned()
@@ -61,7 +61,9 @@ pub(in crate::deploy) fn demand_none_redirected(places: &Places) -> Result<(), C
         let message = format!("The target `{name}` {}", Misplaced::words(now));
         let mut error = Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), message).hint(hint);
         error.notes.push(format!("its resources are in `{recorded}`"));
-        error.notes.extend((!now.is_empty()).then(|| format!("it leads to `{now}`")));
+        if !now.is_empty() {
+            error.notes.push(format!("it leads to `{now}`"));
+        }
         found.push(error.refined(ErrorCode::WrongCluster));
     }
     reject(found)
@@ -71,12 +73,14 @@ pub(in crate::deploy) fn demand_none_redirected(places: &Places) -> Result<(), C
 /// call, so the engine would not check it.
 fn unverified_forgets(places: &Places, plan: &Plan, rows: &[Row]) -> Vec<Diagnostic> {
     let errors = places.found.iter().filter_map(|(name, finding)| {
-        let Finding::Unverified(failure) = finding else { return None };
+        let PlaceFinding::Unverified(failure) = finding else { return None };
         if rows.iter().any(|row| is_target_named(row, name) && row.is_reaped()) {
             return None;
         }
-        let step =
-            plan.steps.iter().find(|it| it.action == Action::Forget && it.target.name.as_str() == name)?;
+        let step = plan
+            .steps
+            .iter()
+            .find(|step| step.action == Action::Forget && step.target.name.as_str() == name)?;
         let message = format!(
             "Cannot forget `{}` without checking where the target `{name}` leads: {}",
             step.label, failure.message
@@ -88,9 +92,10 @@ fn unverified_forgets(places: &Places, plan: &Plan, rows: &[Row]) -> Vec<Diagnos
     errors.collect()
 }
 
+/// A warning for each target whose new place `--take-over` accepts.
 fn taken_over(places: &Places) -> impl Iterator<Item = Diagnostic> {
     places.found.iter().filter_map(|(name, finding)| {
-        let Finding::Arrived(arrival) = finding else { return None };
+        let PlaceFinding::Arrived(arrival) = finding else { return None };
         let now = Scope::new(arrival.to.clone().unwrap_or_default());
         let message = format!("The target `{name}` {}", Misplaced::words(&now));
         let warning = Diagnostic::warning(DiagnosticCode::AmbiguousName, Path::root(), message)

@@ -1,4 +1,4 @@
-//! Plugins' reviews of a plan: warnings are attached to changes, and rejections fail the plan.
+//! Has plugins review the steps of a plan. Their warnings are attached to changes, and rejections fail the plan.
 
 use crate::ControlError;
 use crate::deploy::describe::changes::mark_overwritten_drift;
@@ -81,8 +81,9 @@ fn is_reviewed(context: &GuardContext<'_>, step: &Step) -> bool {
 fn rejection(change: &PlanChange, problem: &PropertyProblem) -> Diagnostic {
     let named = problem.path.segments().first();
     let mut properties = change.details.properties.iter().flatten();
-    let property = properties.find(|it| matches!(named, Some(Segment::Key(name)) if *name == it.name));
-    let place = property.and_then(|it| it.place.clone()).or_else(|| change.place.clone());
+    let property =
+        properties.find(|property| matches!(named, Some(Segment::Key(name)) if *name == property.name));
+    let place = property.and_then(|property| property.place.clone()).or_else(|| change.place.clone());
     let verb = match change.action {
         "replace" => "replace",
         "update" | "adopt" => "update",

@@ -1,4 +1,4 @@
-//! A plan runs with installed versions of its providers, and with none that is older than the state which it gets.
+//! Checks that the versions of a plan's providers are installed, and that none is older than the one that wrote its state.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};

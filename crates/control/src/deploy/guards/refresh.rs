@@ -1,4 +1,5 @@
-//! A plan that skips reads changes no object that it has not read, and one that reads nothing is only shown.
+//! Enforces the limits of `--refresh`: a plan may change only objects that it has read, and a plan without any reads can
+//! only be shown.
 
 use crate::deploy::{Assessment, GuardContext, Intent};
 use crate::{ControlError, Refresh};
@@ -20,7 +21,7 @@ pub(super) async fn check(
                  `--refresh all`.",
             ));
         }
-    } else if let Some(step) = context.plan.steps.iter().find(|step| is_blind(context, step)) {
+    } else if let Some(step) = context.plan.steps.iter().find(|step| acts_on_unread(context, step)) {
         let message =
             format!("The plan would change `{}` without having read it. Pass `--refresh all`.", step.label);
         return Err(ControlError::new(WireCode::InternalError, message));
@@ -32,7 +33,7 @@ pub(super) async fn check(
 }
 
 /// Whether a step changes, gives up or records an object whose read was skipped.
-fn is_blind(context: &GuardContext<'_>, step: &Step) -> bool {
+fn acts_on_unread(context: &GuardContext<'_>, step: &Step) -> bool {
     let needs_read = step.action.has_effect() || step.action == Action::Forget || step.has_inputs();
     needs_read && step.row.existing().is_some_and(|row| context.prepared.unread.contains(row))
 }

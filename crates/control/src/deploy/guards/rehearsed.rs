@@ -1,5 +1,5 @@
-//! The platform will refuse no step for a reason that the store holds already, such as a taken name or a reference to an
-//! object that is to be deleted.
+//! Foresees the steps that the built-in platform would refuse, such as one with a taken name, by *rehearsing* them against
+//! the store without keeping the changes.
 //!
 //! A deploy that is refused at a step still answers as a failed one, as the API specifies. Only a return to a revision
 //! does not start, since half of one would be no revision at all.

@@ -1,4 +1,4 @@
-//! A replacement deletes no history: a change of one property may not cost a session its messages.
+//! Refuses a replacement that would delete an object's history: a change of one property may not cost a session its messages.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};
@@ -39,7 +39,7 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
         .with_diagnostics(found))
 }
 
-/// An unconditional cleanup is of an object that an earlier operation replaced.
+/// Whether a step deletes an object that this plan replaces. An unconditional cleanup is of an object that an earlier operation replaced.
 fn deletes_replaced(step: &Step) -> bool {
     let deletes = match step.action {
         Action::Delete { replacing } => replacing,

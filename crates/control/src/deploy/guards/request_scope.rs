@@ -1,6 +1,6 @@
-//! A plan does no more than its request asks for: it overwrites no drift and changes no other stack without a flag.
+//! Checks that a plan does no more than its request asks for. Overwriting drift or changing another stack needs a flag.
 //!
-//! Only the front end knows what its request names, so it makes this check.
+//! Only the *front end* (the code for formae or for templates) knows what its request names, so it makes this check.
 
 use crate::ControlError;
 use crate::deploy::{Assessment, GuardContext};

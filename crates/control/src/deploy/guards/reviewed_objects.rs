@@ -1,4 +1,4 @@
-//! A review starts only if its objects are as they were at its submission.
+//! Refuses to start a *review* (a plan submitted for approval) if its objects have changed since its submission.
 //!
 //! `changed_objects` checks what the steps themselves compare. That leaves out the objects of a destroy, which is planned
 //! without reads, the objects inside a module, and those that have no row yet. The submission reads these and keeps a mark
@@ -94,6 +94,7 @@ async fn marks(
     Ok(ObjectMarks { owned: owned_marks(context, known).await?, unowned: unowned_marks(context).await? })
 }
 
+/// The marks of the managed objects that the plan depends on.
 async fn owned_marks(
     context: &GuardContext<'_>,
     known: &BTreeMap<RowId, Observation>,
@@ -124,8 +125,9 @@ async fn owned_marks(
     // An object that is only referred to must exist, and may drift.
     let changed: Vec<Row> = rows.into_iter().filter(|row| steps[&row.id].action != Action::NoOp).collect();
     // Drift leaves out the values that a provider changes by itself, and those that the declaration ignores.
-    let rows = (changed.as_slice(), prepared.rows.as_slice());
-    let drift = observer.drift_of_rows(clearance, &plan.project, rows, &observed, Share::Whole).await?;
+    let drift = observer
+        .drift_of_rows(clearance, &plan.project, &changed, &prepared.rows, &observed, Share::Whole)
+        .await?;
     let mut marks = BTreeMap::new();
     for (row, seen) in &observed {
         let Some(step) = steps.get(row) else { continue };
@@ -168,6 +170,7 @@ fn watched_steps<'a>(plan: &'a Plan, redirected: &BTreeSet<&RowId>) -> BTreeMap<
     steps
 }
 
+/// The marks of the objects that the plan creates or imports.
 async fn unowned_marks(context: &GuardContext<'_>) -> Result<BTreeMap<StepId, Mark>, ControlError> {
     let GuardContext { plan, prepared, clearance, assessor, .. } = *context;
     let changed_targets = changed_targets(plan);
@@ -181,7 +184,7 @@ async fn unowned_marks(context: &GuardContext<'_>) -> Result<BTreeMap<StepId, Ma
         }
         let id = RowId::from(format!("reviewed/{}", step.id.0));
         let mut row =
-            stand_in(id.clone(), &step.stack, (&step.type_name, &step.label), &step.target.name, native_id);
+            stand_in(id.clone(), &step.stack, &step.type_name, &step.label, &step.target.name, native_id);
         // An object that is shared with other writers reports the fields that its prior properties have.
         if let (Action::Adopt { .. }, Some(object), Some(seen)) =
             (&step.action, &mut row.current, &step.before)
@@ -192,9 +195,10 @@ async fn unowned_marks(context: &GuardContext<'_>) -> Result<BTreeMap<StepId, Ma
         rows.push(row);
     }
     let fresh = Arc::default();
-    let rows = (rows, prepared.rows.as_slice());
-    let observed =
-        assessor.observer.observe_into(clearance, &plan.project, rows, Share::Whole, &fresh).await?;
+    let observed = assessor
+        .observer
+        .observe_into(clearance, &plan.project, rows, &prepared.rows, Share::Whole, &fresh)
+        .await?;
     let mut marks = BTreeMap::new();
     for (row, seen) in &observed {
         let Some(step) = steps.get(row) else { continue };

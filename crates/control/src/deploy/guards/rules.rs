@@ -1,7 +1,7 @@
-//! No rule rejects a change: neither one that an admin has stored, nor one that the request brings from its project.
+//! Checks a plan's changes against the plan rules: those that an admin has stored, and those of the request's project.
 
 use crate::ControlError;
-use crate::deploy::rules::Judgement;
+use crate::deploy::rules::RuleResults;
 use crate::deploy::{Assessment, GuardContext, RefusalKind};
 use formwork_core_model::Diagnostics;
 
@@ -9,13 +9,14 @@ pub(super) async fn check(
     context: &GuardContext<'_>,
     assessment: &mut Assessment,
 ) -> Result<(), ControlError> {
-    let judgement = context.assessor.rules.judge(context.prepared, &context.options.project_rules).await?;
-    record(judgement, assessment);
+    let results = context.assessor.rules.judge(context.prepared, &context.options.project_rules).await?;
+    record(results, assessment);
     Ok(())
 }
 
-pub(in crate::deploy) fn record(judgement: Judgement, assessment: &mut Assessment) {
-    let Judgement { found, checks } = judgement;
+/// Adds the rules' warnings and rejections to an assessment.
+pub(in crate::deploy) fn record(results: RuleResults, assessment: &mut Assessment) {
+    let RuleResults { found, checks } = results;
     assessment.rule_checks = checks;
     assessment.warn(found.warnings().cloned());
     if let Some(rejection) = rejection(&found) {

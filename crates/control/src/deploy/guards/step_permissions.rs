@@ -46,7 +46,7 @@ struct PermissionCheck<'a> {
     made: BTreeSet<&'a str>,
     /// The objects that new rows adopt, by row number.
     adopting: BTreeMap<u32, &'a NativeId>,
-    /// The objects as they are stored, regardless of what the plan or the ledger records.
+    /// The objects as they are stored, regardless of what the plan or the state records.
     stored: HashMap<&'a NativeId, StoredObject>,
     access: HashMap<&'a TypeName, Option<Arc<Access>>>,
     decided: HashMap<String, bool>,
@@ -151,8 +151,10 @@ impl<'a> PermissionCheck<'a> {
     async fn load_stored(&mut self, steps: &'a [Step], adopted: &[Adoption<'a>]) -> Result<(), ControlError> {
         let mut wanted: Vec<(&TypeName, &NativeId)> = Vec::new();
         for step in steps {
-            let Some(_) = verb(step).filter(|verb| *verb != Verb::Create) else { continue };
-            if let (Some(id), true) = (self.native_id(step), self.depends_on_object(step)) {
+            if verb(step).is_some_and(|verb| verb != Verb::Create)
+                && let Some(id) = self.native_id(step)
+                && self.depends_on_object(step)
+            {
                 wanted.push((&step.type_name, id));
             }
         }
@@ -189,7 +191,7 @@ impl<'a> PermissionCheck<'a> {
         // A type without actions of its own is covered by the request's action alone.
         let Some(access) = self.access_of(&step.type_name) else { return Ok(()) };
         let Ok(action) = access.action(verb) else { return Ok(()) };
-        let native_id = self.native_id(step).filter(|_| verb != Verb::Create);
+        let native_id = if verb == Verb::Create { None } else { self.native_id(step) };
         // This decision depends only on the action, so it can be cached.
         if native_id.is_none() && !self.depends_on_object(step) {
             let allowed = match self.decided.get(&action) {
@@ -242,7 +244,10 @@ impl<'a> PermissionCheck<'a> {
 
     /// The tags that the object has after an update, if the update declares any.
     fn tags_after(&self, step: &Step, verb: Verb) -> Option<Context> {
-        let properties = step.after.as_ref().filter(|_| verb == Verb::Update)?;
+        if verb != Verb::Update {
+            return None;
+        }
+        let properties = step.after.as_ref()?;
         PlannedProperties { properties, made: &self.made }.context()
     }
 

@@ -1,4 +1,5 @@
-//! A create of unknown outcome, also inside a module, has a decision if it needs one, and each decision can be used.
+//! Checks the user's `--adopt` and `--discard` decisions about creates whose outcome is unknown, also inside modules.
+//! Each create that needs a decision must have one, and each decision must be usable.
 
 use crate::ControlError;
 use crate::deploy::assess::decisions::decided_steps;
@@ -59,6 +60,7 @@ fn unknown_creates<'p>(plan: &'p Plan, rows: &'p [Row]) -> impl Iterator<Item = 
     })
 }
 
+/// Warns of a create without a decision, and foresees its failure if Formwork cannot find its object by itself.
 fn report_undecided(context: &GuardContext<'_>, step: &Step, row: &Row, assessment: &mut Assessment) {
     let plan = context.plan;
     let name = shortest_name(plan, step);

@@ -1,4 +1,4 @@
-//! Unread is not unchanged: a plan may not leave an object alone on the strength of a read that failed.
+//! Refuses a plan that treats an object as unchanged although reading it failed.
 //!
 //! A step that writes or removes the object needs no read to be right, and fails by itself if the provider is away.
 //! Whether it may overwrite unseen changes is a question of drift.
@@ -44,8 +44,8 @@ fn violations(plan: &Plan, rows: &[Row], observed: &BTreeMap<RowId, Observation>
     if unread.is_empty() {
         return Vec::new();
     }
-    let rows_with = |is_such: fn(&Step) -> bool| -> BTreeSet<&RowId> {
-        plan.steps.iter().filter(|step| is_such(step)).filter_map(|step| step.row.existing()).collect()
+    let rows_with = |predicate: fn(&Step) -> bool| -> BTreeSet<&RowId> {
+        plan.steps.iter().filter(|step| predicate(step)).filter_map(|step| step.row.existing()).collect()
     };
     let kept = rows_with(may_keep);
     let written = rows_with(always_writes);
@@ -85,7 +85,7 @@ pub(in crate::deploy) fn is_pending_target(step: &Step) -> bool {
     let changes =
         step.type_name.as_str() == TARGET_TYPE && matches!(step.action, Action::Update | Action::Replace);
     let mut is_derived = false;
-    if let Some(inputs) = step.inputs.as_ref().filter(|_| changes) {
+    if changes && let Some(inputs) = &step.inputs {
         inputs.for_each_leaf(&mut |_, leaf| {
             is_derived |= matches!(leaf, InputLeaf::Ref(_) | InputLeaf::Template(_) | InputLeaf::Formula(..));
         });

@@ -4,7 +4,7 @@
 //! the apply.
 
 use crate::ControlError;
-use crate::deploy::locate::places::Finding;
+use crate::deploy::locate::places::PlaceFinding;
 use crate::deploy::locate::scopes::{declared_target, is_target_named};
 use crate::deploy::{Assessment, GuardContext, Intent, Refresh};
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Path, Plan, Step, TARGET_TYPE};
@@ -27,7 +27,7 @@ pub(super) async fn check(
     }
     let mut probes = Vec::new();
     for (name, step) in first_creates {
-        if !matches!(assessment.facts.places.found.get(name), Some(Finding::Unverified(_)))
+        if !matches!(assessment.facts.places.found.get(name), Some(PlaceFinding::Unverified(_)))
             && let Some(endpoint) = unused_target(context, name)
             && assessor.host.may_reach(clearance, &endpoint.row)
         {
@@ -75,7 +75,7 @@ fn unused_target(context: &GuardContext<'_>, name: &str) -> Option<Endpoint> {
             && matches!(step.action, Action::Create | Action::Update | Action::Replace)
     };
     if let Some(step) = plan.steps.iter().find(changes_target) {
-        return declared_target(step, &prepared.secrets).filter(|_| !waits_for_object(plan, step));
+        return if waits_for_object(plan, step) { None } else { declared_target(step, &prepared.secrets) };
     }
     let stored = prepared.rows.iter().find(|row| is_target_named(row, name))?;
     clearance.may_probe(stored).then(|| stored.clone().into())

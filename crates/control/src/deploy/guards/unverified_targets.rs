@@ -1,8 +1,8 @@
-//! Each target that the plan calls has said where it leads. The engine sends no call to one that has not, and finishes
-//! the steps at the other targets.
+//! Foresees the failure of the steps at a target whose plugin could not report which account or cluster it leads to. The
+//! engine sends no call to such a target, and finishes the steps at the others.
 
 use crate::ControlError;
-use crate::deploy::locate::places::Finding;
+use crate::deploy::locate::places::PlaceFinding;
 use crate::deploy::{Assessment, GuardContext, RefusalKind};
 use formwork_core_model::{Condition, Plan, Step, TARGET_TYPE, WireCode};
 
@@ -12,7 +12,7 @@ pub(super) async fn check(
 ) -> Result<(), ControlError> {
     let mut errors = Vec::new();
     for (target, finding) in &assessment.facts.places.found {
-        let Finding::Unverified(failure) = finding else { continue };
+        let PlaceFinding::Unverified(failure) = finding else { continue };
         // A target that the plan changes may respond by then.
         if changes_target(context.plan, target) {
             continue;

@@ -114,7 +114,7 @@ impl Provenance {
 
 /// The name of the person, service account or sign-on rule behind a request.
 pub(crate) async fn person_of(reader: &dyn Reader, p: &Principal) -> Result<Option<String>, ControlError> {
-    let doc = reader.object(p.owner.as_str()).await?.map(|it| it.doc).unwrap_or_default();
+    let doc = reader.object(p.owner.as_str()).await?.map(|object| object.doc).unwrap_or_default();
     let name = if p.via.is_job {
         doc["username"].as_str().or(doc["name"].as_str())
     } else {

@@ -1,6 +1,6 @@
 //! The rows of a stack as they were before an operation. Undoing later operations gives the stack at any time.
 
-use super::Touched;
+use super::ChangedRow;
 use formwork_core_model::group::GroupChanges;
 use formwork_core_model::{Action, EditRole, Plan, Row, RowId, StackId, Step, Stored};
 use serde::{Deserialize, Serialize};
@@ -23,9 +23,9 @@ pub(crate) struct EarlierRows {
 }
 
 impl EarlierRows {
-    pub(super) fn of(plan: &Plan, stack: &StackId, touched: &[Touched<'_>]) -> Self {
+    pub(super) fn of(plan: &Plan, stack: &StackId, touched: &[ChangedRow<'_>]) -> Self {
         let mut earlier = Self::default();
-        for Touched { id, row, steps } in touched {
+        for ChangedRow { id, row, steps } in touched {
             if row.is_none_or(|row| row.stack != *stack) && steps.iter().all(|step| step.stack != *stack) {
                 continue;
             }
@@ -43,8 +43,9 @@ impl EarlierRows {
             if steps.iter().copied().any(edits) {
                 earlier.edited.push((*id).clone());
             }
-            let is_data =
-                |step: &Step| plan.types.get(&step.type_name).is_some_and(|it| it.abilities.data_source);
+            let is_data = |step: &Step| {
+                plan.types.get(&step.type_name).is_some_and(|pinned| pinned.abilities.data_source)
+            };
             if steps.iter().any(|step| step.action == Action::Forget && !is_data(step)) {
                 earlier.forgotten.push((*id).clone());
             }
@@ -53,6 +54,7 @@ impl EarlierRows {
     }
 }
 
+/// A row without the provider's responses, its deposed objects and its unfinished call.
 fn declared(row: &Row) -> Row {
     let mut row = Row { deposed: Vec::new(), intent: None, failure: None, ..row.clone() };
     if let Some(object) = &mut row.current {

@@ -71,19 +71,19 @@ pub(crate) fn read_entry<T: DeserializeOwned>(body: Json) -> Result<T, ControlEr
 }
 
 /// A row that a plan changes.
-struct Touched<'a> {
+struct ChangedRow<'a> {
     id: &'a RowId,
     /// As it is before the operation; `None` if it is new.
     row: Option<&'a Row>,
     steps: Vec<&'a Step>,
 }
 
-fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<Touched<'a>> {
+fn touched<'a>(prepared: &'a PreparedPlan, minted: &'a [RowId]) -> Vec<ChangedRow<'a>> {
     let rows: HashMap<&RowId, &Row> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
-    let mut all: BTreeMap<&RowId, Touched<'a>> = BTreeMap::new();
+    let mut all: BTreeMap<&RowId, ChangedRow<'a>> = BTreeMap::new();
     for step in prepared.plan.steps.iter().filter(|step| super::approval::changes_state(step)) {
         let Some(id) = step.row.id(minted) else { continue };
-        let new = || Touched { id, row: rows.get(id).copied(), steps: Vec::new() };
+        let new = || ChangedRow { id, row: rows.get(id).copied(), steps: Vec::new() };
         all.entry(id).or_insert_with(new).steps.push(step);
     }
     all.into_values().collect()
@@ -104,7 +104,9 @@ impl Starter {
         about.emergency = emergency.map(|reason| reason.as_str().to_owned());
         let mut entries = vec![Subject::About(&plan.project).entry(&about)];
         let settings = StoredSettings::of(self.conventions, prepared);
-        entries.extend((!settings.is_empty()).then(|| Subject::Settings(&plan.project).entry(&settings)));
+        if !settings.is_empty() {
+            entries.push(Subject::Settings(&plan.project).entry(&settings));
+        }
         let touched = touched(prepared, minted);
         for stack in &plan.stacks {
             entries.push(Subject::Earlier(&stack.id).entry(&EarlierRows::of(plan, &stack.id, &touched)));

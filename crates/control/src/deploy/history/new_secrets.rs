@@ -1,6 +1,6 @@
 //! The secrets that an operation brings into a stack. With them, an old message is checked without reading any row.
 
-use super::Touched;
+use super::ChangedRow;
 use formwork_core_model::{Digest, PlannedLeaf, StackId};
 use serde::{Deserialize, Serialize};
 
@@ -12,9 +12,9 @@ pub(crate) struct NewSecrets {
 }
 
 impl NewSecrets {
-    pub(super) fn of(stack: &StackId, touched: &[Touched<'_>]) -> Self {
+    pub(super) fn of(stack: &StackId, touched: &[ChangedRow<'_>]) -> Self {
         let mut digests = Vec::new();
-        for Touched { row, steps, .. } in touched {
+        for ChangedRow { row, steps, .. } in touched {
             let mut known = Vec::new();
             if let Some(object) = row.and_then(|row| row.current.as_ref()) {
                 object.sent.for_each_leaf(&mut |_, leaf| known.extend(leaf.digest()));

@@ -1,6 +1,6 @@
-//! The entries by which the operation that set a property is found without reading any plan.
+//! The history entries that record which operation set each property, so that it is found without reading any plan.
 
-use super::{Line, Notes, Subject, Touched};
+use super::{ChangedRow, Line, Notes, Subject};
 use formwork_core_model::{Action, Json, Leaf, Patch, Path, Step, StepId, Stored, StoredLeaf, Tree, same};
 use formwork_store_core::HistoryEntry;
 use serde::{Deserialize, Serialize};
@@ -41,8 +41,10 @@ pub(crate) struct PropertyEntry {
 /// The paths of the properties in a resource's value.
 pub(crate) fn leaves<L: Leaf>(value: &Tree<L>) -> Vec<Path> {
     fn of_plain(value: &Json, path: Path, found: &mut Vec<Path>) {
-        match value.as_object().filter(|it| !it.is_empty() && path.segments().len() < DEPTH) {
-            Some(members) => members.iter().for_each(|(key, it)| of_plain(it, path.key(key.as_str()), found)),
+        match value.as_object().filter(|members| !members.is_empty() && path.segments().len() < DEPTH) {
+            Some(members) => {
+                members.iter().for_each(|(key, member)| of_plain(member, path.key(key.as_str()), found))
+            }
             None => found.push(path),
         }
     }
@@ -50,7 +52,7 @@ pub(crate) fn leaves<L: Leaf>(value: &Tree<L>) -> Vec<Path> {
         match value {
             Tree::Plain(value) => of_plain(value, path, found),
             Tree::Object(members) if path.segments().len() < DEPTH => {
-                members.iter().for_each(|(key, it)| of_tree(it, path.key(key.clone()), found));
+                members.iter().for_each(|(key, member)| of_tree(member, path.key(key.clone()), found));
             }
             _ => found.push(path),
         }
@@ -66,7 +68,8 @@ impl PropertyEntry {
     pub(crate) fn of_patch(step: &Step, path: &Path) -> Option<Self> {
         let mut entry = Self::of(step, [step.before.as_ref(), None], path)?;
         if let Patch::Final(patch) = &step.patch {
-            let change = patch.iter().find(|it| it.path.contains(path) || path.contains(&it.path))?;
+            let change =
+                patch.iter().find(|change| change.path.contains(path) || path.contains(&change.path))?;
             entry.line = change.place.as_ref().map(Line::from).or(entry.line);
         }
         Some(entry)
@@ -78,13 +81,13 @@ impl PropertyEntry {
         let before = sent.and_then(|sent| member(sent, path));
         let after = step.after.as_ref()?.at(path).and_then(|after| after.comparable());
         let patch = if let Patch::Final(patch) = &step.patch { &patch[..] } else { &[] };
-        let [live, answered] = [step.before.as_ref(), echo].map(|it| member(it?, path));
+        let [live, answered] = [step.before.as_ref(), echo].map(|properties| member(properties?, path));
         // A patch does not mark drift where the declaration has changed too.
         let differs =
             |(live, answered): (&Stored, &Stored)| !same(&live.comparable(), &answered.comparable());
         let has_drifted = live.as_ref().zip(answered.as_ref()).is_some_and(differs);
-        let mut own = patch.iter().filter(|it| it.path.contains(path) || path.contains(&it.path));
-        let reverts = own.any(|it| it.drift || has_drifted);
+        let mut own = patch.iter().filter(|change| change.path.contains(path) || path.contains(&change.path));
+        let reverts = own.any(|change| change.drift || has_drifted);
         let is_after = |value: &Option<Stored>| {
             value.as_ref().zip(after.as_ref()).is_some_and(|(value, after)| same(&value.comparable(), after))
         };
@@ -94,7 +97,7 @@ impl PropertyEntry {
             step: step.id,
             before,
             reverts,
-            live: live.filter(|_| reverts),
+            live: if reverts { live } else { None },
             line: step.place.as_ref().map(Line::from),
         })
     }
@@ -118,12 +121,13 @@ pub(crate) fn member(value: &Stored, path: &Path) -> Option<Stored> {
 
 /// Adds the entries for a row. `is_recreated` means that its object was deleted outside Formwork.
 pub(super) fn add_entries(
-    row: &Touched<'_>,
+    row: &ChangedRow<'_>,
     is_recreated: bool,
     notes: &Notes,
     entries: &mut Vec<HistoryEntry>,
 ) {
-    let (sent, echo) = row.row.and_then(|row| row.current.as_ref()).map(|it| (&it.sent, &it.echo)).unzip();
+    let (sent, echo) =
+        row.row.and_then(|row| row.current.as_ref()).map(|object| (&object.sent, &object.echo)).unzip();
     let lines_of = |step: &Step| notes.lines.get(&step.id);
     let declaring = row.steps.iter().rev().find(|step| step.after.is_some());
     let creates = |step: &&&Step| {
@@ -141,14 +145,14 @@ pub(super) fn add_entries(
     // A later step of the row can be a fallback, which the first one makes unnecessary.
     let acting = row.steps.iter().find(|step| step.after.is_some() && step.action.has_effect());
     let Some(step) = acting.or(declaring) else { return };
-    let [sent, echo] = [sent, echo].map(|it| {
-        let mut value = it?.clone();
+    let [sent, echo] = [sent, echo].map(|properties| {
+        let mut value = properties?.clone();
         formwork_planner::conceal_like(step, &mut value, None);
         Some(value)
     });
     for path in step.after.iter().flat_map(leaves) {
         if let Some(mut entry) = PropertyEntry::of(step, [sent.as_ref(), echo.as_ref()], &path) {
-            entry.line = lines_of(step).and_then(|it| it.get(&path.pointer()).cloned()).or(entry.line);
+            entry.line = lines_of(step).and_then(|lines| lines.get(&path.pointer()).cloned()).or(entry.line);
             entries.push(Subject::Property(row.id, &path).entry(&entry));
         }
     }

@@ -18,7 +18,8 @@ const MAX_BYTES: usize = 4096;
 /// lack, such as outputs.
 pub(crate) fn shown_variables(
     variables: Vec<(String, Option<Json>)>,
-    (desired, catalog): (&Desired, &dyn Catalog),
+    desired: &Desired,
+    catalog: &dyn Catalog,
     more: &[&Expr],
 ) -> BTreeMap<String, Json> {
     if variables.is_empty() {
@@ -27,13 +28,19 @@ pub(crate) fn shown_variables(
     let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
     let outputs = desired.stacks.iter().flat_map(|stack| stack.outputs.values());
     let unmarked = Literals::of(desired, catalog).secret.into_iter();
-    let unmarked: Vec<Expr> = unmarked.map(|it| Expr::Leaf(ExprLeaf::Secret(Secret::new(it)))).collect();
+    let unmarked: Vec<Expr> =
+        unmarked.map(|secret| Expr::Leaf(ExprLeaf::Secret(Secret::new(secret)))).collect();
     let others = outputs.chain(more.iter().copied()).chain(&unmarked);
-    let values: Vec<&Expr> = resources().map(|it| &it.properties).chain(others).collect();
-    let labels = desired.stacks.iter().map(|it| &*it.key.name).chain(resources().map(|it| it.label.as_str()));
+    let values: Vec<&Expr> = resources().map(|resource| &resource.properties).chain(others).collect();
+    let labels = desired
+        .stacks
+        .iter()
+        .map(|stack| &*stack.key.name)
+        .chain(resources().map(|resource| resource.label.as_str()));
     shown(variables, &values, &labels.collect::<Vec<_>>())
 }
 
+/// Masks each variable that may be secret, judging by the source's `values` and `labels`.
 fn shown(
     variables: Vec<(String, Option<Json>)>,
     values: &[&Expr],
@@ -47,16 +54,17 @@ fn shown(
         let is_found = |within: &str| occurs(text, within);
         let is_visible = || {
             labels.iter().any(|label| label.contains(text))
-                || values.iter().any(|it| is_public(it, &is_found))
+                || values.iter().any(|value| is_public(value, &is_found))
         };
         !secrets.iter().any(|secret| any_text(secret, &is_found))
             && (secrets.is_empty() || matches!(text, "" | "true" | "false") || is_visible())
     };
-    let show = |value: Option<Json>| match value.filter(|it| !any_scalar(it, &|text| !is_harmless(text))) {
-        Some(value) if value.to_string().len() > MAX_BYTES => format!("(over {MAX_BYTES} bytes)").into(),
-        Some(value) => value,
-        None => mask(),
-    };
+    let show =
+        |value: Option<Json>| match value.filter(|value| !any_scalar(value, &|text| !is_harmless(text))) {
+            Some(value) if value.to_string().len() > MAX_BYTES => format!("(over {MAX_BYTES} bytes)").into(),
+            Some(value) => value,
+            None => mask(),
+        };
     variables.into_iter().map(|(name, value)| (name, show(value))).collect()
 }
 
@@ -113,7 +121,9 @@ fn literals(value: &Expr) -> Json {
     match value {
         Expr::Plain(value) => value.clone(),
         Expr::Array(items) => items.iter().map(literals).collect(),
-        Expr::Object(members) => members.iter().map(|(key, it)| (key.to_string(), literals(it))).collect(),
+        Expr::Object(members) => {
+            members.iter().map(|(key, member)| (key.to_string(), literals(member))).collect()
+        }
         Expr::Leaf(ExprLeaf::Once(inner)) => literals(inner),
         Expr::Leaf(ExprLeaf::Template(parts)) => {
             let texts = parts.iter().filter_map(|part| match part {
@@ -141,11 +151,12 @@ fn add_secrets(value: &Expr, found: &mut Vec<Json>) {
     });
 }
 
+/// Whether a key or a scalar outside the secrets and references of a value passes a test.
 fn is_public(value: &Expr, test: &dyn Fn(&str) -> bool) -> bool {
     match value {
         Expr::Plain(value) => any_text(value, test),
-        Expr::Array(items) => items.iter().any(|it| is_public(it, test)),
-        Expr::Object(members) => members.values().any(|it| is_public(it, test)),
+        Expr::Array(items) => items.iter().any(|item| is_public(item, test)),
+        Expr::Object(members) => members.values().any(|member| is_public(member, test)),
         Expr::Leaf(_) => false,
     }
 }
@@ -153,8 +164,8 @@ fn is_public(value: &Expr, test: &dyn Fn(&str) -> bool) -> bool {
 /// Whether a key or a scalar passes a test.
 fn any_text(value: &Json, test: &dyn Fn(&str) -> bool) -> bool {
     match value {
-        Json::Object(members) => members.iter().any(|(key, it)| test(key) || any_text(it, test)),
-        Json::Array(items) => items.iter().any(|it| any_text(it, test)),
+        Json::Object(members) => members.iter().any(|(key, member)| test(key) || any_text(member, test)),
+        Json::Array(items) => items.iter().any(|item| any_text(item, test)),
         scalar => any_scalar(scalar, test),
     }
 }
@@ -163,8 +174,8 @@ fn any_scalar(value: &Json, test: &dyn Fn(&str) -> bool) -> bool {
     match value {
         Json::Null => false,
         Json::String(text) => test(text),
-        Json::Array(items) => items.iter().any(|it| any_scalar(it, test)),
-        Json::Object(members) => members.values().any(|it| any_scalar(it, test)),
+        Json::Array(items) => items.iter().any(|item| any_scalar(item, test)),
+        Json::Object(members) => members.values().any(|member| any_scalar(member, test)),
         scalar => test(&as_text(scalar)),
     }
 }

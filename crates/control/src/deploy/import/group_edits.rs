@@ -1,4 +1,5 @@
-//! The plugin calls of a state edit that concerns the objects of a group. None of them changes or stores anything.
+//! The plugin calls of a state edit, such as `state mv`, on the objects of a *group*: a resource with several objects,
+//! such as a Terraform module. None of the calls changes or stores anything.
 
 use super::stand_in;
 use crate::ControlError;
@@ -107,8 +108,14 @@ impl Importer {
             });
         }
         let target = resource.target().cloned().unwrap_or_else(|| "".into());
-        let name = (&resource.type_name, &resource.label);
-        let mut row = stand_in(resource.id.clone(), &resource.stack, name, &target, found.native_id.clone());
+        let mut row = stand_in(
+            resource.id.clone(),
+            &resource.stack,
+            &resource.type_name,
+            &resource.label,
+            &target,
+            found.native_id.clone(),
+        );
         let Some(mut object) = row.current.take() else { return Ok(Err(gone())) };
         object.sent = sent;
         row.current = Some(object.clone());
@@ -116,10 +123,8 @@ impl Importer {
         // An import's properties lack the marks by which a read shows that secrets are unchanged.
         let fresh = Arc::new(FreshPrivate::default());
         fresh.insert(&resource.type_name, &target, &found.native_id, private.clone());
-        let mut seen = self
-            .observer
-            .observe_into(clearance, project, (vec![row], targets), Share::Whole, &fresh)
-            .await?;
+        let mut seen =
+            self.observer.observe_into(clearance, project, vec![row], targets, Share::Whole, &fresh).await?;
         object.echo = match seen.remove(&resource.id) {
             Some(Observation::Present { properties, .. }) => properties,
             Some(Observation::Failed { message, .. }) => return Ok(Err(failure(&message))),

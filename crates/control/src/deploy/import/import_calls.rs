@@ -27,6 +27,19 @@ pub(crate) struct Instance {
 /// The result of a plugin's import for one resource; `Ok(None)` if the object does not exist.
 pub(super) type ImportResult = Result<Option<ImportedObject>, String>;
 
+/// The state that plugins' imports are made against.
+#[derive(Clone, Copy)]
+pub(super) struct ImportInputs<'a> {
+    /// The rows that the request is planned from.
+    pub(super) rows: &'a [Row],
+    /// The rows of the targets to import through.
+    pub(super) targets: &'a [Row],
+    /// The Terraform instances that resources adopt.
+    pub(super) instances: &'a Instances,
+    /// The results of an earlier call.
+    pub(super) known: &'a Imports,
+}
+
 impl Importer {
     /// Imports an object for each row, at that row's target. `targets` has the rows of those targets.
     ///
@@ -42,7 +55,7 @@ impl Importer {
         let types = asked.iter().filter_map(|(row, _)| Some((&row.type_name, row.target()?)));
         self.host.demand_host_for_modules(p, project, types.collect()).await?;
         let (rows, questions): (Vec<_>, _) =
-            asked.into_iter().map(|(row, it)| (row.clone(), (row.id, it))).unzip();
+            asked.into_iter().map(|(row, question)| (row.clone(), (row.id, question))).unzip();
         let request = self.locator.observing(p, project, rows, targets, Share::Whole);
         let slot = self.handler_limits.enter(&p.owner)?;
         Ok(slot.look(self.engine.import(request, questions)).await)
@@ -55,17 +68,18 @@ impl Importer {
         &self,
         p: &Principal,
         desired: &mut Desired,
-        (rows, targets): (&[Row], &[Row]),
-        (instances, known): (&Instances, &Imports),
+        inputs: ImportInputs<'_>,
         fresh: &FreshPrivate,
     ) -> Result<BTreeMap<ImportKey, ImportResult>, ControlError> {
+        let ImportInputs { rows, targets, instances, known } = inputs;
         let mut asked = Vec::new();
         let mut resources = Vec::new();
         let mut declarations = Vec::new();
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 let is_new = ImportKey::of(resource).is_some_and(|key| !known.contains_key(&key));
-                if !is_new || !self.catalog.get(&resource.type_name).is_some_and(|it| it.abilities().imports)
+                if !is_new
+                    || !self.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().imports)
                 {
                     continue;
                 }
@@ -73,22 +87,17 @@ impl Importer {
                     instances.get(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone()));
                 let is_named =
                     |row: &Row| row.label == resource.label || resource.alias.as_ref() == Some(&row.label);
-                let is_its =
+                let is_own_row =
                     |row: &Row| row.stack == stack.id && row.type_name == resource.type_name && is_named(row);
-                let own = rows.iter().filter(|row| is_its(row)).find_map(|row| row.current.as_ref());
+                let own = rows.iter().filter(|row| is_own_row(row)).find_map(|row| row.current.as_ref());
                 if instance.is_none() && own.is_some() {
                     resource.import = None;
                     continue;
                 }
                 let target = resource.target.clone().unwrap_or_else(|| "".into());
                 let id = RowId::from(asked.len().to_string());
-                let row = stand_in(
-                    id.clone(),
-                    &stack.id,
-                    (&resource.type_name, &resource.label),
-                    &target,
-                    "".into(),
-                );
+                let row =
+                    stand_in(id.clone(), &stack.id, &resource.type_name, &resource.label, &target, "".into());
                 asked.push((row, question(resource, instance)));
                 declarations
                     .push(self.catalog.is_group(&resource.type_name).then(|| resource.properties.clone()));
@@ -99,7 +108,7 @@ impl Importer {
             return Ok(BTreeMap::new());
         }
         let mut answers =
-            self.import_in_rounds(p, &desired.project, asked, declarations, (rows, targets)).await?;
+            self.import_in_rounds(p, &desired.project, asked, declarations, rows, targets).await?;
         let mut all = BTreeMap::new();
         for (id, resource, own) in resources {
             let answer = answers.remove(&id).unwrap_or(Ok(None)).map_err(|failure| failure.message);
@@ -137,6 +146,7 @@ fn question(resource: &ResourceDesired, instance: Option<&Instance>) -> ImportQu
     ImportQuestion { source, wants_declaration, secret_paths }
 }
 
+/// Whether a declared leaf is a secret, or contains or refers to one.
 pub(in crate::deploy) fn is_secret(leaf: &ExprLeaf) -> bool {
     match leaf {
         ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
@@ -158,10 +168,11 @@ pub(in crate::deploy) fn is_secret(leaf: &ExprLeaf) -> bool {
 fn fill_kept(properties: &mut Expr, declaration: Option<&Secret<formwork_core_model::Json>>) {
     let Some(declaration) = declaration else { return };
     let Ok(filled) = properties.try_map::<_, std::convert::Infallible>(&mut |path: &Path, leaf| {
-        let own = path.get(declaration.expose()).filter(|_| matches!(leaf, ExprLeaf::KeepPrevious));
-        Ok(Some(Expr::Leaf(
-            own.map_or_else(|| leaf.clone(), |own| ExprLeaf::Secret(Secret::new(own.clone()))),
-        )))
+        let filled = match (leaf, path.get(declaration.expose())) {
+            (ExprLeaf::KeepPrevious, Some(own)) => ExprLeaf::Secret(Secret::new(own.clone())),
+            _ => leaf.clone(),
+        };
+        Ok(Some(Expr::Leaf(filled)))
     });
     *properties = filled.unwrap_or_else(Expr::empty_object);
 }

@@ -4,7 +4,7 @@ pub(crate) mod group_edits;
 pub(crate) mod import_calls;
 pub(super) mod module_imports;
 
-use super::import::import_calls::{ImportResult, Instances, is_secret};
+use super::import::import_calls::{ImportInputs, ImportResult, Instances, is_secret};
 use super::locate::scopes::{Location, Scopes};
 use super::target_replacement::{changed_keys, is_target};
 use super::{Clearance, HIDDEN_RESOURCE, Importer, Purpose};
@@ -54,20 +54,24 @@ impl Importer {
         p: &Clearance,
         desired: &mut Desired,
         rows: &[Row],
-        (instances, known): (&Instances, Imports),
+        instances: &Instances,
+        known: Imports,
         fresh: &Arc<FreshPrivate>,
     ) -> Result<Imports, ControlError> {
-        if desired.stacks.iter().flat_map(|stack| &stack.resources).all(|it| it.import.is_none()) {
+        if desired.stacks.iter().flat_map(|stack| &stack.resources).all(|resource| resource.import.is_none())
+        {
             return Ok(known);
         }
         p.cover_imports(desired, rows).await?;
         let mut targets = self.matching_shared_targets(p, desired).await?;
         targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
         self.host.demand_host_to_import(p, &desired.project, &targets, &[]).await?;
-        let mut answers = self.call_imports(p, desired, (rows, &targets), (instances, &known), fresh).await?;
+        // Some plugins import objects themselves. The objects of the others are read like managed ones, further down.
+        let inputs = ImportInputs { rows, targets: &targets, instances, known: &known };
+        let mut answers = self.call_imports(p, desired, inputs, fresh).await?;
         let desired = &*desired;
         let mut imports = known;
-        let mut free: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();
+        let mut to_read: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();
         let new_targets = targets.iter().filter(|row| is_stand_in(row)).map(|row| row.clone().into());
         let mut scopes = Scopes::of_request(&self.locator, p).with_new_targets(new_targets);
         let mut earlier: BTreeMap<_, Vec<ImportRequest<'_>>> = BTreeMap::new();
@@ -92,7 +96,7 @@ impl Importer {
                 (None, Some(answer)) => {
                     imports.insert(key(&wanted), from_plugin_import(&wanted, answer, instances));
                 }
-                (None, None) => _ = free.insert(RowId::from(format!("{:?}", key(&wanted))), wanted),
+                (None, None) => _ = to_read.insert(RowId::from(format!("{:?}", key(&wanted))), wanted),
             }
         }
         // The remaining answers are for instances whose rows already have an object.
@@ -103,16 +107,17 @@ impl Importer {
             };
             imports.entry(key).or_insert(import);
         }
-        if free.is_empty() {
+        if to_read.is_empty() {
             return Ok(imports);
         }
-        let placeholders: Vec<Row> = free.iter().map(|(id, wanted)| self.placeholder(id, wanted)).collect();
+        let placeholders: Vec<Row> =
+            to_read.iter().map(|(id, wanted)| self.placeholder(id, wanted)).collect();
         for (id, observation) in self
             .observer
-            .observe_into(p, &desired.project, (placeholders, &targets), Share::Whole, fresh)
+            .observe_into(p, &desired.project, placeholders, &targets, Share::Whole, fresh)
             .await?
         {
-            let Some(wanted) = free.get(&id) else { continue };
+            let Some(wanted) = to_read.get(&id) else { continue };
             let import = match observation {
                 Observation::Present { properties, at, .. } => {
                     let import =
@@ -136,8 +141,14 @@ impl Importer {
     /// other writers, so it gets the declaration as prior properties, and reports only the fields that concern it.
     fn placeholder(&self, id: &RowId, wanted: &ImportRequest<'_>) -> Row {
         let ImportRequest { stack, resource, native_id, .. } = *wanted;
-        let name = (&resource.type_name, &resource.label);
-        let mut row = stand_in(id.clone(), stack, name, &wanted.target, native_id.clone());
+        let mut row = stand_in(
+            id.clone(),
+            stack,
+            &resource.type_name,
+            &resource.label,
+            &wanted.target,
+            native_id.clone(),
+        );
         if let Some(object) = &mut row.current
             && self.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().dry_runs)
         {
@@ -176,7 +187,7 @@ impl Importer {
         }
         let record = self.reader.object(owner.stack.as_str()).await?;
         let (kind, label) = if self.conventions.shares_targets(&owner.stack) {
-            ("stack", record.as_ref().and_then(|it| it.doc["label"].as_str()))
+            ("stack", record.as_ref().and_then(|record| record.doc["label"].as_str()))
         } else {
             ("formation", None)
         };
@@ -199,13 +210,16 @@ impl Importer {
         desired: &Desired,
     ) -> Result<Vec<Row>, ControlError> {
         let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
-        let declared: Vec<_> = stacks.flat_map(|stack| &stack.resources).filter(|it| is_target(it)).collect();
+        let declared: Vec<_> =
+            stacks.flat_map(|stack| &stack.resources).filter(|resource| is_target(resource)).collect();
         if declared.is_empty() || !access::may(p, &stack_request("stacks:ListStacks", &desired.project, "*"))
         {
             return Ok(Vec::new());
         }
         let mut rows = self.reader.rows(&target_stack(&desired.project)).await?;
-        rows.retain(|row| declared.iter().any(|it| it.label == row.label && self.has_same_config(it, row)));
+        rows.retain(|row| {
+            declared.iter().any(|target| target.label == row.label && self.has_same_config(target, row))
+        });
         if !rows.is_empty() {
             let closed = p.closed_targets(Purpose::List).await?;
             rows.retain(|row| !closed.contains(row.label.as_str()));
@@ -228,11 +242,11 @@ fn wanted<'a>(desired: &'a Desired, rows: &'a [Row]) -> impl Iterator<Item = Imp
     let resources = stacks.flat_map(|stack| stack.resources.iter().map(move |resource| (stack, resource)));
     resources.filter_map(|(stack, resource)| {
         let native_id = resource.import.as_ref()?;
-        let is_its = |row: &&Row| {
+        let is_own_row = |row: &&Row| {
             let same_type = stack.matching == Matching::Label || row.type_name == resource.type_name;
             row.label == resource.label && row.stack == stack.id && same_type
         };
-        let of_label = || rows.iter().filter(is_its);
+        let of_label = || rows.iter().filter(is_own_row);
         let row = of_label().find(|row| row.is_live()).or_else(|| of_label().next());
         let has_one = row.is_some_and(|row| row.current.is_some());
         let target = resource.target.clone().unwrap_or_else(|| "".into());
@@ -279,7 +293,8 @@ fn outline(declared: &Expr) -> Stored {
 pub(crate) fn stand_in(
     id: RowId,
     stack: &StackId,
-    (type_name, label): (&TypeName, &Label),
+    type_name: &TypeName,
+    label: &Label,
     target: &TargetName,
     native_id: NativeId,
 ) -> Row {
@@ -303,7 +318,7 @@ pub(crate) fn stand_in(
 pub(crate) fn target_stand_in(stack: &StackId, label: &Label, sent: Stored) -> Row {
     let id = format!("{STAND_IN}{label}").into();
     let native_id = NativeId::new(label.as_str());
-    let row = stand_in(id, stack, (&TARGET_TYPE.into(), label), &"".into(), native_id);
+    let row = stand_in(id, stack, &TARGET_TYPE.into(), label, &"".into(), native_id);
     Row { current: row.current.map(|object| Object { sent, ..object }), ..row }
 }
 

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 /// The properties of the objects that are known so far.
-type Known = BTreeMap<(TypeName, Label), Stored>;
+type KnownProperties = BTreeMap<(TypeName, Label), Stored>;
 
 impl Importer {
     /// Imports an object for each row. `declarations` has, in the same order, the properties of those that are module calls.
@@ -29,21 +29,24 @@ impl Importer {
         project: &ProjectId,
         asked: Vec<(Row, ImportQuestion)>,
         declarations: Vec<Option<Expr>>,
-        (rows, targets): (&[Row], &[Row]),
+        rows: &[Row],
+        targets: &[Row],
     ) -> Result<ImportAnswers, ControlError> {
         if declarations.iter().all(Option::is_none) {
             return self.import(p, project, asked, targets).await;
         }
         let name = |row: &Row| (row.type_name.clone(), row.label.clone());
-        let own = rows.iter().filter(|row| asked.iter().any(|(it, _)| it.stack == row.stack));
-        let mut known: Known =
+        let own = rows.iter().filter(|row| asked.iter().any(|(imported, _)| imported.stack == row.stack));
+        let mut known: KnownProperties =
             own.filter_map(|row| Some((name(row), row.current.as_ref()?.echo.clone()))).collect();
         let mut waiting: Vec<_> = asked.into_iter().zip(declarations).collect();
         let mut answers = ImportAnswers::new();
         while !waiting.is_empty() {
             let open: Vec<Label> = waiting.iter().map(|((row, _), _)| row.label.clone()).collect();
-            let (mut ready, mut later): (Vec<_>, Vec<_>) = (waiting.into_iter())
-                .partition(|(_, declared)| declared.as_ref().is_none_or(|it| !refers_to_any(it, &open)));
+            let (mut ready, mut later): (Vec<_>, Vec<_>) =
+                (waiting.into_iter()).partition(|(_, declared)| {
+                    declared.as_ref().is_none_or(|declared| !refers_to_any(declared, &open))
+                });
             // The planner reports a cycle.
             if ready.is_empty() {
                 ready = std::mem::take(&mut later);
@@ -82,20 +85,24 @@ fn refers_to_any(declared: &Expr, labels: &[Label]) -> bool {
 }
 
 /// A call's properties, with the paths of the values that are secret, and of those that cannot be found.
-fn resolved(declared: &Expr, known: &Known) -> Json {
+fn resolved(declared: &Expr, known: &KnownProperties) -> Json {
     let mut unknown = Vec::new();
     let mut secret = Vec::new();
     let Ok(properties) = declared.try_map::<Infallible, Infallible>(&mut |path, leaf| {
         let value = value_of(leaf, known);
-        unknown.extend(value.is_none().then(|| path.clone()));
-        secret.extend(is_secret(leaf).then(|| path.clone()));
+        if value.is_none() {
+            unknown.push(path.clone());
+        }
+        if is_secret(leaf) {
+            secret.push(path.clone());
+        }
         Ok(Some(formwork_core_model::Tree::Plain(value.unwrap_or_default())))
     });
     let properties = properties.and_then(formwork_core_model::Tree::into_plain);
     json!({ "properties": properties, "unknown": unknown, "secret": secret })
 }
 
-fn value_of(leaf: &ExprLeaf, known: &Known) -> Option<Json> {
+fn value_of(leaf: &ExprLeaf, known: &KnownProperties) -> Option<Json> {
     let part = |part: &Part| match part {
         Part::Text(text) => Some(text.to_string()),
         Part::Ref(reference) => referred(reference, known).map(|value| as_text(&value)),
@@ -110,7 +117,7 @@ fn value_of(leaf: &ExprLeaf, known: &Known) -> Option<Json> {
     }
 }
 
-fn referred(reference: &Ref, known: &Known) -> Option<Json> {
+fn referred(reference: &Ref, known: &KnownProperties) -> Option<Json> {
     let Ref { to: RefTarget::Resource { type_name: Some(type_name), label, .. }, path, json: None, .. } =
         reference
     else {

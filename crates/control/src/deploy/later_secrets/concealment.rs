@@ -27,6 +27,7 @@ pub(super) struct SecretRows {
 }
 
 impl SecretRows {
+    /// Notes the paths at which a row has secrets.
     pub(super) fn add_paths(&mut self, row: &Row, catalog: &TypeCatalog) {
         self.labels.entry(row.label.clone()).or_default().insert((row.stack.clone(), row.id.clone()));
         let values = row.current.iter().flat_map(|object| [&object.sent, &object.echo]);
@@ -44,6 +45,7 @@ impl SecretRows {
         }
     }
 
+    /// Notes the digests of the secrets that a row was sent.
     pub(super) fn add_digests(&mut self, row: &Row) {
         let sent = row.current.iter().map(|object| &object.sent);
         for sent in sent.chain(row.intent.iter().map(|intent| &intent.sent)) {
@@ -51,6 +53,7 @@ impl SecretRows {
         }
     }
 
+    /// Notes the values that a row shows in the clear, which need no concealing.
     pub(super) fn add_public_values(&mut self, row: &Row) {
         if let Some(object) = &row.current {
             for_each_scalar(&object.sent.masked(), &mut |scalar| {
@@ -77,7 +80,7 @@ impl LaterSecrets {
         Self { rows, recogniser, key: key.clone(), plaintexts: BTreeSet::new() }
     }
 
-    /// Those of which only the digests are known.
+    /// The secrets as far as their digests alone show them.
     pub(super) fn of_recogniser(recogniser: Recogniser, key: &InstanceKey) -> Self {
         Self { recogniser, ..Self::new(SecretRows::default(), key) }
     }
@@ -205,7 +208,7 @@ impl LaterSecrets {
         if value.is_null() {
             return Vec::new();
         }
-        if places.iter().any(|place| !is_listed(place) && place.contains(at)) {
+        if places.iter().any(|place| !is_in_list(place) && place.contains(at)) {
             return vec![Path::root()];
         }
         let within = |step: Path, part: &Json| {
@@ -229,16 +232,17 @@ impl LaterSecrets {
     /// Whether a scalar in a list may be a secret. Its element may have moved and changed since, so it counts as one at any
     /// position, unless the state shows it.
     fn is_listed_secret(&self, scalar: &Json, at: &Path, places: &[Path]) -> bool {
-        places.iter().any(|place| is_listed(place) && keys(place).contains(&keys(at)))
+        places.iter().any(|place| is_in_list(place) && keys(place).contains(&keys(at)))
             && (!self.is_public(scalar) || self.rows.digests.contains(&digest_of(&self.key, scalar)))
     }
 }
 
+/// A path without its list indices.
 fn keys(path: &Path) -> Path {
     path.segments().iter().filter(|segment| matches!(segment, Segment::Key(_))).cloned().collect()
 }
 
-fn is_listed(path: &Path) -> bool {
+fn is_in_list(path: &Path) -> bool {
     path.segments().iter().any(|segment| matches!(segment, Segment::Index(_)))
 }
 

@@ -44,14 +44,14 @@ impl<'a> Moment<'a> {
 pub(crate) struct Scan {
     rows: concealment::SecretRows,
     /// By stack, and by whether the values of its secrets are looked for.
-    stacks: HashMap<(StackId, bool), Progress>,
+    stacks: HashMap<(StackId, bool), StackProgress>,
     /// The rows that have left their stacks.
     departed: HashSet<RowId>,
 }
 
 /// The part of one stack's history that was read.
 #[derive(Default)]
-struct Progress {
+struct StackProgress {
     present: HashSet<RowId>,
     /// The number of the oldest operation.
     before: Option<u64>,

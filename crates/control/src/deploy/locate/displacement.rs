@@ -1,7 +1,9 @@
 //! The record of the resources that a target has left behind: a request for other stacks has pointed it elsewhere.
 //!
-//! A target has one configuration and one scope for all its stacks, so nothing else shows that some of its resources were
-//! created in another place. `guards/displaced.rs` keeps and enforces the record.
+//! A target has one configuration and one *scope* (the id of the place that it leads to) for all its stacks, so nothing
+//! else shows that some of its resources were created in another place.
+//!
+//! `guards/displaced.rs` keeps and enforces the record.
 
 use crate::ControlError;
 use crate::deploy::Locator;
@@ -28,7 +30,7 @@ pub(in crate::deploy) enum FormerPlace {
     Settings(BTreeMap<String, Digest>),
 }
 
-/// The word of an apply on where its targets lead. Destroys, rollbacks and stack policies give none.
+/// An apply's consent to its targets leading to new places. Destroys, rollbacks and stack policies give none.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct TargetConsent {
     /// The labels of the targets whose settings its source declares.

@@ -1,4 +1,5 @@
-//! Builds endpoints for connecting to a target as it is declared, before that declaration is stored.
+//! Builds *endpoints*, which are target configurations with their secrets, for connecting to a target as it is declared,
+//! before that declaration is stored.
 
 use super::scopes::is_target_named;
 use crate::deploy::StackConventions;
@@ -45,9 +46,16 @@ impl<'a> Endpoints<'a> {
         stack: &StackId,
         name: &str,
     ) -> Option<(&'a StackId, &'a ResourceDesired)> {
-        let stacks = self.desired.stacks.iter().filter(|it| it.id == *stack || is_target_stack(&it.id));
-        let mut resources = stacks.flat_map(|it| it.resources.iter().map(move |resource| (&it.id, resource)));
-        resources.find(|(_, it)| it.type_name.as_str() == TARGET_TYPE && it.label.as_str() == name)
+        let stacks = self
+            .desired
+            .stacks
+            .iter()
+            .filter(|declared| declared.id == *stack || is_target_stack(&declared.id));
+        let mut resources = stacks
+            .flat_map(|declared| declared.resources.iter().map(move |resource| (&declared.id, resource)));
+        resources.find(|(_, resource)| {
+            resource.type_name.as_str() == TARGET_TYPE && resource.label.as_str() == name
+        })
     }
 
     /// The target that a name will resolve to in a stack once the plan is applied.
@@ -94,9 +102,9 @@ impl<'a> Endpoints<'a> {
             .as_ref()
             .map_or_else(|| within.clone(), |key| self.conventions.stack_id(&key.project, &key.name));
         let arrives = |row: &Row| {
-            self.moves
-                .iter()
-                .any(|it| it.row == row.id && it.label == *label && Some(&it.stack) == stack.as_ref())
+            self.moves.iter().any(|moved| {
+                moved.row == row.id && moved.label == *label && Some(&moved.stack) == stack.as_ref()
+            })
         };
         let fits = |row: &&Row| {
             row.current.is_some() && type_name.as_ref().is_none_or(|name| *name == row.type_name)

@@ -1,9 +1,10 @@
 //! Changes the scope records of targets: in the commit that begins an operation, and in the one that ends it.
 //!
-//! Nothing else replaces the recorded scope of a target that has resources. The engine only fills in a missing one.
+//! A *scope* is the id of the place, such as a cluster or an account, that a target leads to. Nothing else replaces the
+//! recorded scope of a target that has resources. The engine only fills in a missing one.
 
 use super::displacement::Displacements;
-use super::places::{Arrival, Finding, Places, Reason, known};
+use super::places::{Arrival, PlaceFinding, Places, Reason, known};
 use super::scopes::is_target_named;
 use crate::ControlError;
 use crate::deploy::{Locator, PreparedPlan};
@@ -17,11 +18,12 @@ impl Locator {
     /// The writes to scope records that begin with an operation. `minted` has the ids of the plan's new rows.
     pub(in crate::deploy) async fn place_writes(
         &self,
-        (plan, rows): (&Plan, &[Row]),
+        plan: &Plan,
+        rows: &[Row],
         places: &Places,
         minted: &[RowId],
     ) -> Result<Vec<ObjectWrite>, ControlError> {
-        let records = self.changed_records((plan, rows), places, minted).await?;
+        let records = self.changed_records(plan, rows, places, minted).await?;
         Ok(records.iter().flat_map(|(target, record)| record.writes(&plan.project, target)).collect())
     }
 
@@ -31,7 +33,7 @@ impl Locator {
         prepared: &PreparedPlan,
         places: &Places,
     ) -> Result<(), ControlError> {
-        let records = self.changed_records((&prepared.plan, &prepared.rows), places, &[]).await?;
+        let records = self.changed_records(&prepared.plan, &prepared.rows, places, &[]).await?;
         self.store_scopes(&prepared.plan.project, records).await
     }
 
@@ -54,17 +56,21 @@ impl Locator {
         Ok(())
     }
 
+    /// The scope records that a plan changes, each with its target's row.
     async fn changed_records(
         &self,
-        (plan, rows): (&Plan, &[Row]),
+        plan: &Plan,
+        rows: &[Row],
         places: &Places,
         minted: &[RowId],
     ) -> Result<Vec<(RowId, ScopeRecord)>, ControlError> {
         let mut records = Vec::new();
         let names: BTreeSet<&String> = places.found.keys().chain(&places.released).collect();
         for name in names {
-            let arrival =
-                if let Some(Finding::Arrived(it)) = places.found.get(name) { Some(it) } else { None };
+            let arrival = match places.found.get(name) {
+                Some(PlaceFinding::Arrived(arrival)) => Some(arrival),
+                _ => None,
+            };
             let is_released = places.released.contains(name);
             if arrival.is_none() && !is_released {
                 continue;
@@ -97,7 +103,8 @@ fn configures(step: &Step) -> bool {
 
 /// A record after an arrival, and the scope that holds only once the target is reconfigured.
 fn with_arrival(mut record: ScopeRecord, arrival: Option<&Arrival>) -> (ScopeRecord, Option<Scope>) {
-    let Some(arrival) = arrival.filter(|it| it.from == record.scope.as_ref().and_then(known)) else {
+    let Some(arrival) = arrival.filter(|arrival| arrival.from == record.scope.as_ref().and_then(known))
+    else {
         return (record, None);
     };
     match arrival.to.clone().map(Scope::new) {

@@ -1,4 +1,5 @@
-//! Finds out where the targets of a request lead, for the law in `guards/place.rs`.
+//! Finds out which *place* (cluster, server or account) each target of a request leads to, and compares the *scope*, the id
+//! that its plugin reports for that place, with the recorded one. `guards/place.rs` enforces the result.
 //!
 //! A request that reads does so before its first read, and hands the result to the safety check. The check covers the
 //! remaining targets. Each target costs one call, however many resources it has.
@@ -26,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Where the targets of a request lead, by label.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Places {
-    pub(in crate::deploy) found: BTreeMap<String, Finding>,
+    pub(in crate::deploy) found: BTreeMap<String, PlaceFinding>,
     /// The targets that the plan points at a place which is not known yet, and that leave no resource behind.
     pub(in crate::deploy) released: BTreeSet<String>,
     /// The targets that the plan reconfigures in place, as declared, if the caller may connect to them.
@@ -40,7 +41,7 @@ pub(crate) struct Arrivals(BTreeMap<String, Arrival>);
 
 /// Where one target leads.
 #[derive(Clone, Debug)]
-pub(in crate::deploy) enum Finding {
+pub(in crate::deploy) enum PlaceFinding {
     /// To the place that has its resources, or there is nothing to compare.
     Same,
     /// Its scope could not be fetched.
@@ -80,20 +81,20 @@ pub(in crate::deploy) enum Reason {
 impl Places {
     /// The targets that lead elsewhere with the consent of `--take-over`.
     pub(in crate::deploy) fn taken_over(&self) -> BTreeSet<String> {
-        let is_taken = |it: &Finding| matches!(it, Finding::Arrived(it) if it.reason == Reason::TakenOver);
-        self.found.iter().filter(|(_, it)| is_taken(it)).map(|(name, _)| name.clone()).collect()
+        let is_taken = |finding: &PlaceFinding| matches!(finding, PlaceFinding::Arrived(arrival) if arrival.reason == Reason::TakenOver);
+        self.found.iter().filter(|(_, finding)| is_taken(finding)).map(|(name, _)| name.clone()).collect()
     }
 
     /// Whether a target leads to a place that no read has shown to have its resources.
     pub(in crate::deploy) fn is_unconfirmed(&self, name: &str) -> bool {
-        let Some(Finding::Arrived(arrival)) = self.found.get(name) else { return false };
+        let Some(PlaceFinding::Arrived(arrival)) = self.found.get(name) else { return false };
         arrival.reason == Reason::TakenOver || arrival.reason == Reason::First && arrival.to.is_some()
     }
 
     /// The targets that are taken over, each with its recorded scope and its new one.
     pub(crate) fn takeovers(&self) -> impl Iterator<Item = (&str, [Option<&str>; 2])> {
         self.found.iter().filter_map(|(name, finding)| match finding {
-            Finding::Arrived(arrival) if arrival.reason == Reason::TakenOver => {
+            PlaceFinding::Arrived(arrival) if arrival.reason == Reason::TakenOver => {
                 Some((name.as_str(), [arrival.from.as_deref(), arrival.to.as_deref()]))
             }
             _ => None,
@@ -104,13 +105,15 @@ impl Places {
     pub(in crate::deploy) fn expect_new(&mut self, name: &str, scope: &str) {
         let to = Some(scope.to_owned());
         let arrival = Arrival { from: None, to, is_reconfigured: false, reason: Reason::First };
-        self.found.entry(name.to_owned()).or_insert(Finding::Arrived(arrival));
+        self.found.entry(name.to_owned()).or_insert(PlaceFinding::Arrived(arrival));
     }
 
     /// The part that a saved plan keeps. Whether a target is vacant is found out again when the plan is applied.
     pub(crate) fn arrivals(&self) -> Arrivals {
         let kept = self.found.iter().filter_map(|(name, finding)| match finding {
-            Finding::Arrived(it) if it.reason != Reason::Vacant => Some((name.clone(), it.clone())),
+            PlaceFinding::Arrived(arrival) if arrival.reason != Reason::Vacant => {
+                Some((name.clone(), arrival.clone()))
+            }
             _ => None,
         });
         Arrivals(kept.collect())
@@ -145,10 +148,11 @@ impl Locator {
         let mut checks = Vec::new();
         let mut reconfigured = BTreeMap::new();
         for (name, (stack, is_used)) in named_targets(desired, rows, state) {
-            reconfigured
-                .extend(declared_in_place(endpoints, state, stack, name).map(|it| (name.to_owned(), it)));
+            reconfigured.extend(
+                declared_in_place(endpoints, state, stack, name).map(|endpoint| (name.to_owned(), endpoint)),
+            );
             if !state.places.found.contains_key(name) {
-                checks.push(self.find_planned(p, endpoints, state, (stack, name), is_used));
+                checks.push(self.find_planned(p, endpoints, state, stack, name, is_used));
             }
         }
         let found = try_join_all(checks).await?;
@@ -163,20 +167,24 @@ impl Locator {
         p: &Principal,
         endpoints: Endpoints<'_>,
         state: &Relocations,
-        (stack, name): (&StackId, &str),
+        stack: &StackId,
+        name: &str,
         is_used: bool,
-    ) -> Result<Option<(String, Finding)>, ControlError> {
+    ) -> Result<Option<(String, PlaceFinding)>, ControlError> {
         let project = &endpoints.desired.project;
-        let declaration = endpoints.declaration(stack, name).map(|(_, it)| it);
+        let declaration = endpoints.declaration(stack, name).map(|(_, declared)| declared);
         let declared = declared_in_place(endpoints, state, stack, name);
         let Some(target) = endpoints.stored(stack, name) else {
             // Resources that move to a new target make no call there, so the engine would not record its scope.
             let is_moved_to =
-                state.moves.iter().any(|it| it.target.as_ref().is_some_and(|to| to.as_str() == name));
-            let Some(endpoint) = declared.filter(|_| is_moved_to) else { return Ok(None) };
+                state.moves.iter().any(|moved| moved.target.as_ref().is_some_and(|to| to.as_str() == name));
+            if !is_moved_to {
+                return Ok(None);
+            }
+            let Some(endpoint) = declared else { return Ok(None) };
             let to = self.scope(project, &endpoint).await.ok().as_ref().and_then(known);
             let arrival = Arrival { from: None, to, is_reconfigured: false, reason: Reason::First };
-            return Ok(Some((name.to_owned(), Finding::Arrived(arrival))));
+            return Ok(Some((name.to_owned(), PlaceFinding::Arrived(arrival))));
         };
         if declared.is_none() && !is_used || declaration.is_none() && target.is_reaped() {
             return Ok(None);
@@ -184,7 +192,7 @@ impl Locator {
         let record = self.scope_record(target, state.take_over).await?;
         let borrower = only_borrower(endpoints, name);
         let mut finding = self.find_through(project, target, &record, declared.as_ref(), borrower).await?;
-        if let Finding::Redirected { recorded, now, .. } = &finding {
+        if let PlaceFinding::Redirected { recorded, now, .. } = &finding {
             let is_readdressed = match &declared {
                 // A create-only key changes, and the objects were read at the new address already.
                 Some(_) if state.readdress.contains(name) && state.checked.contains(&target.id) => true,
@@ -204,7 +212,8 @@ impl Locator {
     /// Adds the targets of a plan's steps that are not checked yet, and those that the plan releases.
     pub(in crate::deploy) async fn complete_places(
         &self,
-        (plan, rows): (&Plan, &[Row]),
+        plan: &Plan,
+        rows: &[Row],
         take_over: bool,
         places: &mut Places,
     ) -> Result<(), ControlError> {
@@ -235,7 +244,9 @@ impl Locator {
         }
         places.found.extend(try_join_all(checks).await?);
         // The rest are targets that the plan creates.
-        places.found.extend(approved.into_iter().map(|(name, arrival)| (name, Finding::Arrived(arrival))));
+        places
+            .found
+            .extend(approved.into_iter().map(|(name, arrival)| (name, PlaceFinding::Arrived(arrival))));
         Ok(())
     }
 
@@ -255,17 +266,19 @@ impl Locator {
         target: &Row,
         take_over: bool,
         approved: Option<Arrival>,
-    ) -> Result<(String, Finding), ControlError> {
+    ) -> Result<(String, PlaceFinding), ControlError> {
         let name = target.label.to_string();
         let record = self.scope_record(target, take_over).await?;
-        let approved = approved.filter(|it| it.from == record.scope.as_ref().and_then(known));
+        let approved = approved.filter(|arrival| arrival.from == record.scope.as_ref().and_then(known));
         let finding = match approved {
             // The engine compares the target with this scope before its first call.
-            Some(arrival) if arrival.is_reconfigured || arrival.from.is_none() => Finding::Arrived(arrival),
-            None if record.scope.is_none() => Finding::Same,
+            Some(arrival) if arrival.is_reconfigured || arrival.from.is_none() => {
+                PlaceFinding::Arrived(arrival)
+            }
+            None if record.scope.is_none() => PlaceFinding::Same,
             approved => match self.find(project, target, &record, None).await? {
-                Finding::Redirected { now, .. }
-                    if take_over || approved.as_ref().is_some_and(|it| it.to == known(&now)) =>
+                PlaceFinding::Redirected { now, .. }
+                    if take_over || approved.as_ref().is_some_and(|arrival| arrival.to == known(&now)) =>
                 {
                     arrived(&record, known(&now), false, Reason::TakenOver)
                 }
@@ -282,7 +295,7 @@ impl Locator {
         target: &Row,
         record: &ScopeRecord,
         declared: Option<&Endpoint>,
-    ) -> Result<Finding, ControlError> {
+    ) -> Result<PlaceFinding, ControlError> {
         self.find_through(project, target, record, declared, None).await
     }
 
@@ -294,7 +307,7 @@ impl Locator {
         record: &ScopeRecord,
         declared: Option<&Endpoint>,
         borrower: Option<&TypeName>,
-    ) -> Result<Finding, ControlError> {
+    ) -> Result<PlaceFinding, ControlError> {
         let stored = Endpoint::from(target.clone());
         let is_reconfigured = declared.is_some();
         let actor = ACTOR.into();
@@ -304,7 +317,7 @@ impl Locator {
             (_, Standing::Unrecorded(now)) => {
                 return Ok(arrived(record, known(&now), is_reconfigured, Reason::First));
             }
-            (None, _) | (_, Standing::Same) => return Ok(Finding::Same),
+            (None, _) | (_, Standing::Same) => return Ok(PlaceFinding::Same),
             (Some(recorded), Standing::Elsewhere(now)) => (recorded.clone(), Ok(now)),
             (Some(recorded), Standing::Unverified(failure)) => (recorded.clone(), Err(failure)),
         };
@@ -312,7 +325,11 @@ impl Locator {
             return Ok(arrived(record, now.ok().as_ref().and_then(known), is_reconfigured, Reason::Vacant));
         }
         let may_readdress = is_reconfigured && is_target_stack(&target.stack);
-        Ok(now.map_or_else(Finding::Unverified, |now| Finding::Redirected { recorded, now, may_readdress }))
+        Ok(now.map_or_else(PlaceFinding::Unverified, |now| PlaceFinding::Redirected {
+            recorded,
+            now,
+            may_readdress,
+        }))
     }
 
     /// Whether a step may point its target at any place: it replaces the target, the target has no resources, or its
@@ -330,7 +347,7 @@ impl Locator {
                     other.row == bound.row && matches!(other.action, Action::Create | Action::Replace)
                 };
                 let is_object = |other: &Step| {
-                    self.catalog.get(&other.type_name).is_some_and(|it| !it.abilities().data_source)
+                    self.catalog.get(&other.type_name).is_some_and(|rules| !rules.abilities().data_source)
                 };
                 is_rebuilt |= !self.catalog.config_may_change(namespace, key)
                     && plan.steps.iter().any(|other| creates(other) && is_object(other));
@@ -348,7 +365,7 @@ impl Locator {
         endpoint: &Endpoint,
     ) -> Result<bool, ControlError> {
         let mut rows = self.resources_at(project, target).await?;
-        rows.retain(|row| row.target().is_some_and(|it| it.as_str() == target.label.as_str()));
+        rows.retain(|row| row.target().is_some_and(|name| name.as_str() == target.label.as_str()));
         let request = self.observing(p, project, rows, &[], Share::Whole);
         // The objects may be of any stack, so their number is not shown to the caller.
         let seen = progress::during(Phase::Checking, self.engine.observe_at(request, endpoint, None)).await;
@@ -370,7 +387,7 @@ impl Locator {
         for stack in &stacks {
             let mut rows = self.reader.rows(stack).await?;
             rows.retain(|row| {
-                targets_of(row).any(|it| it == target.label.as_str()) && !self.is_data_source(row)
+                targets_of(row).any(|name| name == target.label.as_str()) && !self.is_data_source(row)
             });
             found.append(&mut rows);
         }
@@ -385,9 +402,10 @@ fn declared_in_place(
     stack: &StackId,
     name: &str,
 ) -> Option<Endpoint> {
-    let declaration = endpoints.declaration(stack, name).map(|(_, it)| it);
+    let declaration = endpoints.declaration(stack, name).map(|(_, declared)| declared);
     // The objects of a target that is replaced are deleted with the stored configuration.
-    let is_in_place = state.may_connect && declaration.is_some_and(|it| it.handling.fixed.is_empty());
+    let is_in_place =
+        state.may_connect && declaration.is_some_and(|declared| declared.handling.fixed.is_empty());
     match endpoints.after_plan(stack, name) {
         NewEndpoint::Declared(endpoint) if is_in_place => Some(endpoint),
         _ => None,
@@ -411,12 +429,14 @@ fn named_targets<'a>(
                 named.insert(target.as_str(), (&stack.id, true));
             }
         }
-        if stack.mode == Mode::Reconcile || stack.resources.iter().any(|it| it.handling.follows.is_none()) {
+        if stack.mode == Mode::Reconcile
+            || stack.resources.iter().any(|resource| resource.handling.follows.is_none())
+        {
             read.insert(&stack.id);
         }
     }
     let moving: BTreeSet<&RowId> =
-        state.moves.iter().filter(|it| it.target.is_some()).map(|it| &it.row).collect();
+        state.moves.iter().filter(|moved| moved.target.is_some()).map(|moved| &moved.row).collect();
     for row in rows.iter().filter(|row| read.contains(&row.stack) && !moving.contains(&row.id)) {
         named.extend(targets_of(row).map(|name| (name, (&row.stack, true))));
     }
@@ -444,8 +464,13 @@ fn targets_of(row: &Row) -> impl Iterator<Item = &str> {
     objects.chain(row.intent.iter().map(|intent| &intent.target)).map(|target| target.name.as_str())
 }
 
-fn arrived(record: &ScopeRecord, to: Option<String>, is_reconfigured: bool, reason: Reason) -> Finding {
-    Finding::Arrived(Arrival { from: record.scope.as_ref().and_then(known), to, is_reconfigured, reason })
+fn arrived(record: &ScopeRecord, to: Option<String>, is_reconfigured: bool, reason: Reason) -> PlaceFinding {
+    PlaceFinding::Arrived(Arrival {
+        from: record.scope.as_ref().and_then(known),
+        to,
+        is_reconfigured,
+        reason,
+    })
 }
 
 /// The text of a scope that is not empty.
@@ -457,7 +482,8 @@ pub(in crate::deploy) fn known(scope: &Scope) -> Option<String> {
 /// beginning is not enough: a plugin may write its scopes as `cloud/account`.
 fn is_renamed(old: &Scope, new: &Scope) -> bool {
     let names_copy = |copy: &Scope, server: &Scope| {
-        !server.is_empty() && copy.as_str().rsplit_once('/').is_some_and(|(it, _)| it == server.as_str())
+        !server.is_empty()
+            && copy.as_str().rsplit_once('/').is_some_and(|(prefix, _)| prefix == server.as_str())
     };
     names_copy(old, new) || names_copy(new, old)
 }

@@ -61,6 +61,7 @@ impl<'h> Root<'h> {
         path
     }
 
+    /// Walks a path from `self.directory`, resolving links and adding each entry that it passes to the route.
     fn follow(&mut self, path: &Path, links_left: &mut u32) {
         for component in path.components() {
             match component {

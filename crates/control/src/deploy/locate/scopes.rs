@@ -1,4 +1,5 @@
-//! Scopes of targets: an object's identity is its scope, its type and its native id.
+//! Compares the *scopes* of targets: the ids of the clusters, servers or accounts that they lead to. An object's identity
+//! is its scope, its type and its native id.
 //!
 //! A row names its target, and the target has the scope. It is recorded beside the target's row, so it is still known
 //! when the address no longer answers. Objects count as different only if both scopes are known and apart.
@@ -171,7 +172,13 @@ impl<'a> Scopes<'a> {
         plans: bool,
     ) -> Result<bool, ControlError> {
         let config = |target: Option<Row>| {
-            Some(target?.current?.sent.at(&Path::of(["config"])).map_or(Json::Null, |it| it.comparable()))
+            Some(
+                target?
+                    .current?
+                    .sent
+                    .at(&Path::of(["config"]))
+                    .map_or(Json::Null, |config| config.comparable()),
+            )
         };
         let configs = config(self.target(one).await?).zip(config(self.target(other).await?));
         Ok(configs.is_some_and(|(one, other)| !formwork_engine::addresses_differ(&one, &other, plans)))
@@ -188,7 +195,7 @@ impl<'a> Scopes<'a> {
             return Ok(known.clone());
         }
         let mut scopes = BTreeSet::from_iter(recorded(&*self.locator.reader, &target.id).await?);
-        let new = self.new_targets.iter().find(|it| it.row.id == target.id).cloned();
+        let new = self.new_targets.iter().find(|endpoint| endpoint.row.id == target.id).cloned();
         let is_stored = new.is_none();
         if self.source == ScopeSource::Plugins
             && self.clearance.is_none_or(|p| p.may_probe(target))
@@ -241,12 +248,14 @@ impl<'a> Scopes<'a> {
         let Some(project) = self.project_of(&row.stack).await? else { return Ok(false) };
         let objects = row.current.iter().chain(&row.deposed).filter(|object| object.native_id == *native_id);
         let intent = row.intent.iter().filter(|intent| intent.native_id.as_ref() == Some(native_id));
-        let targets: Vec<_> =
-            objects.map(|it| &it.target.name).chain(intent.map(|it| &it.target.name)).collect();
+        let targets: Vec<_> = objects
+            .map(|object| &object.target.name)
+            .chain(intent.map(|intent| &intent.target.name))
+            .collect();
         for target in targets {
             let theirs = Location { project: &project, stack: &row.stack, target };
             // A new target says nothing about where an existing object is, even if it has the name of that one's target.
-            let is_lost = self.target(theirs).await?.is_some_and(|it| is_stand_in(&it));
+            let is_lost = self.target(theirs).await?.is_some_and(|target| is_stand_in(&target));
             if is_lost || !self.differ(location, theirs).await? {
                 return Ok(false);
             }
@@ -262,6 +271,7 @@ impl<'a> Scopes<'a> {
         Ok(self.projects[stack].clone())
     }
 
+    /// The row of the target that a location names: the stack's own, or else a shared one.
     async fn target(
         &mut self,
         Location { project, stack, target }: Location<'_>,
@@ -273,8 +283,9 @@ impl<'a> Scopes<'a> {
             let mut rows = if shares_targets { Vec::new() } else { reader.rows(stack).await? };
             let shared = target_stack(project);
             rows.extend(reader.rows(&shared).await?);
-            let new = self.new_targets.iter().filter(|it| shares_targets && it.row.stack == shared);
-            rows.extend(new.map(|it| it.row.clone()));
+            let new =
+                self.new_targets.iter().filter(|endpoint| shares_targets && endpoint.row.stack == shared);
+            rows.extend(new.map(|endpoint| endpoint.row.clone()));
             let row = rows.into_iter().find(|row| is_target_named(row, target.as_str()));
             self.targets.insert(key.clone(), row);
         }
@@ -306,7 +317,8 @@ impl Locator {
     pub(crate) async fn owners_elsewhere(
         &self,
         p: &Clearance,
-        (plan, secrets): (&Plan, &SecretSlots),
+        plan: &Plan,
+        secrets: &SecretSlots,
         minted: &[RowId],
         decided: &BTreeMap<StepId, Option<NativeId>>,
     ) -> Result<BTreeMap<StepId, Vec<RowId>>, ControlError> {

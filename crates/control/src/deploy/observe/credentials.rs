@@ -6,7 +6,7 @@
 use crate::ControlError;
 use crate::access::host_config::Config;
 use crate::deploy::locate::endpoints::{Endpoints, NewEndpoint};
-use crate::deploy::locate::places::Finding;
+use crate::deploy::locate::places::PlaceFinding;
 use crate::deploy::{Clearance, Effect, Observer, Places};
 use formwork_core_model::{Desired, Observation, ProjectId, Row, SecretSlots, SlotId, Stored, StoredLeaf};
 use formwork_engine::progress::{self, Phase};
@@ -24,7 +24,8 @@ impl Observer {
     pub(crate) async fn declared_credentials(
         &self,
         p: &Clearance,
-        (desired, rows): (&Desired, &[Row]),
+        desired: &Desired,
+        rows: &[Row],
         going: &[&Row],
         places: &mut Places,
     ) -> Result<SecretSlots, ControlError> {
@@ -38,16 +39,20 @@ impl Observer {
         for target in targets {
             let name = target.label.as_str();
             let is_there = |row: &Row| {
-                row.current.as_ref().is_some_and(|it| it.target.name.as_str() == name)
+                row.current.as_ref().is_some_and(|object| object.target.name.as_str() == name)
                     && self.locator.can_be_read(row)
             };
             let objects: Vec<Row> =
-                going.iter().copied().filter(|it| is_there(it)).take(MAX_PROBED).cloned().collect();
-            let Some(stored) = target.current.as_ref().filter(|_| !objects.is_empty()) else { continue };
+                going.iter().copied().filter(|row| is_there(row)).take(MAX_PROBED).cloned().collect();
+            if objects.is_empty() {
+                continue;
+            }
+            let Some(stored) = &target.current else { continue };
             let secrets = match endpoints.after_plan(&stack.id, name) {
                 NewEndpoint::Declared(declared) => self.new_secrets(&stored.sent, &declared),
                 NewEndpoint::Stored(_) | NewEndpoint::Unknown => None,
             };
+            // The declared credentials are used only if the stored ones fail, and the new ones find an object there.
             if let Some(secrets) = secrets
                 && p.would_allow(Effect::ChangeTarget(name.to_owned())).await?
                 && p.would_allow(Effect::MoveSecrets(name.to_owned())).await?
@@ -57,11 +62,11 @@ impl Observer {
                     .iter()
                     .any(has_failed)
             {
-                self.host.demand_host(p, desired, (rows, &[]), true).await?;
+                self.host.demand_host(p, desired, rows, &[], true).await?;
                 let endpoint = Endpoint { row: target.clone(), secrets };
                 let record = ScopeRecord::of(&*self.reader, target).await?;
                 let finding = self.locator.find(&desired.project, target, &record, Some(&endpoint)).await?;
-                if (record.scope.is_none() || matches!(finding, Finding::Same))
+                if (record.scope.is_none() || matches!(finding, PlaceFinding::Same))
                     && self.read_at(p, &desired.project, &objects, &endpoint).await?.iter().any(is_present)
                 {
                     renewed.push(endpoint);
@@ -79,7 +84,7 @@ impl Observer {
             }
         }
         for endpoint in renewed {
-            places.found.insert(endpoint.row.label.to_string(), Finding::Same);
+            places.found.insert(endpoint.row.label.to_string(), PlaceFinding::Same);
             places.reconfigured.insert(endpoint.row.label.to_string(), endpoint);
         }
         Ok(secrets)

@@ -2,7 +2,7 @@
 
 use super::relocation::Relocations;
 use crate::ControlError;
-use crate::deploy::locate::places::Finding;
+use crate::deploy::locate::places::PlaceFinding;
 use crate::deploy::{Clearance, Effect, Observer};
 use formwork_core_model::{Desired, Failure, Row};
 
@@ -26,11 +26,12 @@ impl Observer {
     pub(crate) async fn check_lookup_target(
         &self,
         p: &Clearance,
-        (desired, rows): (&Desired, &[Row]),
+        desired: &Desired,
+        rows: &[Row],
         target: &str,
         place: LookupPlace,
     ) -> Result<Option<Failure>, ControlError> {
-        self.host.demand_host(p, desired, (rows, &[]), true).await?;
+        self.host.demand_host(p, desired, rows, &[], true).await?;
         if place == LookupPlace::Replaced {
             return Ok(None);
         }
@@ -38,8 +39,8 @@ impl Observer {
         let mut state = Relocations { may_connect: true, take_over, ..Relocations::default() };
         self.locator.demand_places(p, desired, rows, &mut state).await?;
         match state.places.found.remove(target) {
-            Some(Finding::Unverified(failure)) => Ok(Some(failure)),
-            Some(Finding::Arrived(arrival))
+            Some(PlaceFinding::Unverified(failure)) => Ok(Some(failure)),
+            Some(PlaceFinding::Arrived(arrival))
                 if arrival.reason == crate::deploy::locate::places::Reason::TakenOver =>
             {
                 p.cover(Effect::ChangeTarget(target.to_owned()).into()).await?;

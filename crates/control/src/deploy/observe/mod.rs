@@ -1,4 +1,4 @@
-//! Reads the live state of their objects from providers.
+//! Reads the live state of managed objects from their providers. The result for one object is an *observation*.
 
 pub(super) mod credentials;
 pub(super) mod lookups;
@@ -59,7 +59,7 @@ impl Observer {
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
         let mut request = self.locator.observing(p, project, live, all, share);
         let unproven = self.keep_in_place(&mut request).await;
-        let mut seen = self.observe_into(p, project, (request.rows, all), share, &Arc::default()).await?;
+        let mut seen = self.observe_into(p, project, request.rows, all, share, &Arc::default()).await?;
         unproven.mark(&mut seen);
         Ok(seen)
     }
@@ -73,7 +73,8 @@ impl Observer {
         &self,
         p: &Clearance,
         project: &ProjectId,
-        (mut live, all): (Vec<Row>, &[Row]),
+        mut live: Vec<Row>,
+        all: &[Row],
         share: Share,
         fresh: &Arc<FreshPrivate>,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
@@ -106,8 +107,10 @@ impl Observer {
     pub(crate) async fn observe_as_declared(
         &self,
         p: &Clearance,
-        (desired, relocations): (&Desired, &Relocations),
-        (mut live, all): (Vec<Row>, &[Row]),
+        desired: &Desired,
+        relocations: &Relocations,
+        mut live: Vec<Row>,
+        all: &[Row],
         fresh: &Arc<FreshPrivate>,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
         let _forecast = formwork_engine::progress::forecast_reads(&live, &*self.catalog);
@@ -115,27 +118,32 @@ impl Observer {
         let moves = &relocations.moves;
         let endpoints =
             Endpoints { desired, rows: all, moves, key: &self.key, conventions: self.conventions };
-        let has_a_say = |row: &Row| {
+        let takes_part_in_planning = |row: &Row| {
             let abilities = self.catalog.get(&row.type_name).map(|rules| rules.abilities());
-            abilities.is_some_and(|it| it.plans || it.dry_runs)
+            abilities.is_some_and(|abilities| abilities.plans || abilities.dry_runs)
         };
         let mut seen = BTreeMap::new();
         let unproven = relocations.places.unproven(&live);
-        let declared =
-            desired.stacks.iter().flat_map(|stack| stack.resources.iter().map(|it| (&stack.id, it)));
+        let declared = desired
+            .stacks
+            .iter()
+            .flat_map(|stack| stack.resources.iter().map(|resource| (&stack.id, resource)));
         // Collected, since closures that live across an await make the future lose `Send`.
-        let targets: Vec<_> = declared.filter(|(_, it)| it.type_name.as_str() == TARGET_TYPE).collect();
+        let targets: Vec<_> =
+            declared.filter(|(_, resource)| resource.type_name.as_str() == TARGET_TYPE).collect();
         for (stack, target) in targets {
             let name = target.label.as_str();
             let is_in_place = relocations.may_connect && target.handling.fixed.is_empty();
-            let (true, NewEndpoint::Declared(endpoint)) = (is_in_place, endpoints.after_plan(stack, name))
-            else {
+            if !is_in_place {
                 continue;
+            }
+            let NewEndpoint::Declared(endpoint) = endpoints.after_plan(stack, name) else { continue };
+            let is_there = |row: &mut Row| {
+                row.current.is_some() && row.target().is_some_and(|target| target.as_str() == name)
             };
-            let is_there =
-                |row: &mut Row| row.current.is_some() && row.target().is_some_and(|it| it.as_str() == name);
-            let (mut rows, others): (Vec<Row>, Vec<Row>) = live.extract_if(.., is_there).partition(has_a_say);
-            let as_stored = self.observe_into(p, project, (others.clone(), all), Share::Whole, fresh).await?;
+            let (mut rows, others): (Vec<Row>, Vec<Row>) =
+                live.extract_if(.., is_there).partition(takes_part_in_planning);
+            let as_stored = self.observe_into(p, project, others.clone(), all, Share::Whole, fresh).await?;
             rows.extend(others.into_iter().filter(|row| has_failed(as_stored.get(&row.id))));
             seen.extend(as_stored);
             if !rows.is_empty() {
@@ -144,7 +152,7 @@ impl Observer {
                 seen.extend(self.handler_limits.enter(&p.owner)?.look(reading).await);
             }
         }
-        seen.extend(self.observe_into(p, project, (live, all), Share::Whole, fresh).await?);
+        seen.extend(self.observe_into(p, project, live, all, Share::Whole, fresh).await?);
         unproven.mark(&mut seen);
         Ok(seen)
     }

@@ -3,7 +3,7 @@
 
 use crate::ControlError;
 use crate::deploy::guards::place::demand_none_redirected;
-use crate::deploy::locate::places::{Finding, Places};
+use crate::deploy::locate::places::{PlaceFinding, Places};
 use crate::deploy::{Clearance, Importer, Locator, Observer};
 use formwork_core_model::{Failure, Observation, ProjectId, Row, RowId};
 use formwork_engine::{
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 /// The rows whose reads prove nothing, each with the reason.
 #[derive(Debug, Default)]
-pub(super) struct Unproven {
+pub(super) struct UnverifiedReads {
     /// Their target leads elsewhere, so they are not read.
     skipped: Vec<(RowId, String)>,
     /// The scope of their target could not be fetched. They are read, because the failure of a read says whether the
@@ -24,7 +24,7 @@ pub(super) struct Unproven {
     unverified: Vec<(RowId, String)>,
 }
 
-impl Unproven {
+impl UnverifiedReads {
     /// Replaces the observations of these rows with failures.
     pub(in crate::deploy) fn mark(self, seen: &mut BTreeMap<RowId, Observation>) {
         let was_read = |(row, _): &(RowId, String)| {
@@ -39,25 +39,26 @@ impl Unproven {
 
 impl Places {
     /// Those of the rows whose target could not be verified.
-    pub(super) fn unproven(&self, rows: &[Row]) -> Unproven {
+    pub(super) fn unproven(&self, rows: &[Row]) -> UnverifiedReads {
         let unverified = rows.iter().filter_map(|row| {
             let name = row.target()?.as_str();
-            let Finding::Unverified(failure) = self.found.get(name)? else { return None };
+            let PlaceFinding::Unverified(failure) = self.found.get(name)? else { return None };
             Some((row.id.clone(), unverified_message(name, failure)))
         });
-        Unproven { unverified: unverified.collect(), skipped: Vec::new() }
+        UnverifiedReads { unverified: unverified.collect(), skipped: Vec::new() }
     }
 }
 
 impl Observer {
     /// Checks the targets of a request, and takes out the rows whose target leads elsewhere.
-    pub(super) async fn keep_in_place(&self, request: &mut ObserveRequest) -> Unproven {
+    pub(super) async fn keep_in_place(&self, request: &mut ObserveRequest) -> UnverifiedReads {
         let misplaced = self.engine.misplaced(request).await;
-        let mut unproven = Unproven::default();
+        let mut unproven = UnverifiedReads::default();
         request.rows.retain(|row| {
-            let found = row.current.as_ref().and_then(|it| misplaced.get_key_value(&it.target.name));
-            match found.filter(|_| self.locator.can_be_read(row)) {
+            let found = row.current.as_ref().and_then(|object| misplaced.get_key_value(&object.target.name));
+            match found {
                 None => true,
+                Some(_) if !self.locator.can_be_read(row) => true,
                 Some((name, Misplaced::Unverified(failure))) => {
                     unproven.unverified.push((row.id.clone(), unverified_message(name.as_str(), failure)));
                     true
@@ -83,18 +84,18 @@ impl Observer {
         let Some(target) = request.target.clone() else { return Ok(self.engine.discover(request).await) };
         let name = target.label.as_str();
         let (failure, reachability) = match self.locator.find_recorded(&request.project, &target).await? {
-            Finding::Same => return Ok(self.engine.discover(request).await),
-            Finding::Arrived(arrival) => {
+            PlaceFinding::Same => return Ok(self.engine.discover(request).await),
+            PlaceFinding::Arrived(arrival) => {
                 // The target has no resources. Lists of unmanaged objects take their place from its record.
                 let record = ScopeRecord::new(arrival.to.map(Scope::new));
                 self.locator.store_scopes(&request.project, vec![(target.id.clone(), record)]).await?;
                 return Ok(self.engine.discover(request).await);
             }
-            Finding::Redirected { now, .. } => {
+            PlaceFinding::Redirected { now, .. } => {
                 (Misplaced::elsewhere(name, &now).into_failure(), Reachability::Unknown)
             }
             // The lists still say whether the target is unreachable.
-            Finding::Unverified(failure) => {
+            PlaceFinding::Unverified(failure) => {
                 let failure = Failure { message: unverified_message(name, &failure), ..failure };
                 (failure, self.engine.discover(request).await.reachability)
             }
@@ -119,7 +120,7 @@ impl Importer {
         let mut places = Places::default();
         for target in targets {
             let name = target.label.as_str();
-            if asked.iter().any(|(row, _)| row.target().is_some_and(|it| it.as_str() == name)) {
+            if asked.iter().any(|(row, _)| row.target().is_some_and(|target| target.as_str() == name)) {
                 places.found.insert(name.to_owned(), self.locator.find_recorded(project, target).await?);
             }
         }
@@ -130,10 +131,10 @@ impl Importer {
 
 impl Locator {
     /// Checks a stored target, if it has a record to compare with.
-    async fn find_recorded(&self, project: &ProjectId, target: &Row) -> Result<Finding, ControlError> {
+    async fn find_recorded(&self, project: &ProjectId, target: &Row) -> Result<PlaceFinding, ControlError> {
         let record = ScopeRecord::of(&*self.reader, target).await?;
         if record.scope.is_none() || !Law::Place.is_enforced() {
-            return Ok(Finding::Same);
+            return Ok(PlaceFinding::Same);
         }
         self.find(project, target, &record, None).await
     }

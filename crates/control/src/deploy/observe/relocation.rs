@@ -1,5 +1,7 @@
 //! Determines whether objects stay the same when their address changes: a resource names another target, or a
-//! target gets another configuration. If both addresses have the same scope, only the ledger changes.
+//! target gets another configuration. If both addresses have the same scope, only the state changes.
+//!
+//! A *scope* is the id of the cluster, server or account that a target leads to.
 //!
 //! Where that cannot be determined and the objects may be at the new address, planning fails. A guess could replace
 //! objects that are still declared.
@@ -53,6 +55,14 @@ enum ScopeMatch {
     Unknown(String),
 }
 
+/// Receives the reads that [`Observer::relocate`] makes at new addresses.
+pub(crate) struct RelocationReads<'a> {
+    /// The observations, by row.
+    pub(crate) observed: &'a mut BTreeMap<RowId, Observation>,
+    /// The providers' private bytes.
+    pub(crate) fresh: &'a Arc<FreshPrivate>,
+}
+
 /// One round of checks.
 struct RelocationCheck<'a> {
     observer: &'a Observer,
@@ -76,11 +86,13 @@ impl Observer {
         &self,
         principal: &Clearance,
         desired: &mut Desired,
-        (rows, known): (&[Row], &KnownStacks),
+        rows: &[Row],
+        known: &KnownStacks,
         state: &mut Relocations,
-        (observed, fresh): (&mut Observations, &Arc<FreshPrivate>),
+        reads: RelocationReads<'_>,
     ) -> Result<(), ControlError> {
-        self.host.demand_host(principal, desired, (rows, &state.moves), state.may_connect).await?;
+        let RelocationReads { observed, fresh } = reads;
+        self.host.demand_host(principal, desired, rows, &state.moves, state.may_connect).await?;
         let mut in_place = Vec::new();
         let mut is_open = state.may_matter(desired, rows);
         // Each round's results can change the possible moves, so repeat until none is unchecked.
@@ -100,7 +112,7 @@ impl Observer {
                 incomplete: false,
             });
             // A move can give a reference in a target another value.
-            self.host.demand_host(principal, desired, (rows, &state.moves), state.may_connect).await?;
+            self.host.demand_host(principal, desired, rows, &state.moves, state.may_connect).await?;
             let endpoints = Endpoints {
                 desired,
                 rows,
@@ -126,12 +138,12 @@ impl Observer {
                     check.check_address_changes(&state.readdress, &mut state.checked, observed).await?;
                 for row in in_place.iter().filter(|row| !state.readdress.contains(row.label.as_str())) {
                     let name = TargetName::from(row.label.as_str());
-                    check.note_addresses(&row.stack, (&name, &name), &mut state.facts);
+                    check.note_addresses(&row.stack, &name, &name, &mut state.facts);
                 }
             }
         }
         for stack in &mut desired.stacks {
-            for target in stack.resources.iter_mut().filter(|it| !it.handling.fixed.is_empty()) {
+            for target in stack.resources.iter_mut().filter(|resource| !resource.handling.fixed.is_empty()) {
                 if in_place.iter().any(|row| row.stack == stack.id && row.label == target.label) {
                     target.handling.fixed.clear();
                 }
@@ -164,9 +176,10 @@ impl RelocationCheck<'_> {
         facts: &mut MoveFacts,
         observed: &mut Observations,
     ) -> Result<bool, ControlError> {
-        let unchecked = self.endpoints.moves.iter().filter_map(|it| {
-            let target = it.target.as_ref()?;
-            (!facts.reachable.contains_key(&(it.row.clone(), target.clone()))).then_some((&it.row, target))
+        let unchecked = self.endpoints.moves.iter().filter_map(|moved| {
+            let target = moved.target.as_ref()?;
+            (!facts.reachable.contains_key(&(moved.row.clone(), target.clone())))
+                .then_some((&moved.row, target))
         });
         let unchecked: BTreeMap<&RowId, &TargetName> = unchecked.collect();
         let mut groups: BTreeMap<(&StackId, &TargetName, &TargetName), Vec<&Row>> = BTreeMap::new();
@@ -176,7 +189,7 @@ impl RelocationCheck<'_> {
             }
         }
         for ((stack, old, new), rows) in &groups {
-            let seen = self.reachable(stack, (old, new), rows).await?;
+            let seen = self.reachable(stack, old, new, rows).await?;
             for row in rows {
                 let observation = seen.as_ref().map(|seen| seen.get(&row.id));
                 // A row without an observation has no object that could be read.
@@ -184,7 +197,7 @@ impl RelocationCheck<'_> {
                 facts.reachable.insert((row.id.clone(), (*new).clone()), is_there);
             }
             if seen.is_some() {
-                self.note_addresses(stack, (old, new), facts);
+                self.note_addresses(stack, old, new, facts);
             }
             observed.extend(seen.into_iter().flatten());
         }
@@ -193,7 +206,7 @@ impl RelocationCheck<'_> {
 
     /// Records the create-only keys in which a stored target differs from a new one with the same scope, so that
     /// the plan can warn about them.
-    fn note_addresses(&self, stack: &StackId, (old, new): (&TargetName, &TargetName), facts: &mut MoveFacts) {
+    fn note_addresses(&self, stack: &StackId, old: &TargetName, new: &TargetName, facts: &mut MoveFacts) {
         let (NewEndpoint::Stored(after) | NewEndpoint::Declared(after)) =
             self.endpoints.after_plan(stack, new.as_str())
         else {
@@ -207,7 +220,7 @@ impl RelocationCheck<'_> {
         let namespace = sent(before, "namespace");
         let configs = [before, &after.row].map(|row| sent(row, "config"));
         let keys: BTreeSet<&String> =
-            configs.iter().filter_map(Json::as_object).flat_map(|it| it.keys()).collect();
+            configs.iter().filter_map(Json::as_object).flat_map(|config| config.keys()).collect();
         let is_address = |key: &&String| {
             !same(&configs[0][*key], &configs[1][*key])
                 && !self.observer.catalog.config_may_change(namespace.as_str().unwrap_or_default(), key)
@@ -222,7 +235,8 @@ impl RelocationCheck<'_> {
     async fn reachable(
         &self,
         stack: &StackId,
-        (old, new): (&TargetName, &TargetName),
+        old: &TargetName,
+        new: &TargetName,
         rows: &[&Row],
     ) -> Result<Option<Observations>, ControlError> {
         let target = self.endpoints.after_plan(stack, new.as_str());
@@ -249,7 +263,7 @@ impl RelocationCheck<'_> {
             "make both targets reachable; if only the address changed, keep the label `{old}` and pass `--readdress {old}`"
         );
         Err(self.error(
-            self.endpoints.declaration(stack, new.as_str()).map(|(_, it)| it),
+            self.endpoints.declaration(stack, new.as_str()).map(|(_, declared)| declared),
             message,
             doubtful,
             hint,
@@ -265,8 +279,9 @@ impl RelocationCheck<'_> {
     ) -> Result<Vec<Row>, ControlError> {
         let mut in_place = Vec::new();
         for stack in &self.endpoints.desired.stacks {
-            let is_replaced =
-                |it: &&ResourceDesired| it.type_name.as_str() == TARGET_TYPE && !it.handling.fixed.is_empty();
+            let is_replaced = |resource: &&ResourceDesired| {
+                resource.type_name.as_str() == TARGET_TYPE && !resource.handling.fixed.is_empty()
+            };
             for declared in stack.resources.iter().filter(is_replaced) {
                 let Some(old) = self.endpoints.stored(&stack.id, declared.label.as_str()) else { continue };
                 if !checked.insert(old.id.clone()) {
@@ -297,8 +312,8 @@ impl RelocationCheck<'_> {
             let is_there = |row: &&Row| row.target().is_some_and(|target| target.as_str() == name);
             self.endpoints.rows.iter().filter(is_there).cloned().collect()
         };
-        let leaving = self.endpoints.moves.iter().filter(|it| it.target.is_some());
-        let leaving: BTreeSet<&RowId> = leaving.map(|it| &it.row).collect();
+        let leaving = self.endpoints.moves.iter().filter(|moved| moved.target.is_some());
+        let leaving: BTreeSet<&RowId> = leaving.map(|moved| &moved.row).collect();
         let rows: Vec<&Row> = all.iter().filter(|row| !leaving.contains(&row.id)).collect();
         let target = self.endpoints.after_plan(&old.stack, name);
         if is_asserted {
@@ -410,6 +425,7 @@ impl RelocationCheck<'_> {
         }
     }
 
+    /// The endpoint of a target, if it is known. Fails if it is only declared and the caller may not connect to it.
     async fn connect<'e>(&self, target: &'e NewEndpoint) -> Result<Option<&'e Endpoint>, ControlError> {
         match target {
             NewEndpoint::Unknown => Ok(None),
@@ -439,7 +455,7 @@ impl RelocationCheck<'_> {
         notes: Vec<String>,
         hint: String,
     ) -> ControlError {
-        let path = target.map(|it| it.path.clone()).unwrap_or_default();
+        let path = target.map(|target| target.path.clone()).unwrap_or_default();
         let place = self.endpoints.desired.source_map.place(&path);
         let mut error =
             Diagnostic::error(DiagnosticCode::UnreadableResource, path, message).at(place).hint(hint);

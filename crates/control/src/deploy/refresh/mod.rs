@@ -3,14 +3,15 @@
 //! Planning starts from the stored state, and *trusts* each row that gives no reason for doubt. It then reads what the plan
 //! would change, and plans again until it needs nothing more (`needs.rs`).
 //!
-//! **Architecture invariant:** an object that is not read has no observation. So nothing can take it for fresh.
+//! **Architecture invariant:** an object that is not read has no observation. Its stored state therefore cannot
+//! be mistaken for a fresh read.
 
 mod needs;
 pub(crate) mod read_log;
 mod report;
 pub(crate) mod stranded;
 
-pub(in crate::deploy) use needs::Next;
+pub(in crate::deploy) use needs::NextStep;
 pub use report::{KnownChange, RefreshReport};
 
 use super::describe::known_drift::KnownDrift;
@@ -21,7 +22,7 @@ use crate::ControlError;
 use formwork_core_model::{
     Catalog as _, Certainty, Label, Row, RowId, RowStatus, StackId, TARGET_TYPE, group, is_target_stack,
 };
-use read_log::{Basis, ReadLog};
+use read_log::{PlanningBasis, ReadLog};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use stranded::StrandedRows;
@@ -135,10 +136,10 @@ impl Observer {
             let target = object.target.name.as_str();
             let basis = bases.entry((&row.stack, &object.type_name, target)).or_insert_with(|| {
                 let config = read_log::stored_config(target_of(&targets, &row.stack, target));
-                Basis::of(&self.catalog, &object.type_name, target, &config)
+                PlanningBasis::of(&self.catalog, &object.type_name, target, &config)
             });
             let is_trusted = self.is_settled(row)
-                && deferred.logs[&row.stack].vouches_for(&row.id, basis.as_ref())
+                && deferred.logs[&row.stack].is_up_to_date(&row.id, basis.as_ref())
                 && !displaced.contains(&row.id)
                 && !stranded.contains(&row.id)
                 && !is_overwritten

@@ -1,4 +1,4 @@
-//! Finds the trusted rows that one round of planning shows to be in need of a read. No I/O.
+//! After a round of planning, finds the *trusted* rows (those whose reads were skipped) that must be read after all. No I/O.
 
 use super::Refresh;
 use crate::deploy::guards::unread::is_pending_target;
@@ -11,7 +11,7 @@ use formwork_planner::{PlanOutput, PlanRequest, Question, matched_rows};
 use std::collections::{BTreeSet, HashMap};
 
 /// The work that follows a round of planning.
-pub(in crate::deploy) enum Next {
+pub(in crate::deploy) enum NextStep {
     /// Ask the questions that remain, if there are any.
     Ask,
     /// Stop trusting these rows, and read them.
@@ -27,16 +27,16 @@ impl Consultation {
         request: &PlanRequest<'_>,
         result: &Result<PlanOutput, Diagnostics>,
         questions: &mut Vec<Question>,
-    ) -> Next {
+    ) -> NextStep {
         if self.opinions.trusted.is_empty() {
-            return Next::Ask;
+            return NextStep::Ask;
         }
-        let mut needs = Needs::new(request);
+        let mut needs = NeededRows::new(request);
         // Until a data source has been read, all that uses it may look changed.
         let is_lookup = |question: &Question| needs.abilities(&question.type_name).data_source;
         if questions.iter().any(is_lookup) {
             questions.retain(is_lookup);
-            return Next::Ask;
+            return NextStep::Ask;
         }
         if let Ok(output) = result {
             needs.add_changed_targets(&output.plan);
@@ -58,12 +58,12 @@ impl Consultation {
         }
         let trusted = needs.rows.into_iter().filter(|row| self.opinions.trusted.contains(*row));
         let wanted: BTreeSet<RowId> = trusted.cloned().collect();
-        if wanted.is_empty() { Next::Ask } else { Next::Read(wanted) }
+        if wanted.is_empty() { NextStep::Ask } else { NextStep::Read(wanted) }
     }
 }
 
 /// The rows that a round depends on, whether or not they have been read.
-struct Needs<'a> {
+struct NeededRows<'a> {
     request: &'a PlanRequest<'a>,
     by_id: HashMap<&'a RowId, &'a Row>,
     rows: BTreeSet<&'a RowId>,
@@ -71,7 +71,7 @@ struct Needs<'a> {
     referred: BTreeSet<&'a RowId>,
 }
 
-impl<'a> Needs<'a> {
+impl<'a> NeededRows<'a> {
     fn new(request: &'a PlanRequest<'a>) -> Self {
         let by_id = request.rows.iter().map(|row| (&row.id, row)).collect();
         Self { request, by_id, rows: BTreeSet::new(), referred: BTreeSet::new() }
@@ -103,6 +103,7 @@ impl<'a> Needs<'a> {
         }
     }
 
+    /// Adds the rows that a plan changes, and those that the changes refer to.
     fn add_changes(&mut self, plan: &'a Plan) {
         for step in &plan.steps {
             if depends_on_live_state(step, self.row_of(step)) {

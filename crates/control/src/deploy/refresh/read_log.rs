@@ -25,7 +25,7 @@ pub(super) struct ReadLog {
     all_read_at: Option<Timestamp>,
     /// The exceptions to that. `None` is for a row that a state edit has moved here.
     rows: BTreeMap<RowId, Option<Timestamp>>,
-    /// For each type and target, the [`Basis`] on which all of its rows were last planned.
+    /// For each type and target, the [`PlanningBasis`] on which all of its rows were last planned.
     bases: BTreeMap<String, String>,
     /// The rows that an operation was to change although their declarations were as applied. If it has not succeeded, only
     /// a read shows whether it got to them.
@@ -39,14 +39,14 @@ impl Record for ReadLog {
     const REMEDY: &'static str = "replace it by applying the stack";
 }
 
-/// All that a provider's opinion on the objects of a type and target depends on, apart from each object and its declaration.
-pub(super) struct Basis {
+/// The inputs that a provider's plans for one type and target share: its build and the target's settings.
+pub(super) struct PlanningBasis {
     key: String,
     /// The digest of the provider's build and of the target's settings, without its secrets.
     digest: String,
 }
 
-impl Basis {
+impl PlanningBasis {
     /// `None` for a type whose provider does not plan.
     pub(super) fn of(
         catalog: &TypeCatalog,
@@ -115,7 +115,7 @@ impl ReadLog {
     }
 
     /// Whether the applies so far have left nothing to do for a row, on the basis that it has now.
-    pub(super) fn vouches_for(&self, row: &RowId, basis: Option<&Basis>) -> bool {
+    pub(super) fn is_up_to_date(&self, row: &RowId, basis: Option<&PlanningBasis>) -> bool {
         basis.is_none_or(|basis| self.bases.get(&basis.key) == Some(&basis.digest))
             && self.rows.get(row) != Some(&None)
             && self.unfinished.values().all(|rows| !rows.contains(row))
@@ -162,6 +162,7 @@ impl<'a> StackPlan<'a> {
         all
     }
 
+    /// Brings the stack's record up to date with this plan.
     fn update(&self, log: &mut ReadLog) {
         if self.prepared.state_edit.is_some() {
             let arriving = self.steps.iter().filter(|step| step.move_source().is_some());
@@ -188,6 +189,7 @@ impl<'a> StackPlan<'a> {
         self.prepared.plan.types.get(type_name)
     }
 
+    /// Records when each object was read, as one time if the plan has read all of them.
     fn add_reads(&self, log: &mut ReadLog) {
         let now = self.starter.clock.now();
         let read_at = |row: &RowId| match self.prepared.observed.get(row)? {
@@ -228,7 +230,7 @@ impl<'a> StackPlan<'a> {
         let mut configs = BTreeMap::new();
         for (type_name, target) in kinds {
             let config = configs.entry(target).or_insert_with(|| self.planned_config(target));
-            let Some(Basis { key, digest }) = self.basis(type_name, target, config) else { continue };
+            let Some(PlanningBasis { key, digest }) = self.basis(type_name, target, config) else { continue };
             if !left_out.contains(&(type_name, target)) {
                 log.bases.insert(key, digest);
             } else if log.bases.get(&key) != Some(&digest) {
@@ -239,19 +241,19 @@ impl<'a> StackPlan<'a> {
     }
 
     /// The basis on which the plan was made. A provider may have been upgraded since it was saved.
-    fn basis(&self, type_name: &TypeName, target: &str, config: &Json) -> Option<Basis> {
+    fn basis(&self, type_name: &TypeName, target: &str, config: &Json) -> Option<PlanningBasis> {
         // A plan pins no provider for a call of a module.
         if may_borrow_target(type_name)
             && let Some(versions) = &self.prepared.saved_provider_versions
         {
-            return Some(Basis::new(type_name, Some(versions), target, config));
+            return Some(PlanningBasis::new(type_name, Some(versions), target, config));
         }
         let pinned = if may_borrow_target(type_name) { None } else { self.pinned(type_name) };
         let Some(pinned) = pinned else {
-            return Basis::of(&self.starter.catalog, type_name, target, config);
+            return PlanningBasis::of(&self.starter.catalog, type_name, target, config);
         };
         let provider_version = pinned.provider_version.as_deref();
-        pinned.abilities.plans.then(|| Basis::new(type_name, provider_version, target, config))
+        pinned.abilities.plans.then(|| PlanningBasis::new(type_name, provider_version, target, config))
     }
 
     /// The targets whose new settings no provider may have seen: they are not known yet, or the plan's author may not
@@ -267,10 +269,10 @@ impl<'a> StackPlan<'a> {
 
     /// The configuration of a target after the plan, with its secrets masked.
     fn planned_config(&self, name: &str) -> Json {
-        let is_its = |step: &&Step| {
+        let is_own_step = |step: &&Step| {
             step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == name && step.after.is_some()
         };
-        if let Some(step) = self.prepared.plan.steps.iter().rfind(is_its) {
+        if let Some(step) = self.prepared.plan.steps.iter().rfind(is_own_step) {
             let config = step.after.as_ref().and_then(|after| after.at(&Path::of(["config"])));
             return config.map(|config| config.masked()).unwrap_or_default();
         }
@@ -279,6 +281,7 @@ impl<'a> StackPlan<'a> {
         stored_config(target_of(&targets, self.stack, name))
     }
 
+    /// Records the rows that the operation changes although their declarations are as last applied.
     fn add_unfinished(&self, log: &mut ReadLog) {
         let mut changing = BTreeSet::new();
         for step in &self.steps {
@@ -310,7 +313,7 @@ fn is_edited(step: &Step, row: &Row) -> bool {
 }
 
 /// A stack's record after a plan, with the stored one that it replaces.
-struct Revised {
+struct RevisedLog {
     original: Option<Original>,
     log: ReadLog,
 }
@@ -321,14 +324,14 @@ impl Starter {
         &self,
         prepared: &PreparedPlan,
         beginning: Option<Beginning<'_>>,
-    ) -> Result<BTreeMap<StackId, Revised>, ControlError> {
+    ) -> Result<BTreeMap<StackId, RevisedLog>, ControlError> {
         let mut revised = BTreeMap::new();
         for part in StackPlan::all(self, prepared, beginning) {
             let (stored, original) = ReadLog::of(&*self.reader, part.stack).await?;
             let mut log = stored.clone();
             part.update(&mut log);
             if log != stored {
-                revised.insert(part.stack.clone(), Revised { original, log });
+                revised.insert(part.stack.clone(), RevisedLog { original, log });
             }
         }
         Ok(revised)
@@ -341,7 +344,7 @@ impl Starter {
         beginning: Beginning<'_>,
     ) -> Result<Vec<ObjectWrite>, ControlError> {
         let mut writes = Vec::new();
-        for (stack, Revised { log, .. }) in self.revised_logs(prepared, Some(beginning)).await? {
+        for (stack, RevisedLog { log, .. }) in self.revised_logs(prepared, Some(beginning)).await? {
             // Not an update, whose version an apply without changes could outdate at any moment.
             writes.push(deletion(&stack));
             writes
@@ -357,7 +360,7 @@ impl Starter {
             return Ok(());
         }
         let mut writes = Vec::new();
-        for (stack, Revised { original, log }) in self.revised_logs(prepared, None).await? {
+        for (stack, RevisedLog { original, log }) in self.revised_logs(prepared, None).await? {
             let write = log.write(&record_id(&stack), Some(&prepared.plan.project), original.as_ref());
             writes.push((stack, write));
         }

@@ -1,4 +1,4 @@
-//! The account that a plan gives of the objects that it has not read.
+//! Reports the objects that a plan has not read because of `--refresh`, with the drift that the last sync found in them.
 
 use super::Refresh;
 use crate::deploy::describe::known_drift::KnownDrift;

@@ -1,4 +1,4 @@
-//! The edit that lets a refused step run.
+//! Words the hint for a step that the platform refused in a *rehearsal*, a trial run whose changes are not kept.
 
 use super::{Obstacle, RefusedStep};
 use crate::deploy::omitted::{cleared_value, has_value};
@@ -17,15 +17,15 @@ pub(in crate::deploy) fn hint(
 ) -> Option<String> {
     let prepared = context.prepared;
     match &refused.obstacle {
-        Obstacle::KeyHolder(holder) => Some(free_key(prepared, step, holder.as_ref())),
+        Obstacle::KeyHolder(holder) => Some(taken_key_hint(prepared, step, holder.as_ref())),
         Obstacle::Referrers(referrers) => {
             let named = referrers.iter().take(MAX_NAMED);
             let mut edits: Vec<String> =
-                named.map(|(row, referrer)| drop_reference(context, step, row.as_ref(), referrer)).collect();
+                named.map(|(row, referrer)| referrer_hint(context, step, row.as_ref(), referrer)).collect();
             edits.dedup();
             Some(edits.join("; "))
         }
-        Obstacle::None => clear_omitted(prepared, step),
+        Obstacle::None => omitted_properties_hint(prepared, step),
     }
 }
 
@@ -34,7 +34,8 @@ fn steps_of<'p>(prepared: &'p PreparedPlan, row: Option<&'p RowRef>) -> impl Ite
     prepared.plan.steps.iter().filter(move |step| Some(&step.row) == row)
 }
 
-fn free_key(prepared: &PreparedPlan, step: &Step, holder: Option<&RowRef>) -> String {
+/// The hint for a step whose unique value another object has.
+fn taken_key_hint(prepared: &PreparedPlan, step: &Step, holder: Option<&RowRef>) -> String {
     let label = &step.label;
     let Some(last) = steps_of(prepared, holder).last() else {
         return "another object has it already: choose another value, or import that object".to_owned();
@@ -64,7 +65,8 @@ fn free_key(prepared: &PreparedPlan, step: &Step, holder: Option<&RowRef>) -> St
     }
 }
 
-fn drop_reference(
+/// The hint for a delete of an object that another still refers to.
+fn referrer_hint(
     context: &GuardContext<'_>,
     step: &Step,
     row: Option<&RowRef>,
@@ -94,7 +96,7 @@ fn drop_reference(
 }
 
 /// Names the properties that an update omits, and that take part in its refusal with the values that they keep.
-fn clear_omitted(prepared: &PreparedPlan, step: &Step) -> Option<String> {
+fn omitted_properties_hint(prepared: &PreparedPlan, step: &Step) -> Option<String> {
     if step.action != Action::Update || prepared.plan.ownership(step) == Ownership::Full {
         return None;
     }

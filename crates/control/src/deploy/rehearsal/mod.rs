@@ -1,4 +1,5 @@
-//! Plays the steps of the platform's types in the order of their run, on objects that are then put back.
+//! *Rehearses* a plan: runs its steps for the built-in platform types, in their real order, in a transaction that is then
+//! rolled back. That finds the steps which the platform would refuse.
 //!
 //! A value that only a plugin or a handler will know is left out, and makes its object *inexact*. A refusal that may come
 //! from that is not reported.
@@ -190,6 +191,7 @@ impl Script {
         self.objects.entry(step.row.clone()).or_default()
     }
 
+    /// Whether a step's condition holds after the steps so far.
     fn runs(&self, step: &Step) -> Runs {
         match &step.when {
             Condition::Always => Runs::Yes,
@@ -216,6 +218,7 @@ impl Script {
         }
     }
 
+    /// Plays a create, a replacement or an update. A refusal that an inexact value may have caused is dropped.
     fn write(&mut self, step: &Step, stage: &mut Rehearsal<'_>) -> Result<(), RehearsalError> {
         let (write, unknown) = self.properties_of(step);
         let has_inexact_input = !unknown.is_empty() || step.references.iter().any(|row| self.is_inexact(row));
@@ -286,6 +289,7 @@ impl Script {
         self.owners.get(id).is_some_and(|row| self.is_inexact(row))
     }
 
+    /// Records a refused step, with the objects that are in its way.
     fn refuse(&mut self, step: &Step, objection: Objection) {
         let Objection { code, mut message, key_holders, referrers } = objection;
         // The id of a new object means nothing outside the rehearsal.

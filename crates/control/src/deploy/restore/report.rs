@@ -1,4 +1,5 @@
-//! The report of a restore. It is stored as an intention when the restore begins, and corrected by its journal when it is read.
+//! The report of a *restore*, the operation that undoes a failed apply. It is stored with the intended outcomes when the
+//! restore begins, and corrected from the restore's journal when it is read.
 
 use super::RestoreNote;
 use crate::ControlError;
@@ -148,7 +149,7 @@ pub(crate) async fn report_of(
             return Ok(Some(RestoreReport { operation_id, ..bare(RestoreStatus::Running) }));
         }
         if let Some(plan) = reader.plan_outline(&restore.id).await? {
-            correct(&mut entries, &plan, &reader.journal(&restore.id).await?);
+            correct_outcomes(&mut entries, &plan, &reader.journal(&restore.id).await?);
         }
     }
     let resources: Vec<RestoredResource> = entries.into_iter().map(|entry| entry.resource).collect();
@@ -173,7 +174,7 @@ pub(crate) fn succeeded_steps(journal: &[JournalEntry]) -> BTreeSet<StepId> {
 
 /// Changes the outcomes of the resources whose steps have not succeeded. A failure's message may quote values, so only
 /// its code is given.
-fn correct(entries: &mut [ReportEntry], plan: &Plan, journal: &[JournalEntry]) {
+fn correct_outcomes(entries: &mut [ReportEntry], plan: &Plan, journal: &[JournalEntry]) {
     let succeeded = succeeded_steps(journal);
     let mut failure_codes: BTreeMap<StepId, &str> = BTreeMap::new();
     for entry in journal {

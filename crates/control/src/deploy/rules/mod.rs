@@ -1,4 +1,5 @@
-//! Rules judge the changes of a plan: those that an admin has stored, and those that a request brings from its project.
+//! Runs the *plan rules*, which are checks written in Pkl that can reject or warn of a plan's changes. An admin stores
+//! some on the server, and a request brings others from its project.
 
 mod known_types;
 mod names;
@@ -25,10 +26,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use verdict::Trial;
+use verdict::RuleInputs;
 
 /// The time after which no further rule of one kind is run for a plan.
-const TIME_FOR_ALL: Duration = Duration::from_secs(60);
+const TOTAL_TIME_LIMIT: Duration = Duration::from_secs(60);
 
 /// The extent to which rules have checked a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +42,7 @@ pub struct RuleChecks {
 
 /// The result of all rules for one plan.
 #[derive(Default)]
-pub(in crate::deploy) struct Judgement {
+pub(in crate::deploy) struct RuleResults {
     pub(in crate::deploy) found: Diagnostics,
     /// `None` if there are no rules.
     pub(in crate::deploy) checks: Option<RuleChecks>,
@@ -54,7 +55,7 @@ pub(crate) struct RuleRunner {
     conventions: &'static dyn StackConventions,
     engine: Option<Arc<dyn RuleEngine>>,
     for_stored: BlockingPool,
-    /// Apart from the other, so that a caller's slow rules do not delay the operations of others.
+    /// A separate pool for the rules that requests send, so that a caller's slow rules do not delay the operations of others.
     for_sent: BlockingPool,
 }
 
@@ -90,7 +91,7 @@ impl RuleRunner {
         &self,
         prepared: &PreparedPlan,
         project_rules: &BTreeMap<String, String>,
-    ) -> Result<Judgement, ControlError> {
+    ) -> Result<RuleResults, ControlError> {
         let stored = StoredRules::load(&*self.reader, &prepared.plan.project).await?.rules;
         let mut sent: Vec<(&str, &str)> =
             project_rules.iter().map(|(name, source)| (&**name, &**source)).collect();
@@ -98,29 +99,29 @@ impl RuleRunner {
             return Err(ControlError::validation(format!("A project can have at most {MAX_RULES} rules.")));
         }
         sent.iter().try_for_each(|(name, source)| check_rule(name, source))?;
-        sent.retain(|(name, source)| stored.get(*name).is_none_or(|it| it.source != *source));
+        sent.retain(|(name, source)| stored.get(*name).is_none_or(|rule| rule.source != *source));
         if stored.is_empty() && sent.is_empty() {
-            return Ok(Judgement::default());
+            return Ok(RuleResults::default());
         }
         let known = self.known_types();
         let subjects = subjects::subjects(self.conventions, &known, &prepared.plan, Some(prepared));
-        let trial = Trial { subjects: &subjects, notes: &prepared.notes, known: &known };
+        let inputs = RuleInputs { subjects: &subjects, notes: &prepared.notes, known: &known };
         let mut all_found = Diagnostics::default();
         let mut rule_count = 0;
         let mut judged = BTreeSet::new();
-        let stored: Vec<(&str, &str)> = stored.iter().map(|(name, it)| (&**name, &*it.source)).collect();
+        let stored: Vec<(&str, &str)> = stored.iter().map(|(name, rule)| (&**name, &*rule.source)).collect();
         for (rules, is_stored) in [(stored, true), (sent, false)] {
             let pool = if is_stored { &self.for_stored } else { &self.for_sent };
             let mut spent = Duration::ZERO;
             for (name, source) in rules {
                 let run = || {
                     let began = Instant::now();
-                    let loaded = if spent < TIME_FOR_ALL {
+                    let loaded = if spent < TOTAL_TIME_LIMIT {
                         self.load(source)
                     } else {
-                        Err(format!("the rules before it took over {} s", TIME_FOR_ALL.as_secs()))
+                        Err(format!("the rules before it took over {} s", TOTAL_TIME_LIMIT.as_secs()))
                     };
-                    let verdict = loaded.map(|rule| trial.verdict(name, &*rule));
+                    let verdict = loaded.map(|rule| inputs.verdict(name, &*rule));
                     spent += began.elapsed();
                     verdict
                 };
@@ -143,7 +144,7 @@ impl RuleRunner {
                 all_found.extend(found.into_iter().map(|diagnostic| diagnostic.note(origin)));
             }
         }
-        Ok(Judgement {
+        Ok(RuleResults {
             found: all_found,
             checks: Some(RuleChecks { rules: rule_count, changes: judged.len() }),
         })
@@ -189,13 +190,15 @@ impl RuleRunner {
     /// The number of changes in a past plan that a rule judges, and its diagnostics.
     pub(crate) async fn replay_rule(
         &self,
-        (name, rule): (&str, &dyn LoadedRule),
+        name: &str,
+        rule: &dyn LoadedRule,
         known: &KnownTypes<'_>,
         plan: &Plan,
     ) -> (usize, Vec<Diagnostic>) {
         let run = || {
             let subjects = subjects::subjects(self.conventions, known, plan, None);
-            let verdict = Trial { subjects: &subjects, notes: &Notes::default(), known }.verdict(name, rule);
+            let verdict =
+                RuleInputs { subjects: &subjects, notes: &Notes::default(), known }.verdict(name, rule);
             // A test has the warnings of names once, and not for each plan.
             let stopping = verdict.of_names.into_iter().filter(|found| found.severity == Severity::Error);
             (verdict.judged.len(), verdict.diagnostics.into_iter().chain(stopping).collect())

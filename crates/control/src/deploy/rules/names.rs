@@ -21,7 +21,7 @@ pub(super) struct NameCheck<'a> {
 }
 
 /// The key of a path that a type lacks.
-struct Gap {
+struct MissingKey {
     /// Its position in the path.
     depth: usize,
     /// The path with the nearest key that exists.
@@ -73,17 +73,19 @@ impl NameCheck<'_> {
     /// The diagnostic for a path that none of the rule's types has.
     fn unknown_property(&self, path: &[String], has_all_types: bool) -> Option<Diagnostic> {
         // The types of the plan come first: they are loaded already, and most often have the path.
-        let mut deepest: Option<Gap> = None;
-        let rank = |gap: &Gap| (gap.depth, gap.suggestion.is_some());
+        let mut deepest: Option<MissingKey> = None;
+        let rank = |missing: &MissingKey| (missing.depth, missing.suggestion.is_some());
         let mut has_path = |type_name: &str, suggests: bool| {
-            let Some(mut gap) = self.known.shape(type_name).and_then(|shape| find_gap(&shape, path)) else {
+            let Some(mut missing) =
+                self.known.shape(type_name).and_then(|shape| find_missing_key(&shape, path))
+            else {
                 return true;
             };
             if !suggests {
-                gap.suggestion = None;
+                missing.suggestion = None;
             }
-            if deepest.as_ref().is_none_or(|known| rank(known) < rank(&gap)) {
-                deepest = Some(gap);
+            if deepest.as_ref().is_none_or(|known| rank(known) < rank(&missing)) {
+                deepest = Some(missing);
             }
             false
         };
@@ -96,18 +98,18 @@ impl NameCheck<'_> {
         if self.selected_types().into_iter().any(|name| has_path(name, suggests)) {
             return None;
         }
-        let gap = deepest?;
+        let missing = deepest?;
         // A rule that has the near name too may mean the property of an unknown type with this one.
-        let near = gap.suggestion.as_deref().and_then(|near| near.rsplit('.').next());
+        let near = missing.suggestion.as_deref().and_then(|near| near.rsplit('.').next());
         let is_typo = near.is_some_and(|key| has_all_types || !self.mentions_key(key));
         // A rule for all types may be shared with projects that have other plugins.
-        let is_missing = gap.depth == 0 && !is_for_all;
+        let is_missing = missing.depth == 0 && !is_for_all;
         // The path may belong to a type whose plugin is missing, unless the rule has nothing else to read of a known one.
         let is_explained = !has_all_types && !self.judged_types().any(|name| self.reads_nothing_of(name));
         if is_explained && !is_typo {
             return None;
         }
-        let is_problem = gap.is_certain && (is_typo || is_missing);
+        let is_problem = missing.is_certain && (is_typo || is_missing);
         let owner = match &self.settings.types[..] {
             _ if is_for_all => "no type has".to_owned(),
             [only] if !only.contains('*') => format!("`{only}` does not have"),
@@ -121,9 +123,9 @@ impl NameCheck<'_> {
         } else {
             ", so it will stop every plan that it judges"
         };
-        let name = path[..=gap.depth].join(".");
+        let name = path[..=missing.depth].join(".");
         let message = format!("The rule `{}` reads `{name}`, which {owner}{effect}", self.name);
-        let hint = gap.suggestion.map_or_else(
+        let hint = missing.suggestion.map_or_else(
             || "use the name that a forma or a plan has for the property".to_owned(),
             |near| format!("did you mean `{near}`?"),
         );
@@ -192,12 +194,12 @@ fn listed(names: &[impl AsRef<str>]) -> String {
 }
 
 /// The first key of a path that a type lacks; `None` if it has the path, or its schema does not say.
-fn find_gap(shape: &TypeShape, path: &[String]) -> Option<Gap> {
-    let gap = |depth: usize, keys: Vec<&str>| {
+fn find_missing_key(shape: &TypeShape, path: &[String]) -> Option<MissingKey> {
+    let missing = |depth: usize, keys: Vec<&str>| {
         let near = Suggest::default().nearest(&path[depth], keys);
         let suggestion = near
             .map(|key| path[..depth].iter().map(String::as_str).chain([key]).collect::<Vec<_>>().join("."));
-        Gap { depth, suggestion, is_certain: depth == 0 || !shape.is_inner }
+        MissingKey { depth, suggestion, is_certain: depth == 0 || !shape.is_inner }
     };
     let first = path.first()?;
     let outputs = shape.outputs.iter().map(|name| &**name);
@@ -205,7 +207,7 @@ fn find_gap(shape: &TypeShape, path: &[String]) -> Option<Gap> {
         if outputs.clone().any(|name| names_key(first, name)) {
             return None;
         }
-        return Some(gap(0, shape.schema.names().chain(outputs).collect()));
+        return Some(missing(0, shape.schema.names().chain(outputs).collect()));
     };
     let mut hints = property.within.as_deref()?;
     for (depth, word) in path.iter().enumerate().skip(1) {
@@ -214,7 +216,7 @@ fn find_gap(shape: &TypeShape, path: &[String]) -> Option<Gap> {
             Some(key) => hints = &key.within,
             None if word.parse::<usize>().is_ok() => {}
             None if lists_all_keys(hints) => {
-                return Some(gap(depth, hints.named.keys().map(|key| &**key).collect()));
+                return Some(missing(depth, hints.named.keys().map(|key| &**key).collect()));
             }
             None => return None,
         }
@@ -253,15 +255,15 @@ mod tests {
             Arc::new(Schema { type_name: "T".into(), doc: "".into(), properties: properties.into() });
         let shape =
             TypeShape { schema, outputs: vec!["arn".into()], nesting: Nesting::Listed, is_inner: false };
-        let gap = |path: &str| {
+        let missing = |path: &str| {
             let path: Vec<String> = path.split('.').map(str::to_owned).collect();
-            find_gap(&shape, &path).map(|gap| (gap.depth, gap.suggestion))
+            find_missing_key(&shape, &path).map(|missing| (missing.depth, missing.suggestion))
         };
         for path in ["logRule.0.filter.maxAge", "log_rule.filter", "tags.Any", "arn", "large.login.user"] {
-            assert_eq!(gap(path), None, "{path}");
+            assert_eq!(missing(path), None, "{path}");
         }
-        assert_eq!(gap("tgas.Owner"), Some((0, Some("tags".to_owned()))));
-        assert_eq!(gap("log_rule.0.fliter"), Some((2, Some("log_rule.0.filter".to_owned()))));
-        assert_eq!(gap("color"), Some((0, None)));
+        assert_eq!(missing("tgas.Owner"), Some((0, Some("tags".to_owned()))));
+        assert_eq!(missing("log_rule.0.fliter"), Some((2, Some("log_rule.0.filter".to_owned()))));
+        assert_eq!(missing("color"), Some((0, None)));
     }
 }

@@ -92,6 +92,7 @@ pub(super) fn names_key(word: &str, key: &str) -> bool {
     word == key || is_camel_case && letters(word) == letters(key)
 }
 
+/// A name in lower case, without underscores and hyphens.
 fn letters(name: &str) -> String {
     name.chars()
         .filter(|letter| !matches!(letter, '_' | '-'))
@@ -151,6 +152,7 @@ enum Level<'a> {
     Unlisted { is_element: bool },
 }
 
+/// Adds copies of fields under the spellings that a rule uses for them, such as `maxSize` for `max_size`.
 struct Respelling<'a> {
     words: &'a Words,
     nesting: Nesting,
@@ -230,6 +232,8 @@ fn may_be_text(member: &Json, is_node: bool) -> bool {
     }
 }
 
+/// Encodes a value as the *nodes* that a rule gets: objects whose one key is `p` for a plain value, `h` for a hidden one,
+/// `a` for an array or `o` for an object.
 fn encode(value: &Planned) -> Json {
     match value {
         Tree::Plain(plain) => json!({ "p": plain }),

@@ -34,7 +34,7 @@ impl<'a> Sides<'a> {
     pub(super) fn last_response(&self, step: &Step) -> Option<&'a Stored> {
         let observed = self.prepared?.observed.get(step.row.existing()?);
         let is_current = !matches!(step.action, Action::Cleanup { .. });
-        if let (true, Some(Observation::Present { properties, .. })) = (is_current, observed) {
+        if is_current && let Some(Observation::Present { properties, .. }) = observed {
             return Some(properties);
         }
         let object = self.object(step)?;
@@ -48,7 +48,8 @@ impl<'a> Sides<'a> {
         let Some(recorded) = step.before.as_ref().or(sent).and_then(planned) else {
             return Properties::unknown();
         };
-        let pinned = self.plan.types.get(&step.type_name).filter(|_| step.type_name.as_str() != TARGET_TYPE);
+        let is_target = step.type_name.as_str() == TARGET_TYPE;
+        let pinned = if is_target { None } else { self.plan.types.get(&step.type_name) };
         let (Some(pinned), Some(recorded)) = (pinned, recorded.members()) else { return recorded.into() };
         let mut members = members_of(self.last_response(step).and_then(planned).as_ref());
         for (name, value) in recorded {

@@ -68,7 +68,7 @@ impl StoredRules {
 /// Checks the name and the size of a rule.
 pub(crate) fn check_rule(name: &str, source: &str) -> Result<(), ControlError> {
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-    if !is_plain || name.len() > MAX_NAME || !name.starts_with(|it: char| it.is_ascii_alphanumeric()) {
+    if !is_plain || name.len() > MAX_NAME || !name.starts_with(|first: char| first.is_ascii_alphanumeric()) {
         let shown: String = name.chars().take(MAX_NAME).collect();
         return Err(ControlError::validation(format!(
             "`{shown}` cannot be the name of a rule. Use up to {MAX_NAME} letters, digits, `-`, `_` and `.`, beginning \

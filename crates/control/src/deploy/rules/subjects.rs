@@ -19,8 +19,8 @@ use std::collections::HashMap;
 /// The actions of a rule that names none.
 const DECLARING: [&str; 4] = ["create", "update", "replace", "adopt"];
 
-/// A change, with its step.
-pub(super) struct Subject<'a> {
+/// One change that rules may judge, called a *subject*, with its step.
+pub(super) struct JudgedChange<'a> {
     pub(super) step: &'a Step,
     /// The change without its properties, which differ between rules.
     pub(super) change: RuleChange,
@@ -50,7 +50,8 @@ struct InnerObject {
     after: Properties,
 }
 
-impl Subject<'_> {
+impl JudgedChange<'_> {
+    /// Whether a rule's types and actions select this change.
     pub(super) fn is_judged_by(&self, rule: &RuleSettings) -> bool {
         let RuleChange { action, type_name, .. } = &self.change;
         let has_type = rule.types.iter().any(|pattern| Wildcards::Star.matches(pattern, type_name));
@@ -85,7 +86,7 @@ pub(super) fn subjects<'a>(
     known: &KnownTypes<'_>,
     plan: &'a Plan,
     prepared: Option<&PreparedPlan>,
-) -> Vec<Subject<'a>> {
+) -> Vec<JudgedChange<'a>> {
     let named = plan.stacks.iter().filter(|stack| !conventions.is_unnamed(stack));
     let names: HashMap<_, _> = named.map(|stack| (&stack.id, &*stack.key.name)).collect();
     let sides = Sides::new(plan, prepared, known.catalog());
@@ -131,12 +132,12 @@ pub(super) fn subjects<'a>(
         );
         // A state edit concerns only some objects of a group, and not the group itself.
         if group.is_none() || step.edit_role().is_none() {
-            all.push(Subject { step, change: change.clone(), before, after, is_inner: false, unlisted });
+            all.push(JudgedChange { step, change: change.clone(), before, after, is_inner: false, unlisted });
         }
         for (type_name, InnerObject { address, action, before, after }) in inner {
             let label = format!("{}/{address}", step.label);
             let change = RuleChange { action, type_name, label, ..change.clone() };
-            all.push(Subject { step, change, before, after, is_inner: true, unlisted: None });
+            all.push(JudgedChange { step, change, before, after, is_inner: true, unlisted: None });
         }
     }
     for (index, subject) in all.iter_mut().enumerate() {
@@ -145,6 +146,7 @@ pub(super) fn subjects<'a>(
     all
 }
 
+/// The action of a step as rules name it; `None` if they do not see the step.
 fn action_of(plan: &Plan, step: &Step) -> Option<&'static str> {
     // Both ends of a move are judged, since its object has another type at each.
     if let Some(role) = step.edit_role() {
@@ -340,7 +342,7 @@ mod tests {
     #[test]
     fn an_unplanned_module_hides_objects_from_rules_that_could_judge_them() {
         let step = call(&Action::Create, Vec::new());
-        let subject = Subject {
+        let subject = JudgedChange {
             step: &step,
             change: RuleChange::default(),
             before: Properties::nothing(),

@@ -3,7 +3,7 @@
 use super::known_types::{KnownTypes, TypeShape};
 use super::names::NameCheck;
 use super::properties::{Words, names_key};
-use super::subjects::Subject;
+use super::subjects::JudgedChange;
 use crate::deploy::history::Notes;
 use crate::rule_engine::{Finding, FindingKind, LoadedRule, RuleChange, RuleSettings};
 use formwork_core_model::{
@@ -15,14 +15,14 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 const MAX_ROUNDS: usize = 3;
 
 /// The changes of one plan, with the facts that every rule needs.
-pub(super) struct Trial<'a> {
-    pub(super) subjects: &'a [Subject<'a>],
+pub(super) struct RuleInputs<'a> {
+    pub(super) subjects: &'a [JudgedChange<'a>],
     pub(super) notes: &'a Notes,
     pub(super) known: &'a KnownTypes<'a>,
 }
 
 /// The result of one rule for one plan.
-pub(super) struct Verdict {
+pub(super) struct RuleVerdict {
     /// The indices of the changes that it has judged.
     pub(super) judged: Vec<usize>,
     pub(super) diagnostics: Vec<Diagnostic>,
@@ -30,8 +30,8 @@ pub(super) struct Verdict {
     pub(super) of_names: Vec<Diagnostic>,
 }
 
-impl Trial<'_> {
-    pub(super) fn verdict(&self, name: &str, rule: &dyn LoadedRule) -> Verdict {
+impl RuleInputs<'_> {
+    pub(super) fn verdict(&self, name: &str, rule: &dyn LoadedRule) -> RuleVerdict {
         let settings = rule.settings();
         let judged: Vec<_> = self.subjects.iter().filter(|subject| subject.is_judged_by(settings)).collect();
         let types: BTreeSet<&str> = judged.iter().map(|subject| subject.change.type_name.as_str()).collect();
@@ -42,7 +42,7 @@ impl Trial<'_> {
         }));
         let describe = |finding: &Finding| {
             let subject = finding.change.and_then(|index| self.subjects.get(index));
-            let found = diagnostic((name, settings), &finding.kind, subject);
+            let found = diagnostic(name, settings, &finding.kind, subject);
             found.at(subject.and_then(|subject| place(subject, finding.path.as_deref(), self.notes)))
         };
         // An import and the update that follows it have the same declaration.
@@ -51,20 +51,25 @@ impl Trial<'_> {
         let diagnostics = findings.iter().map(describe).filter(is_new).collect();
         let mentions = &rule.mentions();
         let of_names = NameCheck { name, settings, mentions, judged: Some(&types), known: self.known }.run();
-        Verdict { judged: judged.iter().map(|subject| subject.change.index).collect(), diagnostics, of_names }
+        RuleVerdict {
+            judged: judged.iter().map(|subject| subject.change.index).collect(),
+            diagnostics,
+            of_names,
+        }
     }
 
+    /// Evaluates a rule, and repeats that if it turns out to read properties that it was not given.
     fn findings(
         &self,
         rule: &dyn LoadedRule,
-        judged: &[&Subject<'_>],
+        judged: &[&JudgedChange<'_>],
         types: &BTreeSet<&str>,
     ) -> Vec<Finding> {
         let shapes: BTreeMap<&str, TypeShape> =
             types.iter().filter_map(|name| Some((*name, self.known.shape(name)?))).collect();
         let changes_for = |words: &BTreeSet<String>| {
             let words = Words::new(words);
-            let change = |subject: &&Subject<'_>| {
+            let change = |subject: &&JudgedChange<'_>| {
                 let shape = shapes.get(subject.change.type_name.as_str());
                 change_for(subject, rule.settings(), &words, shape)
             };
@@ -93,7 +98,7 @@ impl Trial<'_> {
 
 /// A change with the properties that a rule gets.
 fn change_for(
-    subject: &Subject<'_>,
+    subject: &JudgedChange<'_>,
     rule: &RuleSettings,
     words: &Words,
     shape: Option<&TypeShape>,
@@ -113,13 +118,16 @@ fn change_for(
     }
 }
 
+/// Words one finding of a rule, as an error or a warning.
 fn diagnostic(
-    (name, rule): (&str, &RuleSettings),
+    name: &str,
+    rule: &RuleSettings,
     kind: &FindingKind,
-    subject: Option<&Subject<'_>>,
+    subject: Option<&JudgedChange<'_>>,
 ) -> Diagnostic {
-    let about = subject.map_or_else(|| "the plan".to_owned(), |it| format!("`{}`", it.change.label));
-    let path = subject.map_or_else(Path::root, |it| Path::of(["resources", &it.change.label]));
+    let about =
+        subject.map_or_else(|| "the plan".to_owned(), |subject| format!("`{}`", subject.change.label));
+    let path = subject.map_or_else(Path::root, |subject| Path::of(["resources", &subject.change.label]));
     let cannot_judge = |why: &str| format!("The rule `{name}` cannot judge {about}: {why}");
     let (rejects, message) = match kind {
         FindingKind::Problem(problem) => {
@@ -152,20 +160,24 @@ pub(super) fn with_level(found: Diagnostic, rejects: bool) -> Diagnostic {
 }
 
 /// The place of a declared property, of the nearest one around it, or else of the resource.
-fn place(subject: &Subject<'_>, path: Option<&str>, notes: &Notes) -> Option<Place> {
+fn place(subject: &JudgedChange<'_>, path: Option<&str>, notes: &Notes) -> Option<Place> {
     let step = subject.step;
-    let Some(path) = path.filter(|_| !subject.is_inner) else { return step.place.clone() };
+    if subject.is_inner {
+        return step.place.clone();
+    }
+    let Some(path) = path else { return step.place.clone() };
     let patch = if let Patch::Final(patch) = &step.patch { patch.as_slice() } else { &[] };
     let mut path = declared_path(&subject.after.own, path);
     while !path.is_root() {
         let pointer = path.pointer();
-        let changed = patch.iter().find(|it| it.after.is_some() && it.path.pointer() == pointer);
-        if let Some(place) = changed.and_then(|it| it.place.clone()) {
+        let changed = patch.iter().find(|change| change.after.is_some() && change.path.pointer() == pointer);
+        if let Some(place) = changed.and_then(|change| change.place.clone()) {
             return Some(place);
         }
         // The notes have the lines of the innermost values, without columns.
-        let is_within =
-            |known: &str| known.strip_prefix(&pointer).is_some_and(|it| it.is_empty() || it.starts_with('/'));
+        let is_within = |known: &str| {
+            known.strip_prefix(&pointer).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
         let lines = notes.lines.get(&step.id).into_iter().flatten().filter(|(known, _)| is_within(known));
         if let Some(first) = lines.map(|(_, line)| line).min_by_key(|line| line.1) {
             return Some(Place {

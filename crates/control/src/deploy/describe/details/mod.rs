@@ -62,11 +62,15 @@ impl ChangeDetails {
         conventions: &dyn StackConventions,
         plan: &Plan,
         step: &Step,
-        (row, observed): (Option<&Row>, Option<&Observation>),
+        row: Option<&Row>,
+        observed: Option<&Observation>,
         label_of: &dyn Fn(&RowRef) -> String,
     ) -> Self {
         let object = row.and_then(|row| row.current.as_ref());
-        let target = object.filter(|_| step.action == Action::Replace).map_or(&step.target, |it| &it.target);
+        let target = match object {
+            Some(object) if step.action == Action::Replace => &object.target,
+            _ => &step.target,
+        };
         let target = Some(target.name.clone()).filter(|name| !name.as_str().is_empty());
         if step.action == Action::NoOp {
             return Self { target, ..Self::default() };
@@ -80,7 +84,7 @@ impl ChangeDetails {
             has_other_targets: false,
             target,
             properties: properties::changes(plan, step, object, observed),
-            settings: settings(conventions, (plan, step), row, label_of),
+            settings: settings(conventions, plan, step, row, label_of),
             outputs: Vec::new(),
             defaults: Vec::new(),
             keeps_object: step.action == Action::Forget,
@@ -136,7 +140,9 @@ impl ChangeDetails {
         let first = texts.partition_point(|text| text.row < step.row);
         for text in texts[first..].iter().take_while(|text| text.row == step.row) {
             let Some((Segment::Key(name), within)) = text.path.segments().split_first() else { continue };
-            let Some(property) = properties.iter_mut().find(|it| it.name == *name) else { continue };
+            let Some(property) = properties.iter_mut().find(|property| property.name == *name) else {
+                continue;
+            };
             let within: Path = within.iter().cloned().collect();
             // A provider's patch may have another value there than the declaration.
             if property.after.as_ref().and_then(|after| after.at(&within)) == declared.at(&text.path) {
@@ -153,9 +159,12 @@ impl ChangeDetails {
     }
 }
 
+/// The old `stack`, `label` and `target` of a resource, as far as a step changes them.
 fn moved_from(plan: &Plan, step: &Step) -> BTreeMap<&'static str, String> {
     // A group lists the origin of each object.
-    if let Some(source) = step.edit_source().filter(|_| !plan.is_group(&step.type_name)) {
+    if let Some(source) = step.edit_source()
+        && !plan.is_group(&step.type_name)
+    {
         let stack = source.stack.clone().map(|stack| ("stack", stack));
         return stack.into_iter().chain([("label", source.name.clone())]).collect();
     }
@@ -169,7 +178,8 @@ fn moved_from(plan: &Plan, step: &Step) -> BTreeMap<&'static str, String> {
 /// The settings of a resource that a step changes.
 pub(in crate::deploy) fn settings(
     conventions: &dyn StackConventions,
-    (plan, step): (&Plan, &Step),
+    plan: &Plan,
+    step: &Step,
     row: Option<&Row>,
     label_of: &dyn Fn(&RowRef) -> String,
 ) -> Vec<PropertyChange> {
@@ -187,7 +197,7 @@ pub(in crate::deploy) fn settings(
         return PropertyChange::between(DELETION_POLICY, None, policy).into_iter().collect();
     };
     let [before, after] =
-        [object.deletion_policy, step.deletion_policy].map(|it| Some(serde_json::json!(it)));
+        [object.deletion_policy, step.deletion_policy].map(|policy| Some(serde_json::json!(policy)));
     changes.extend(PropertyChange::between(DELETION_POLICY, before, after));
     // The other settings of such a row were never declared, so their first record is no change.
     if row.is_provisional() {

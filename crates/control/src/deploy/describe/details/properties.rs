@@ -100,9 +100,13 @@ fn patch(plan: &Plan, step: &Step, object: Option<&Object>, observed: Option<&St
         for operation in &mut patch {
             operation.before = step.before.as_ref().and_then(|before| before.at(&operation.path));
         }
-        patch.retain(|it| {
-            let after = it.after.as_ref().and_then(Planned::comparable);
-            !it.before.as_ref().zip(after).is_some_and(|(before, after)| same(&before.comparable(), &after))
+        patch.retain(|operation| {
+            let after = operation.after.as_ref().and_then(Planned::comparable);
+            !operation
+                .before
+                .as_ref()
+                .zip(after)
+                .is_some_and(|(before, after)| same(&before.comparable(), &after))
         });
     }
     patch
@@ -120,9 +124,10 @@ fn by_property(plan: &Plan, step: &Step, object: Option<&Object>, patch: &[Patch
                 _ => step.before.as_ref().and_then(|before| before.child(key)),
             };
             let after = step.after.as_ref().and_then(|after| after.child(key));
-            let [sent, echo] =
-                [object.map(|it| &it.sent), object.map(|it| &it.echo)].map(|it| it?.child(key));
-            let method = schema.and_then(|schema| schema.property(name)).map(|it| &it.hint.update_method);
+            let [sent, echo] = [object.map(|object| &object.sent), object.map(|object| &object.echo)]
+                .map(|value| value?.child(key));
+            let method =
+                schema.and_then(|schema| schema.property(name)).map(|property| &property.hint.update_method);
             PropertyChange {
                 name: Arc::clone(name),
                 before: old_value(sent, echo, current, after.as_ref()),

@@ -19,9 +19,11 @@ pub(super) fn by_property(plan: &Plan, step: &Step, patch: &[PatchOp]) -> Vec<Pr
         ordered.retain(|operation| !is_inner_change(&operation.path));
     }
     // A replacement always gets new computed values, so they are not worth showing.
-    ordered.retain(|it| step.action != Action::Replace || it.immutable || !is_computed(it.after.as_ref()));
+    ordered.retain(|operation| {
+        step.action != Action::Replace || operation.immutable || !is_computed(operation.after.as_ref())
+    });
     // Remove elements last and from the end, so that the other indices stay valid.
-    ordered.sort_by_key(|it| it.after.is_none().then_some(std::cmp::Reverse(&it.path)));
+    ordered.sort_by_key(|operation| operation.after.is_none().then_some(std::cmp::Reverse(&operation.path)));
     for operation in ordered {
         let Some((key @ Segment::Key(name), within)) = operation.path.segments().split_first() else {
             continue;
@@ -36,7 +38,9 @@ pub(super) fn by_property(plan: &Plan, step: &Step, patch: &[PatchOp]) -> Vec<Pr
         }
         change.after = put(change.after.take(), within, operation.after.clone());
         let is_declared = step.after.as_ref().is_some_and(|after| after.child(key).is_some());
-        change.place = change.place.take().or_else(|| operation.place.clone().filter(|_| is_declared));
+        if is_declared && change.place.is_none() {
+            change.place.clone_from(&operation.place);
+        }
         if operation.immutable && step.action == Action::Replace {
             change.forces_replacement.push(operation.path.clone());
         }
@@ -53,10 +57,12 @@ pub(super) fn by_property(plan: &Plan, step: &Step, patch: &[PatchOp]) -> Vec<Pr
     changes
 }
 
+/// Whether a planned value is unknown because the provider computes it, and not because it refers to another.
 pub(super) fn is_computed(after: Option<&Tree<PlannedLeaf>>) -> bool {
     matches!(after, Some(Tree::Leaf(PlannedLeaf::Unknown { from, .. })) if from.is_empty())
 }
 
+/// Converts a stored value to its planned form, in which secrets are digests.
 pub(crate) fn planned(stored: &Stored) -> Option<Tree<PlannedLeaf>> {
     let Ok(planned) = stored.try_map::<_, Infallible>(&mut |_, leaf| {
         Ok(match leaf {
@@ -82,7 +88,7 @@ pub(in crate::deploy) fn with_provider_values(
     })
 }
 
-/// Whether a provider's value says something. Many providers have an empty value in place of a missing one.
+/// Whether a provider's value is not empty. Many providers have an empty value in place of a missing one.
 pub(in crate::deploy) fn is_set(value: &Planned) -> bool {
     match value {
         Tree::Plain(Json::Null) | Tree::Leaf(PlannedLeaf::Unknown { secret: false, .. }) => false,
@@ -103,7 +109,7 @@ pub(in crate::deploy) fn put<L: Clone>(
     match first {
         Segment::Key(name) => {
             let mut members: IndexMap<_, _> =
-                tree.and_then(|it| it.members()).unwrap_or_default().into_iter().collect();
+                tree.and_then(|tree| tree.members()).unwrap_or_default().into_iter().collect();
             match put(members.get(name).cloned(), rest, value) {
                 Some(member) => _ = members.insert(Arc::clone(name), member),
                 None => _ = members.shift_remove(name),

@@ -5,7 +5,7 @@ use crate::ControlError;
 use crate::access::host_config::Config;
 use crate::deploy::approval::{Estate, Place};
 use crate::deploy::import::{is_stand_in, target_stand_in};
-use crate::deploy::locate::places::{Finding, known};
+use crate::deploy::locate::places::{PlaceFinding, known};
 use crate::deploy::locate::scopes::is_target_named;
 use crate::deploy::{GuardContext, Places};
 use formwork_core_model::{
@@ -105,7 +105,7 @@ impl<'a> Destinations<'a> {
     /// The place of a stored target, and its endpoint if the caller may ask it.
     async fn stored_place(&self, target: &Row) -> Result<(Place, Option<Endpoint>), ControlError> {
         let mut place = self.context.assessor.approvals.stored_place(target).await?;
-        if let Some(Finding::Arrived(arrival)) = self.places.found.get(target.label.as_str()) {
+        if let Some(PlaceFinding::Arrived(arrival)) = self.places.found.get(target.label.as_str()) {
             place.scope.clone_from(&arrival.to);
         }
         Ok((place, self.context.clearance.may_probe(target).then(|| target.clone().into())))
@@ -130,7 +130,7 @@ impl<'a> Destinations<'a> {
     /// Whether a plugin's answer could be compared with anything. A state edit connects to no target.
     fn needs_scopes(&self) -> bool {
         self.context.prepared.state_edit.is_none()
-            && self.estate.places.iter().any(|guarded| guarded.target.place.telling_scope().is_some())
+            && self.estate.places.iter().any(|guarded| guarded.target.place.distinguishing_scope().is_some())
     }
 
     /// A target as a step configures it; `None` if that depends on an object which does not exist yet.

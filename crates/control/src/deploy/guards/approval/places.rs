@@ -1,10 +1,11 @@
-//! Finds the guarded stacks whose places a plan changes, from any stack and through any target.
+//! Finds the *guarded* stacks (those that require approval) whose places a plan changes, from any stack and through any
+//! target. A *place* is the account, cluster or directory that a target leads to.
 
 use super::destinations::{Destination, Destinations};
 use super::touched::{TouchedObject, TouchedObjects, UsedTarget};
 use crate::ControlError;
 use crate::deploy::approval::{Estate, GuardedPlace, RefusedChange, Requirements, Roots, changes_state};
-use crate::deploy::assess::assessment::Facts;
+use crate::deploy::assess::assessment::GuardFacts;
 use crate::deploy::locate::roots::Root;
 use crate::deploy::{GuardContext, Intent};
 use formwork_core_model::{Action, Catalog as _, Step, TypeName};
@@ -14,7 +15,7 @@ use formwork_store_core::AuditRecord;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A target of the plan, with the objects that are changed through it.
-struct Passage<'a> {
+struct LocatedTarget<'a> {
     target: &'a UsedTarget,
     objects: &'a [TouchedObject],
     destination: Destination,
@@ -22,7 +23,7 @@ struct Passage<'a> {
 }
 
 /// A change at a guarded place.
-struct Intrusion<'a> {
+struct GuardedChange<'a> {
     guarded: &'a GuardedPlace,
     target: &'a UsedTarget,
     /// The sentence that explains it.
@@ -33,7 +34,7 @@ struct Intrusion<'a> {
 /// must be stored if the plan starts.
 pub(super) async fn guardians(
     context: &GuardContext<'_>,
-    facts: &mut Facts,
+    facts: &mut GuardFacts,
     required: &mut Requirements,
 ) -> Result<BTreeMap<String, String>, ControlError> {
     let plan = context.plan;
@@ -49,20 +50,20 @@ pub(super) async fn guardians(
     let mut destinations = Destinations::new(context, &estate, &facts.places);
     let mut touched = TouchedObjects::of(context, &facts.decided_steps);
     add_redirected(context, &destinations, &taken_over, &mut touched).await?;
-    let passages = passages(context, &estate, &mut destinations, &touched).await?;
-    let mut intrusions = intrusions(context, &estate, &passages);
+    let located_targets = locate_targets(context, &estate, &mut destinations, &touched).await?;
+    let mut changes = guarded_changes(context, &estate, &located_targets);
 
     let shrinking = shrinking_stacks(context, required);
     let mut shared = BTreeMap::new();
     let is_run = context.intent == Intent::Run;
-    let has_unverified = is_run && passages.iter().any(|passage| passage.destination.is_unverified);
+    let has_unverified = is_run && located_targets.iter().any(|located| located.destination.is_unverified);
     if has_unverified
         || !shrinking.is_empty()
-        || intrusions.iter().any(|intrusion| intrusion.guarded.target.label.is_some())
+        || changes.iter().any(|change| change.guarded.target.label.is_some())
     {
         shared = approvals.shared_targets(&estate, required).await?;
     }
-    intrusions.retain(|intrusion| !intrusion.guarded.is_among(&shared));
+    changes.retain(|change| !change.guarded.is_among(&shared));
 
     for name in shrinking {
         let own =
@@ -74,12 +75,12 @@ pub(super) async fn guardians(
         let mut others: Vec<&GuardedPlace> = estate.places.iter().collect();
         others.retain(|guarded| {
             !guarded.is_among(&shared)
-                && intrusions.iter().all(|intrusion| intrusion.guarded.guardian != guarded.guardian)
+                && changes.iter().all(|change| change.guarded.guardian != guarded.guardian)
         });
-        keep_out(context, &passages, &others, facts);
+        close_other_places(context, &located_targets, &others, facts);
     }
     let mut guardians = BTreeMap::new();
-    for Intrusion { guarded, target, reason } in intrusions {
+    for GuardedChange { guarded, target, reason } in changes {
         if is_arrival(context, target) {
             let record = required.places.entry(guarded.guardian.clone()).or_default();
             record.admitted.entry(target.stack.clone()).or_default().insert(target.label.to_string());
@@ -91,16 +92,16 @@ pub(super) async fn guardians(
 
 /// Keeps the run from the guarded places that it was not found to change. A link may change meanwhile, and a target that has not
 /// answered may do so later.
-fn keep_out(
+fn close_other_places(
     context: &GuardContext<'_>,
-    passages: &[Passage<'_>],
+    located_targets: &[LocatedTarget<'_>],
     others: &[&GuardedPlace],
-    facts: &mut Facts,
+    facts: &mut GuardFacts,
 ) {
-    for Passage { target, destination, .. } in passages {
+    for LocatedTarget { target, destination, .. } in located_targets {
         for guarded in others.iter().filter(|guarded| guarded.stack.as_ref() != Some(&target.stack)) {
             if destination.is_unverified
-                && let Some(scope) = guarded.target.place.telling_scope()
+                && let Some(scope) = guarded.target.place.distinguishing_scope()
             {
                 for closed in closed_scopes(context, &guarded.guardian, &scope) {
                     facts.closed_scopes.close(target.label.as_str(), closed);
@@ -160,13 +161,14 @@ async fn add_redirected(
     Ok(())
 }
 
-async fn passages<'a>(
+/// Finds the destination of each target through which the plan changes objects.
+async fn locate_targets<'a>(
     context: &'a GuardContext<'_>,
     estate: &Estate,
     destinations: &mut Destinations<'_>,
     touched: &'a TouchedObjects,
-) -> Result<Vec<Passage<'a>>, ControlError> {
-    let mut passages = Vec::new();
+) -> Result<Vec<LocatedTarget<'a>>, ControlError> {
+    let mut located_targets = Vec::new();
     for (target, objects) in &touched.0 {
         // The only guarded stack has no other's place to compare with, so no plugin is asked for it.
         if estate.places.iter().all(|guarded| guarded.stack.as_ref() == Some(&target.stack)) {
@@ -174,27 +176,28 @@ async fn passages<'a>(
         }
         if let Some(destination) = destinations.of(target).await? {
             let roots = destination.place.roots(context.assessor.catalog.hints());
-            passages.push(Passage { target, objects, destination, roots });
+            located_targets.push(LocatedTarget { target, objects, destination, roots });
         }
     }
-    Ok(passages)
+    Ok(located_targets)
 }
 
-fn intrusions<'a>(
+/// Compares each of the plan's targets with each guarded place of another stack.
+fn guarded_changes<'a>(
     context: &GuardContext<'_>,
     estate: &'a Estate,
-    passages: &[Passage<'a>],
-) -> Vec<Intrusion<'a>> {
+    located_targets: &[LocatedTarget<'a>],
+) -> Vec<GuardedChange<'a>> {
     let catalog = &*context.assessor.catalog;
     let guarded_roots: Vec<Roots<'_>> =
         estate.places.iter().map(|guarded| guarded.target.place.roots(catalog.hints())).collect();
-    let mut intrusions = Vec::new();
-    for passage in passages {
-        let Passage { target, objects, destination, roots } = passage;
+    let mut changes = Vec::new();
+    for located in located_targets {
+        let LocatedTarget { target, objects, destination, roots } = located;
         let Some(first) = objects.first() else { continue };
         let label = target.label.as_str();
         let has_open_root =
-            roots.has_unknown || roots.known.iter().any(|root| is_relinked(context, root, passages));
+            roots.has_unknown || roots.known.iter().any(|root| is_relinked(context, root, located_targets));
         let is_at = |object: &TouchedObject| match &object.label {
             Some(name) => format!("`{name}` would change the same place, through the target `{label}`."),
             None => format!("The resources of the target `{label}` would be at the same place."),
@@ -228,14 +231,14 @@ fn intrusions<'a>(
             } else {
                 continue;
             };
-            intrusions.push(Intrusion { guarded, target: passage.target, reason });
+            changes.push(GuardedChange { guarded, target: located.target, reason });
         }
     }
-    intrusions
+    changes
 }
 
 /// Whether the plan writes something on the way to a root that may be a link.
-fn is_relinked(context: &GuardContext<'_>, root: &Root<'_>, passages: &[Passage<'_>]) -> bool {
+fn is_relinked(context: &GuardContext<'_>, root: &Root<'_>, located_targets: &[LocatedTarget<'_>]) -> bool {
     let catalog = &context.assessor.catalog;
     // A directory is the parent of the other types under its root.
     let is_directory = |own: &Root<'_>, type_name: &TypeName| {
@@ -243,9 +246,9 @@ fn is_relinked(context: &GuardContext<'_>, root: &Root<'_>, passages: &[Passage<
         let mut types = names.iter().filter(|name| own.holds(name)).filter_map(|name| catalog.get(name));
         types.any(|rules| rules.parent().is_some_and(|parent| parent.type_name == *type_name))
     };
-    passages.iter().any(|passage| {
-        passage.roots.known.iter().any(|own| {
-            let mut written = passage.objects.iter().filter(|object| object.is_written);
+    located_targets.iter().any(|located| {
+        located.roots.known.iter().any(|own| {
+            let mut written = located.objects.iter().filter(|object| object.is_written);
             written.any(|object| object.is_on_route(own, root) && !is_directory(own, &object.type_name))
         })
     })

@@ -1,8 +1,8 @@
 //! Asks a plugin for the contents of the objects that a plan deletes at one target.
 
-use super::inventory::{Deletion, Resident, Tenure};
-use super::judge::{self, Inside};
-use super::{SameScope, Site};
+use super::inventory::{Deletion, Lifetime, ObjectState};
+use super::judge::{self, Containment};
+use super::{DeletionSite, SameScope};
 use crate::deploy::locate::scopes::is_target_named;
 use crate::deploy::{Assessor, Places, PreparedPlan};
 use formwork_core_model::{ActorId, Diagnostic, Json, Plan, Row, is_target_stack};
@@ -18,24 +18,25 @@ const MAX_LEVELS: usize = 4;
 /// The longest string among them, in bytes.
 const MAX_STRING: usize = 1024;
 
-/// A plugin's answer about a site.
+/// A plugin's answer about the deletes at one target.
 #[derive(Default)]
-pub(super) struct Facts {
+pub(super) struct ContentsAnswer {
     /// The deletions that it answered for, as indices.
     pub(super) answered: BTreeSet<usize>,
-    pub(super) inside: Vec<Inside>,
+    pub(super) inside: Vec<Containment>,
     /// The unmanaged contents and the plugin's warnings, or the reason why there is no answer.
     pub(super) diagnostics: Vec<Diagnostic>,
 }
 
 impl Assessor {
+    /// Asks the site's plugin which objects go with each delete. A failed call becomes a diagnostic.
     pub(super) async fn ask_for_contents(
         &self,
         prepared: &PreparedPlan,
         places: &Places,
-        site: &Site<'_>,
-    ) -> Facts {
-        let mut facts = Facts::default();
+        site: &DeletionSite<'_>,
+    ) -> ContentsAnswer {
+        let mut facts = ContentsAnswer::default();
         let plan = &*prepared.plan;
         let Some(&first) = site.deletions.first() else { return facts };
         // Without its plugin or its target, the delete is not sent either.
@@ -56,7 +57,7 @@ impl Assessor {
                     let resident =
                         |index: &usize| sent_residents.get(index.checked_sub(site.deletions.len())?);
                     facts.inside.extend(contents.managed.iter().filter_map(resident).map(|resident| {
-                        Inside {
+                        Containment {
                             deletion: contents.deleted,
                             resident: *resident,
                             relation: contents.relation.clone(),
@@ -65,8 +66,9 @@ impl Assessor {
                 }
             }
             Err(failure) => {
-                let is_at_stake =
-                    |(it, scope): &(&Resident<'_>, SameScope)| it.remains() && *scope == SameScope::Yes;
+                let is_at_stake = |(resident, scope): &(&ObjectState<'_>, SameScope)| {
+                    resident.remains() && *scope == SameScope::Yes
+                };
                 let is_at_stake = site.residents.iter().any(is_at_stake);
                 facts.diagnostics.push(judge::unknown(&site.deletions, &failure.message, is_at_stake));
             }
@@ -82,7 +84,7 @@ fn target_of<'r>(deletion: &Deletion<'_>, rows: &'r [Row]) -> Option<&'r Row> {
 }
 
 /// The objects of the request: the deleted ones, then the others. Also returns the residents that the others stand for.
-fn request(plan: &Plan, site: &Site<'_>) -> (Vec<ManagedObject>, Vec<usize>) {
+fn request(plan: &Plan, site: &DeletionSite<'_>) -> (Vec<ManagedObject>, Vec<usize>) {
     let mut objects = Vec::new();
     let mut deleted = BTreeSet::new();
     for Deletion { step, object, .. } in &site.deletions {
@@ -105,10 +107,10 @@ fn request(plan: &Plan, site: &Site<'_>) -> (Vec<ManagedObject>, Vec<usize>) {
     (objects, sent_residents)
 }
 
-fn managed_object(resident: &Resident<'_>) -> ManagedObject {
+fn managed_object(resident: &ObjectState<'_>) -> ManagedObject {
     let fate = if resident.remains() { Fate::Remains } else { Fate::DeletedElsewhere };
     let mut object = ManagedObject::new(resident.type_name.clone(), resident.native_id.cloned(), fate);
-    if let Tenure::From(step) = resident.tenure {
+    if let Lifetime::From(step) = resident.lifetime {
         let Transition { prior, desired } = Transition::new(resident.sent, step.after.as_ref());
         object.prior_properties = outline(prior, MAX_LEVELS);
         object.desired_properties = outline(desired, MAX_LEVELS);

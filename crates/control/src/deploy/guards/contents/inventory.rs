@@ -24,7 +24,7 @@ impl<'a> Deletion<'a> {
 
 /// When an object has to exist.
 #[derive(Clone, Copy)]
-pub(super) enum Tenure<'a> {
+pub(super) enum Lifetime<'a> {
     /// The plan, or a later one, deletes it.
     Ends,
     /// During and after the plan.
@@ -35,16 +35,16 @@ pub(super) enum Tenure<'a> {
     From(&'a Step),
 }
 
-/// A managed object in one of its states. An updated object has two.
+/// A managed object in one of its states, also called a *resident*. An updated object has two.
 #[derive(Clone, Copy)]
-pub(super) struct Resident<'a> {
+pub(super) struct ObjectState<'a> {
     pub(super) label: &'a Label,
     pub(super) stack: &'a StackId,
     pub(super) target: &'a TargetName,
     pub(super) type_name: &'a TypeName,
     pub(super) native_id: Option<&'a NativeId>,
     pub(super) policy: DeletionPolicy,
-    pub(super) tenure: Tenure<'a>,
+    pub(super) lifetime: Lifetime<'a>,
     /// Whether it remains without a state entry.
     is_forgotten: bool,
     /// The properties that were last sent.
@@ -53,8 +53,8 @@ pub(super) struct Resident<'a> {
     pub(super) echo: Option<&'a Stored>,
 }
 
-impl<'a> Resident<'a> {
-    fn of_object(row: &'a Row, object: &'a Object, tenure: Tenure<'a>) -> Self {
+impl<'a> ObjectState<'a> {
+    fn of_object(row: &'a Row, object: &'a Object, lifetime: Lifetime<'a>) -> Self {
         Self {
             label: &row.label,
             stack: &row.stack,
@@ -62,7 +62,7 @@ impl<'a> Resident<'a> {
             type_name: &object.type_name,
             native_id: Some(&object.native_id),
             policy: object.deletion_policy,
-            tenure,
+            lifetime,
             is_forgotten: false,
             sent: Some(&object.sent),
             echo: Some(&object.echo),
@@ -78,7 +78,7 @@ impl<'a> Resident<'a> {
             native_id: None,
             // There is nothing to protect yet.
             policy: DeletionPolicy::Delete,
-            tenure: Tenure::From(step),
+            lifetime: Lifetime::From(step),
             is_forgotten: false,
             sent: None,
             echo: None,
@@ -91,7 +91,7 @@ impl<'a> Resident<'a> {
 
     /// Whether it has to exist after the plan, in this state or the next.
     pub(super) fn remains(&self) -> bool {
-        !matches!(self.tenure, Tenure::Ends)
+        !matches!(self.lifetime, Lifetime::Ends)
     }
 
     /// Whether it remains as the object of a resource.
@@ -134,7 +134,7 @@ pub(super) fn residents<'a>(
     prepared: &'a PreparedPlan,
     rows: &[&'a Row],
     catalog: &dyn Catalog,
-) -> Vec<Resident<'a>> {
+) -> Vec<ObjectState<'a>> {
     let mut residents = Vec::new();
     let mut steps: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
     for step in prepared.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
@@ -142,13 +142,13 @@ pub(super) fn residents<'a>(
             steps.entry(row).or_default().push(step);
         }
         match &step.action {
-            Action::Create | Action::Replace => residents.push(Resident::of_step(step)),
-            Action::Adopt { native_id } => residents.push(Resident {
+            Action::Create | Action::Replace => residents.push(ObjectState::of_step(step)),
+            Action::Adopt { native_id } => residents.push(ObjectState {
                 native_id: Some(native_id),
                 policy: step.deletion_policy,
-                tenure: Tenure::Lasts,
+                lifetime: Lifetime::Lasts,
                 echo: step.before.as_ref(),
-                ..Resident::of_step(step)
+                ..ObjectState::of_step(step)
             }),
             _ => {}
         }
@@ -162,9 +162,13 @@ pub(super) fn residents<'a>(
             _ => {}
         }
         for object in &row.deposed {
-            let tenure =
-                if object.deletion_policy == DeletionPolicy::Delete { Tenure::Ends } else { Tenure::Lasts };
-            residents.push(Resident { is_forgotten: true, ..Resident::of_object(row, object, tenure) });
+            let lifetime = if object.deletion_policy == DeletionPolicy::Delete {
+                Lifetime::Ends
+            } else {
+                Lifetime::Lasts
+            };
+            residents
+                .push(ObjectState { is_forgotten: true, ..ObjectState::of_object(row, object, lifetime) });
         }
     }
     residents.retain(|resident| is_object(resident.type_name, resident.target, catalog));
@@ -172,13 +176,18 @@ pub(super) fn residents<'a>(
 }
 
 /// Adds the states of a row's current object.
-fn add_current<'a>(residents: &mut Vec<Resident<'a>>, row: &'a Row, object: &'a Object, steps: &[&'a Step]) {
-    let mut resident = Resident::of_object(row, object, Tenure::Lasts);
+fn add_current<'a>(
+    residents: &mut Vec<ObjectState<'a>>,
+    row: &'a Row,
+    object: &'a Object,
+    steps: &[&'a Step],
+) {
+    let mut resident = ObjectState::of_object(row, object, Lifetime::Lasts);
     for &step in steps {
         match step.action {
-            Action::Delete { .. } | Action::Create => resident.tenure = Tenure::Ends,
+            Action::Delete { .. } | Action::Create => resident.lifetime = Lifetime::Ends,
             Action::Replace | Action::Forget if step.deletion_policy == DeletionPolicy::Delete => {
-                resident.tenure = Tenure::Ends;
+                resident.lifetime = Lifetime::Ends;
             }
             Action::Replace | Action::Forget => {
                 resident.policy = step.deletion_policy;
@@ -190,35 +199,35 @@ fn add_current<'a>(residents: &mut Vec<Resident<'a>>, row: &'a Row, object: &'a 
                     && step.deletion_policy == DeletionPolicy::Retain
                     && !resident.remains() =>
             {
-                resident.tenure = Tenure::Lasts;
+                resident.lifetime = Lifetime::Lasts;
                 resident.policy = DeletionPolicy::Retain;
                 resident.is_forgotten = true;
             }
             Action::Record => resident.policy = step.deletion_policy,
             Action::Update if resident.remains() => {
                 resident.policy = step.deletion_policy;
-                resident.tenure = Tenure::Until(step);
+                resident.lifetime = Lifetime::Until(step);
             }
             _ => {}
         }
     }
     residents.push(resident);
-    if let Tenure::Until(update) = resident.tenure {
-        residents.push(Resident { tenure: Tenure::From(update), ..resident });
+    if let Lifetime::Until(update) = resident.lifetime {
+        residents.push(ObjectState { lifetime: Lifetime::From(update), ..resident });
     }
 }
 
 /// The object that a create with an unknown outcome may have made.
-fn unresolved_create(row: &Row) -> Option<Resident<'_>> {
+fn unresolved_create(row: &Row) -> Option<ObjectState<'_>> {
     let intent = row.intent.as_ref().filter(|intent| intent.kind == IntentKind::Create)?;
-    Some(Resident {
+    Some(ObjectState {
         label: &row.label,
         stack: &row.stack,
         target: &intent.target.name,
         type_name: &intent.type_name,
         native_id: intent.native_id.as_ref(),
         policy: intent.deletion_policy,
-        tenure: Tenure::Lasts,
+        lifetime: Lifetime::Lasts,
         is_forgotten: false,
         sent: Some(&intent.sent),
         echo: None,

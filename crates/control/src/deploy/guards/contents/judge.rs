@@ -1,7 +1,8 @@
-//! Decides which contents a plan would lose, and words the findings. No I/O.
+//! Decides which managed objects (*residents*) a plan would lose with the containers that it deletes, and words the
+//! errors and warnings. No I/O.
 
-use super::inventory::{Deletion, Resident, Tenure};
-use super::{SameScope, Site};
+use super::inventory::{Deletion, Lifetime, ObjectState};
+use super::{DeletionSite, SameScope};
 use crate::deploy::{HIDDEN_RESOURCE, PreparedPlan};
 use formwork_core_model::{
     Action, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Path, Plan, RowId, StackId,
@@ -11,8 +12,8 @@ use formwork_engine_core::namespace_of;
 use formwork_plugin::Contents;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The fact that a resident would go with a deletion. Both are indices into a [`Site`].
-pub(super) struct Inside {
+/// The fact that a resident would go with a deletion. Both are indices into a [`DeletionSite`].
+pub(super) struct Containment {
     pub(super) deletion: usize,
     pub(super) resident: usize,
     /// The verb between the two, such as "contains".
@@ -22,17 +23,18 @@ pub(super) struct Inside {
 /// A resource that a delete would take along although it must remain.
 pub(super) struct Loss<'a> {
     pub(super) deletion: &'a Deletion<'a>,
-    pub(super) resident: &'a Resident<'a>,
+    pub(super) resident: &'a ObjectState<'a>,
     pub(super) same_scope: SameScope,
     relation: &'a str,
 }
 
 /// The losses at a site, one for each resource.
-pub(super) fn losses<'a>(plan: &Plan, site: &Site<'a>, inside: &'a [Inside]) -> Vec<Loss<'a>> {
+pub(super) fn losses<'a>(plan: &Plan, site: &DeletionSite<'a>, inside: &'a [Containment]) -> Vec<Loss<'a>> {
     let mut reported = BTreeSet::new();
     let mut losses = Vec::new();
-    for Inside { deletion, resident, relation } in inside {
-        let (deletion, (resident, same_scope)) = (site.deletions[*deletion], site.residents[*resident]);
+    for Containment { deletion, resident, relation } in inside {
+        let deletion = site.deletions[*deletion];
+        let (resident, same_scope) = site.residents[*resident];
         // A container that moves to another target is created there again, and its contents with it.
         let is_moved = same_scope == SameScope::Unknown
             && resident.native_id.is_none()
@@ -42,7 +44,7 @@ pub(super) fn losses<'a>(plan: &Plan, site: &Site<'a>, inside: &'a [Inside]) -> 
                     && step.target.name == *resident.target
             });
         if !is_moved
-            && is_lost(plan, resident.tenure, deletion.step)
+            && is_lost(plan, resident.lifetime, deletion.step)
             && reported.insert((resident.stack, resident.type_name, resident.label, resident.target))
         {
             losses.push(Loss { deletion, resident, same_scope, relation });
@@ -52,12 +54,12 @@ pub(super) fn losses<'a>(plan: &Plan, site: &Site<'a>, inside: &'a [Inside]) -> 
 }
 
 /// Whether an object is in its container, and has to be, when `delete` runs.
-fn is_lost(plan: &Plan, tenure: Tenure<'_>, delete: &Step) -> bool {
-    match tenure {
-        Tenure::Ends => false,
-        Tenure::Lasts => true,
-        Tenure::Until(update) => !runs_after(plan, delete, update),
-        Tenure::From(step) => {
+fn is_lost(plan: &Plan, lifetime: Lifetime<'_>, delete: &Step) -> bool {
+    match lifetime {
+        Lifetime::Ends => false,
+        Lifetime::Lasts => true,
+        Lifetime::Until(update) => !runs_after(plan, delete, update),
+        Lifetime::From(step) => {
             // A new object that refers to a replaced container is created in its successor.
             let is_in_successor = step.action != Action::Update && step.references.contains(&delete.row);
             !is_in_successor && !runs_after(plan, step, delete)
@@ -87,7 +89,7 @@ impl Loss<'_> {
         let outer = &deletion.step.label;
         let label = resident.label;
         let id = resident.native_id.map(|id| format!(" `{id}`")).unwrap_or_default();
-        let stack = stacks.get(resident.stack).filter(|_| *resident.stack != step.stack);
+        let stack = if *resident.stack == step.stack { None } else { stacks.get(resident.stack) };
         let stack = stack.map(|name| format!(" of the stack `{name}`")).unwrap_or_default();
         let inner = format!("`{label}` ({}{id}){stack}", resident.type_name);
         if same_scope != SameScope::Yes {
@@ -135,8 +137,8 @@ impl Loss<'_> {
         let outer = &self.deletion.step.label;
         let inner = self.resident.label;
         let is_replaced = self.deletion.step.action != (Action::Delete { replacing: false });
-        match self.resident.tenure {
-            Tenure::From(step) if is_replaced && step.action != Action::Update => format!(
+        match self.resident.lifetime {
+            Lifetime::From(step) if is_replaced && step.action != Action::Update => format!(
                 "let `{inner}` refer to `{outer}`, so that it is created after the replacement, or add it in a later apply"
             ),
             _ if is_replaced => {
@@ -180,7 +182,7 @@ pub(super) fn answer(deletion: &Deletion<'_>, contents: &Contents) -> Vec<Diagno
 /// contains. `answered` has the deletions that their plugin knows about.
 pub(super) fn retained_referrers(
     prepared: &PreparedPlan,
-    site: &Site<'_>,
+    site: &DeletionSite<'_>,
     answered: &BTreeSet<usize>,
 ) -> Vec<Diagnostic> {
     let plan = &*prepared.plan;
@@ -236,7 +238,9 @@ pub(super) fn unknown(deletions: &[&Deletion<'_>], reason: &str, is_at_stake: bo
 /// The errors of a rejected plan. Its warnings are not shown, so a delete's first error notes its unmanaged contents.
 pub(super) fn errors(found: &Diagnostics) -> Vec<Diagnostic> {
     let mut errors: Vec<Diagnostic> = found.errors().cloned().collect();
-    for listed in found.warnings().filter(|it| it.precise_code == Some(ErrorCode::UnmanagedContents)) {
+    for listed in
+        found.warnings().filter(|warning| warning.precise_code == Some(ErrorCode::UnmanagedContents))
+    {
         if let Some(error) = errors.iter_mut().find(|error| error.path == listed.path) {
             error.notes.insert(0, listed.message.clone());
         }

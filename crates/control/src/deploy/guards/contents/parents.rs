@@ -3,9 +3,9 @@
 //! It is determined by value, from a type's parent and its mappings. So this also finds resources that name their parent
 //! without a reference, and those whose direct parent is unmanaged.
 
-use super::Site;
-use super::inventory::{Resident, Tenure};
-use super::judge::Inside;
+use super::DeletionSite;
+use super::inventory::{Lifetime, ObjectState};
+use super::judge::Containment;
 use formwork_core_model::{Catalog, Json, Object, Parent, Path, Segment, Stored, TypeName, same};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +30,11 @@ impl Container {
 }
 
 /// The residents of a site that are inside one of its deletions, apart from the `answered` ones.
-pub(super) fn inside(site: &Site<'_>, answered: &BTreeSet<usize>, catalog: &dyn Catalog) -> Vec<Inside> {
+pub(super) fn inside(
+    site: &DeletionSite<'_>,
+    answered: &BTreeSet<usize>,
+    catalog: &dyn Catalog,
+) -> Vec<Containment> {
     let mut by_type: BTreeMap<&TypeName, Vec<usize>> = BTreeMap::new();
     for (index, deletion) in site.deletions.iter().enumerate().filter(|(index, _)| !answered.contains(index))
     {
@@ -39,18 +43,21 @@ pub(super) fn inside(site: &Site<'_>, answered: &BTreeSet<usize>, catalog: &dyn 
     // Many residents have the same container, which is compared with the deletions only once.
     let mut known: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     let mut inside = Vec::new();
-    for (index, (resident, _)) in site.residents.iter().enumerate().filter(|(_, (it, _))| it.remains()) {
+    for (index, (resident, _)) in
+        site.residents.iter().enumerate().filter(|(_, (resident, _))| resident.remains())
+    {
         let parent_of = |name: &TypeName| catalog.get(name)?.parent().cloned();
         for container in containers(resident.type_name, |name| property(resident, name), parent_of) {
             let Some(candidates) = by_type.get(&container.type_name) else { continue };
-            let is_it = |at: &usize| {
+            let is_container = |at: &usize| {
                 let deletion = site.deletions[*at];
-                container.is(deletion.object) && !deletion.successor.is_some_and(|it| container.is(it))
+                container.is(deletion.object)
+                    && !deletion.successor.is_some_and(|successor| container.is(successor))
             };
             let deletions = known
                 .entry(format!("{container:?}"))
-                .or_insert_with(|| candidates.iter().copied().filter(is_it).collect());
-            inside.extend(deletions.iter().map(|deletion| Inside {
+                .or_insert_with(|| candidates.iter().copied().filter(is_container).collect());
+            inside.extend(deletions.iter().map(|deletion| Containment {
                 deletion: *deletion,
                 resident: index,
                 relation: "contains".to_owned(),
@@ -86,8 +93,8 @@ fn containers(
 }
 
 /// A property of a resident; `None` if it is not known yet. An update leaves those alone that it does not declare.
-fn property(resident: &Resident<'_>, name: &str) -> Option<Json> {
-    if let Tenure::From(step) = resident.tenure
+fn property(resident: &ObjectState<'_>, name: &str) -> Option<Json> {
+    if let Lifetime::From(step) = resident.lifetime
         && let Some(planned) = step.after.as_ref().and_then(|after| after.at(&dotted(name)))
     {
         return planned.comparable().filter(|value| !value.is_null());

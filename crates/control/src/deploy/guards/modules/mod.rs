@@ -1,5 +1,8 @@
-//! The laws for the objects inside [groups](formwork_core_model::group), such as modules: `protect` and `retain` cover them, no object is deleted through
-//! one resource while another one has it or creates it, and none that a killed run left behind is created again.
+//! Checks the objects inside [groups](formwork_core_model::group), such as Terraform modules:
+//!
+//! - `protect` and `retain` cover them;
+//! - no object is deleted through one resource while another one has it or creates it;
+//! - no object that a killed run left behind is created again.
 //!
 //! A group deletes its objects by itself, so the engine cannot look for their other owners before each delete.
 
@@ -51,12 +54,14 @@ fn unsettled(prepared: &PreparedPlan) -> Vec<Row> {
     };
     let rows = prepared.plan.steps.iter().filter(deletes).filter_map(|step| match &step.row {
         RowRef::Existing(id) if !prepared.observed.contains_key(id) => {
-            prepared.rows.iter().find(|it| it.id == *id)
+            prepared.rows.iter().find(|row| row.id == *id)
         }
         _ => None,
     });
     let is_unsettled = |row: &&Row| {
-        row.current.as_ref().is_some_and(|it| it.certainty != Certainty::Certain || row.intent.is_some())
+        row.current
+            .as_ref()
+            .is_some_and(|object| object.certainty != Certainty::Certain || row.intent.is_some())
     };
     rows.filter(is_unsettled).cloned().collect()
 }

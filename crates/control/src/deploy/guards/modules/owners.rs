@@ -1,6 +1,8 @@
-//! No delete takes another resource's object, as the same object or as its contents, where either resource is a group.
-//! Nor does a create overwrite one whose name identifies it. All stacks of the project are compared. The groups' plugin
-//! identifies the objects, and this file judges them.
+//! Refuses a plan in which one resource would delete or overwrite the object of another, where either is a *group*: a
+//! resource with several objects, such as a Terraform module.
+//!
+//! A delete may hit the same object or its container. A create overwrites an object whose name identifies it. All stacks
+//! of the project are compared. The groups' plugin identifies the objects, and this file compares them.
 
 use super::objects::{ProviderObject, created, existing};
 use crate::ControlError;
@@ -25,9 +27,10 @@ const ACTOR: &str = "agent:plan";
 type Deletes<'p> = BTreeMap<(&'p RowRef, Option<&'p str>), &'p Step>;
 
 /// An object that a step deletes or creates, and another that goes with it if both are in one place.
-struct Pair<'t, 'a> {
+struct Conflict<'t, 'a> {
     step: &'t Step,
-    doomed: &'t ProviderObject<'a>,
+    /// The object that the step deletes, creates or imports.
+    affected: &'t ProviderObject<'a>,
     other: &'t ProviderObject<'a>,
     relation: Relation,
 }
@@ -75,6 +78,8 @@ impl Assessor {
         }
     }
 
+    /// Has each plugin with groups identify the stored and the planned objects, and reports at most one conflict for each
+    /// step.
     async fn compare_with_groups(
         &self,
         p: &Clearance,
@@ -143,30 +148,31 @@ impl Assessor {
                 .into_iter()
                 .map(|identity| ProviderObject { owner: &owners[identity.resource], identity })
                 .collect();
-            for pair in [
-                pairs(plan, &deletes, &objects),
-                imports(plan, &objects),
-                overwrites(plan, &deletes, &objects),
+            for conflict in [
+                delete_conflicts(plan, &deletes, &objects),
+                import_conflicts(plan, &objects),
+                overwrite_conflicts(plan, &deletes, &objects),
             ]
             .into_iter()
             .flatten()
             {
-                if reported.contains(&pair.step.id) {
+                if reported.contains(&conflict.step.id) {
                     continue;
                 }
-                let one = location(project, pair.doomed);
-                let other = location(project, pair.other);
-                let is_one_place = pair.doomed.has_same_global_id(pair.other)
+                let one = location(project, conflict.affected);
+                let other = location(project, conflict.other);
+                let is_one_place = conflict.affected.has_same_global_id(conflict.other)
                     || scopes.coincide(one, other).await?
-                    || !scopes.differ(one, other).await? && pair.is_configured_alike(plan, &targets);
+                    || !scopes.differ(one, other).await? && conflict.is_configured_alike(plan, &targets);
                 // A bucket's name is unique only within a scope, which a new target does not have yet.
                 let is_one_place = is_one_place
-                    && (pair.relation != Relation::Overwritten
-                        || pair.doomed.is_path()
+                    && (conflict.relation != Relation::Overwritten
+                        || conflict.affected.is_path()
                         || scopes.coincide(one, other).await?);
                 if is_one_place {
-                    reported.insert(pair.step.id);
-                    found.push(pair.diagnostic(&stack_names, hidden.contains(pair.other.owner.stack)));
+                    reported.insert(conflict.step.id);
+                    found
+                        .push(conflict.diagnostic(&stack_names, hidden.contains(conflict.other.owner.stack)));
                 }
             }
         }
@@ -223,8 +229,13 @@ fn deletes(plan: &Plan) -> Deletes<'_> {
 }
 
 /// Pairs each deleted object with the others that may go with it. One object of each pair is in a group.
-fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, objects: &'t [ProviderObject<'a>]) -> Vec<Pair<'t, 'a>> {
-    let mut all_doomed = Vec::new();
+fn delete_conflicts<'t, 'a>(
+    plan: &Plan,
+    deletes: &Deletes<'t>,
+    objects: &'t [ProviderObject<'a>],
+) -> Vec<Conflict<'t, 'a>> {
+    // Set the deleted objects aside, and index the others by each way in which they could match one.
+    let mut deleted = Vec::new();
     let mut by_key = BTreeMap::<_, Vec<_>>::new();
     let mut by_container = BTreeMap::<_, Vec<_>>::new();
     let mut unnamed = BTreeMap::<_, Vec<_>>::new();
@@ -242,7 +253,7 @@ fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, objects: &'t [ProviderObjec
             let step =
                 [None, object.address()].into_iter().find_map(|address| deletes.get(&(&owner.row, address)));
             if let Some(step) = step {
-                all_doomed.push((object, *step));
+                deleted.push((object, *step));
                 continue;
             }
             if let Some(container) = &identity.container {
@@ -258,41 +269,41 @@ fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, objects: &'t [ProviderObjec
     };
     let cleared: BTreeSet<&RowRef> = plan.steps.iter().filter(deletes_first).map(|step| &step.row).collect();
     let mut all = Vec::new();
-    for (doomed, step) in all_doomed {
-        let identity = &doomed.identity;
-        let row = &doomed.owner.row;
+    for (affected, step) in deleted {
+        let identity = &affected.identity;
+        let row = &affected.owner.row;
         let involves_group =
-            |other: &ProviderObject<'_>| other.address().is_some() || doomed.address().is_some();
+            |other: &ProviderObject<'_>| other.address().is_some() || affected.address().is_some();
         // A group that is replaced create-first deletes its old objects after it has written the new ones.
         let meets_own = step.action == Action::Replace && !cleared.contains(&step.row);
-        let sharing_a_key = doomed.keys().filter_map(|key| by_key.get(&(&identity.kind, key))).flatten();
+        let sharing_a_key = affected.keys().filter_map(|key| by_key.get(&(&identity.kind, key))).flatten();
         for other in sharing_a_key.copied() {
             // A group orders a delete and a create only if they are at one address.
             let races = step.action == Action::Update
                 && other.owner.is_new
-                && other.address() != doomed.address()
-                && doomed.has_same_name(other);
+                && other.address() != affected.address()
+                && affected.has_same_name(other);
             if (other.owner.row != *row || meets_own || races)
                 && involves_group(other)
-                && doomed.agrees_with(other)
+                && affected.agrees_with(other)
             {
-                all.push(Pair { step, doomed, other, relation: Relation::Same });
+                all.push(Conflict { step, affected, other, relation: Relation::Same });
             }
         }
         // An object that is removed may come back in another resource. One pair for each is enough.
         if !identity.has_generated_name {
-            let is_removed = !new_slots.contains(&(row, doomed.address()));
+            let is_removed = !new_slots.contains(&(row, affected.address()));
             let mut paired_rows = BTreeSet::new();
-            for other in unnamed.get(&doomed.full_kind()).into_iter().flatten().copied() {
+            for other in unnamed.get(&affected.full_kind()).into_iter().flatten().copied() {
                 let is_added = !old_slots.contains(&(&other.owner.row, other.address()));
                 let may_succeed = if other.owner.row == *row { meets_own } else { is_removed && is_added };
                 if may_succeed
                     && involves_group(other)
                     && !paired_rows.contains(&other.owner.row)
-                    && doomed.agrees_with(other)
+                    && affected.agrees_with(other)
                 {
                     paired_rows.insert(&other.owner.row);
-                    all.push(Pair { step, doomed, other, relation: Relation::MaybeSame });
+                    all.push(Conflict { step, affected, other, relation: Relation::MaybeSame });
                 }
             }
         }
@@ -300,7 +311,7 @@ fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, objects: &'t [ProviderObjec
             identity.container_name.as_ref().and_then(|name| by_container.get(&(&identity.provider, name)));
         for other in inside.into_iter().flatten().copied() {
             if other.owner.row != *row && involves_group(other) {
-                all.push(Pair { step, doomed, other, relation: Relation::Inside });
+                all.push(Conflict { step, affected, other, relation: Relation::Inside });
             }
         }
     }
@@ -308,7 +319,7 @@ fn pairs<'t, 'a>(plan: &Plan, deletes: &Deletes<'t>, objects: &'t [ProviderObjec
 }
 
 /// Pairs each object that a group imports with the other records of it that the plan keeps or imports.
-fn imports<'t, 'a>(plan: &'t Plan, objects: &'t [ProviderObject<'a>]) -> Vec<Pair<'t, 'a>> {
+fn import_conflicts<'t, 'a>(plan: &'t Plan, objects: &'t [ProviderObject<'a>]) -> Vec<Conflict<'t, 'a>> {
     let mut imported = BTreeMap::new();
     let mut forgotten = BTreeSet::new();
     for step in &plan.steps {
@@ -328,16 +339,16 @@ fn imports<'t, 'a>(plan: &'t Plan, objects: &'t [ProviderObject<'a>]) -> Vec<Pai
         let Some(step) = imported.get(&(&new.owner.row, new.address())).copied() else { continue };
         for other in objects.iter().filter(|other| other.full_kind() == new.full_kind()) {
             let slot = (&other.owner.row, other.address());
-            let has_it = if other.owner.is_new {
+            let has_object = if other.owner.is_new {
                 slot != (&new.owner.row, new.address()) && imported.contains_key(&slot)
             } else {
                 !forgotten.contains(&slot) && !forgotten.contains(&(slot.0, None))
             };
-            if has_it
+            if has_object
                 && new.keys().any(|key| other.keys().any(|theirs| theirs == key))
                 && new.agrees_with(other)
             {
-                all.push(Pair { step, doomed: new, other, relation: Relation::Imported });
+                all.push(Conflict { step, affected: new, other, relation: Relation::Imported });
             }
         }
     }
@@ -346,11 +357,11 @@ fn imports<'t, 'a>(plan: &'t Plan, objects: &'t [ProviderObject<'a>]) -> Vec<Pai
 
 /// Pairs each new object that its name identifies with the remaining ones of that name. One object of each pair is in a
 /// group.
-fn overwrites<'t, 'a>(
+fn overwrite_conflicts<'t, 'a>(
     plan: &'t Plan,
     deletes: &Deletes<'t>,
     objects: &'t [ProviderObject<'a>],
-) -> Vec<Pair<'t, 'a>> {
+) -> Vec<Conflict<'t, 'a>> {
     let forgets = plan.steps.iter().filter(|step| matches!(step.action, Action::Forget | Action::Replace));
     let forgotten: BTreeSet<&RowRef> = forgets.map(|step| &step.row).collect();
     let mut remaining = BTreeMap::<_, Vec<_>>::new();
@@ -358,7 +369,10 @@ fn overwrites<'t, 'a>(
         let row = &object.owner.row;
         let is_deleted =
             [None, object.address()].into_iter().any(|address| deletes.contains_key(&(row, address)));
-        if let Some(name) = object.whole_name().filter(|_| !is_deleted && !forgotten.contains(row)) {
+        if let Some(name) = object.whole_name()
+            && !is_deleted
+            && !forgotten.contains(row)
+        {
             remaining.entry((object.full_kind(), name)).or_default().push(object);
         }
     }
@@ -372,9 +386,9 @@ fn overwrites<'t, 'a>(
             let involves_group = new.address().is_some() || other.address().is_some();
             if is_comparable && involves_group && other.owner.row != new.owner.row {
                 let step = plan.steps.iter().find(|step| step.row == new.owner.row);
-                all.extend(step.map(|step| Pair {
+                all.extend(step.map(|step| Conflict {
                     step,
-                    doomed: new,
+                    affected: new,
                     other,
                     relation: Relation::Overwritten,
                 }));
@@ -388,11 +402,11 @@ fn overwrites<'t, 'a>(
 fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Json> {
     let name = object.owner.target.as_str();
     let is_visible = |stack: &StackId| stack == object.owner.stack || is_target_stack(stack);
-    let is_its = |step: &&Step| {
+    let is_own_target = |step: &&Step| {
         step.type_name.as_str() == TARGET_TYPE && step.label.as_str() == name && is_visible(&step.stack)
     };
     let planned = if object.owner.is_new {
-        plan.steps.iter().filter(is_its).find_map(|step| Some(step.after.as_ref()?.masked()))
+        plan.steps.iter().filter(is_own_target).find_map(|step| Some(step.after.as_ref()?.masked()))
     } else {
         None
     };
@@ -405,43 +419,43 @@ fn configs(object: &ProviderObject<'_>, plan: &Plan, targets: &[&Row]) -> Vec<Js
     }
 }
 
-impl Pair<'_, '_> {
+impl Conflict<'_, '_> {
     /// Whether two targets whose scopes say nothing set no different addresses.
     fn is_configured_alike(&self, plan: &Plan, targets: &[&Row]) -> bool {
-        let [first, second] = [self.doomed, self.other].map(|object| configs(object, plan, targets));
+        let [first, second] = [self.affected, self.other].map(|object| configs(object, plan, targets));
         let differ = |one: &Json, other: &Json| {
             let directories_differ = |key: &str| {
                 let directory = |config: &Json| json!({ "in": config[key].as_str().unwrap_or(".") });
                 addresses_differ(&directory(one), &directory(other), false)
             };
             addresses_differ(one, other, true)
-                || self.doomed.identity.relative_to.as_deref().is_some_and(directories_differ)
+                || self.affected.identity.relative_to.as_deref().is_some_and(directories_differ)
         };
-        (self.relation == Relation::Inside || self.doomed.full_kind() == self.other.full_kind())
+        (self.relation == Relation::Inside || self.affected.full_kind() == self.other.full_kind())
             && first.iter().all(|one| second.iter().all(|other| !differ(one, other)))
     }
 
     fn diagnostic(&self, stack_names: &BTreeMap<StackId, String>, is_hidden: bool) -> Diagnostic {
-        let Self { step, doomed, other, relation } = self;
-        let is_same_row = other.owner.row == doomed.owner.row;
+        let Self { step, affected, other, relation } = self;
+        let is_same_row = other.owner.row == affected.owner.row;
         let is_sibling = is_same_row && (step.action == Action::Update || *relation == Relation::Imported);
-        let label = doomed.owner.label;
+        let label = affected.owner.label;
         let owner = match stack_names.get(other.owner.stack) {
             _ if is_hidden => HIDDEN_RESOURCE.to_owned(),
             _ if is_same_row && !is_sibling => "its replacement".to_owned(),
-            Some(stack) if other.owner.stack != doomed.owner.stack => {
+            Some(stack) if other.owner.stack != affected.owner.stack => {
                 format!("{} of the stack `{stack}`", other.description())
             }
             _ => other.description(),
         };
         let refusal = |code: ErrorCode, reason: &str, hint: String| {
-            let message = format!("Cannot delete {}: {reason}", doomed.description());
+            let message = format!("Cannot delete {}: {reason}", affected.description());
             let error =
                 Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::of(["resources", label]), message);
             error.refined(code).at(step.place.clone()).hint(hint)
         };
         if matches!(relation, Relation::Overwritten | Relation::Imported) {
-            let object = doomed.description();
+            let object = affected.description();
             let (message, hint) = if *relation == Relation::Imported {
                 (
                     format!("Cannot import {object}: {owner} has the same object"),
@@ -463,7 +477,7 @@ impl Pair<'_, '_> {
             .hint(hint);
         }
         if *relation == Relation::Inside {
-            let hint = format!("keep {}, or first move or remove its contents", doomed.description());
+            let hint = format!("keep {}, or first move or remove its contents", affected.description());
             return refusal(ErrorCode::DeclaredContents, &format!("it contains {owner}"), hint);
         }
         let (verb, hint) = if is_sibling {
@@ -480,7 +494,7 @@ impl Pair<'_, '_> {
             ("creates", hint)
         } else {
             let name = stack_names
-                .get(doomed.owner.stack)
+                .get(affected.owner.stack)
                 .map_or_else(|| label.to_owned(), |stack| format!("{stack}/{label}"));
             let hint = format!(
                 "to leave all objects of `{label}` in place, run `formwork state rm {}`; to delete the object, remove the \

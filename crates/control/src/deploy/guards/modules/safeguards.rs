@@ -1,4 +1,5 @@
-//! `protect` and `retain` on a call, and `prevent_destroy` in its module. No I/O.
+//! Enforces `protect` and `retain` on a *call* (a resource that runs a Terraform module), and `prevent_destroy` inside its
+//! module. No I/O.
 
 use crate::ControlError;
 use crate::deploy::PreparedPlan;
@@ -15,7 +16,7 @@ const PROTECTED: &str = "protectedInModule";
 const MAX_NAMED: usize = 5;
 
 /// A step of an existing call.
-struct Call<'p> {
+struct ModuleCall<'p> {
     step: &'p Step,
     object: &'p Object,
     /// The addresses of the objects that the step deletes or replaces inside it.
@@ -26,7 +27,7 @@ struct Call<'p> {
     is_requested: bool,
 }
 
-fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = Call<'_>> {
+fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = ModuleCall<'_>> {
     let plan = &*prepared.plan;
     let steps = plan.steps.iter().filter(|step| step.action.has_effect());
     // A replacement may change the type.
@@ -38,12 +39,14 @@ fn calls(prepared: &PreparedPlan) -> impl Iterator<Item = Call<'_>> {
             Some(Observation::Present { properties, .. }) => properties,
             _ => &object.echo,
         };
-        let goes = matches!(step.action, Action::Delete { replacing: false } | Action::Replace);
-        let all =
-            goes.then(|| properties.at(&Path::of([RESOURCES]))?.members()).flatten().unwrap_or_default();
+        let deletes_call = matches!(step.action, Action::Delete { replacing: false } | Action::Replace);
+        let all = deletes_call
+            .then(|| properties.at(&Path::of([RESOURCES]))?.members())
+            .flatten()
+            .unwrap_or_default();
         let deleted =
             GroupChanges::of(plan, step).map(|changes| changes.deleted().collect()).unwrap_or_default();
-        Some(Call {
+        Some(ModuleCall {
             step,
             object,
             deleted,
@@ -61,11 +64,13 @@ pub(super) fn violations(prepared: &PreparedPlan) -> Vec<Diagnostic> {
         return Vec::new();
     }
     let mut reported = BTreeSet::new();
-    let violation = |call: Call<'_>| {
-        let declared = || call.prevented(&protected(call.step.after.as_ref()?));
-        let found =
-            call.safeguarded().or_else(|| call.prevented(&protected(&call.object.sent))).or_else(declared);
-        found.filter(|_| reported.insert(call.step.row.clone()))
+    let violation = |call: ModuleCall<'_>| {
+        let declared = || call.prevent_destroy_error(&protected(call.step.after.as_ref()?));
+        let found = call
+            .safeguard_error()
+            .or_else(|| call.prevent_destroy_error(&protected(&call.object.sent)))
+            .or_else(declared)?;
+        reported.insert(call.step.row.clone()).then_some(found)
     };
     calls(prepared).filter_map(violation).collect()
 }
@@ -80,7 +85,9 @@ pub(crate) fn check_declared_protection<'d>(
     declared: impl Fn(&Step) -> Option<&'d Expr>,
 ) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
-    found.extend(calls(prepared).filter_map(|call| call.prevented(&protected(declared(call.step)?))));
+    found.extend(
+        calls(prepared).filter_map(|call| call.prevent_destroy_error(&protected(declared(call.step)?))),
+    );
     if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
@@ -89,21 +96,23 @@ pub(crate) fn prevents_destroy(call: &Object, address: &str) -> bool {
     protected(&call.sent).contains(&without_keys(address).into())
 }
 
+/// The addresses of the module's resources that have `prevent_destroy`.
 fn protected<L: formwork_core_model::Leaf>(properties: &Tree<L>) -> Vec<Json> {
     let listed = properties.at(&Path::of([PROTECTED])).and_then(Tree::into_plain);
-    listed.and_then(|it| it.as_array().cloned()).unwrap_or_default()
+    listed.and_then(|listed| listed.as_array().cloned()).unwrap_or_default()
 }
 
-impl Call<'_> {
+impl ModuleCall<'_> {
     /// The error for `protect` or `retain`, as it is declared or as it was last applied.
-    fn safeguarded(&self) -> Option<Diagnostic> {
+    fn safeguard_error(&self) -> Option<Diagnostic> {
         let Self { step, object, deleted, all, is_requested } = self;
         // A module may delete an object in every run, as it does a tainted one. The flag could then never be lifted.
         let declared = step.after.as_ref().and_then(Planned::comparable);
-        let is_as_applied =
-            step.action == Action::Update && declared.is_some_and(|it| same(&it, &object.sent.comparable()));
+        let is_as_applied = step.action == Action::Update
+            && declared.is_some_and(|declared| same(&declared, &object.sent.comparable()));
         let is_lifted = step.deletion_policy == DeletionPolicy::Delete;
-        let (state, setting) = match if is_lifted { object.deletion_policy } else { step.deletion_policy } {
+        let policy = if is_lifted { object.deletion_policy } else { step.deletion_policy };
+        let (state, setting) = match policy {
             DeletionPolicy::Delete => return None,
             _ if is_lifted && is_as_applied && !is_requested => return None,
             DeletionPolicy::Protect => ("is protected", "protect"),
@@ -121,7 +130,7 @@ impl Call<'_> {
     }
 
     /// The error for deleting objects of these resources with the call.
-    fn prevented(&self, resources: &[Json]) -> Option<Diagnostic> {
+    fn prevent_destroy_error(&self, resources: &[Json]) -> Option<Diagnostic> {
         let is_kept = |address: &&str| resources.contains(&without_keys(address).into());
         let names = listed(self.all.iter().map(String::as_str).filter(is_kept))?;
         let hint = "first apply a version of the module without `prevent_destroy`, or keep the objects and run \
@@ -147,7 +156,9 @@ fn listed<'a>(addresses: impl Iterator<Item = &'a str>) -> Option<String> {
     let mut names: Vec<String> = addresses.map(|address| format!("`{address}`")).collect();
     let more = names.len().checked_sub(1)?.saturating_sub(MAX_NAMED - 1);
     names.truncate(MAX_NAMED);
-    names.extend((more > 0).then(|| format!("and {more} more")));
+    if more > 0 {
+        names.push(format!("and {more} more"));
+    }
     Some(names.join(", "))
 }
 

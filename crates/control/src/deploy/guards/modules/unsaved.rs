@@ -22,7 +22,7 @@ pub(crate) struct ModuleDecisions {
 }
 
 /// An existing call that a plan runs.
-struct Call<'p> {
+struct ModuleCall<'p> {
     step: &'p Step,
     names: [String; 3],
     /// The ids of its unsaved objects, or null, by address.
@@ -30,7 +30,7 @@ struct Call<'p> {
     /// Whether it may have unsaved objects that no read has shown.
     is_unread: bool,
     /// Whether the plan deletes or replaces it.
-    goes: bool,
+    is_deleted: bool,
 }
 
 impl ModuleDecisions {
@@ -49,7 +49,7 @@ impl ModuleDecisions {
             match (named.next(), named.next()) {
                 (None, _) => _ = split.others.insert(key.clone(), id.clone()),
                 (Some((row, call, address)), None) => {
-                    call.decide((key, address), id.as_ref(), split.decided.entry(row.clone()).or_default())?;
+                    call.decide(key, address, id.as_ref(), split.decided.entry(row.clone()).or_default())?;
                 }
                 (Some((_, one, _)), Some((_, other, _))) => {
                     return Err(ControlError::validation(format!(
@@ -61,7 +61,7 @@ impl ModuleDecisions {
         }
         for (row, call) in &calls {
             let mut open = call.unsaved.clone();
-            open.retain(|address, _| !split.decided.get(*row).is_some_and(|it| it.covers(address)));
+            open.retain(|address, _| !split.decided.get(*row).is_some_and(|decided| decided.covers(address)));
             if !open.is_empty() {
                 split.refusals.push(call.refusal(&shortest_name(&prepared.plan, call.step), &open));
             }
@@ -88,7 +88,7 @@ fn is_planned_import(prepared: &PreparedPlan, key: &str, id: &NativeId) -> bool 
 }
 
 /// The calls that may need a decision.
-fn calls(prepared: &PreparedPlan) -> BTreeMap<&RowId, Call<'_>> {
+fn calls(prepared: &PreparedPlan) -> BTreeMap<&RowId, ModuleCall<'_>> {
     let mut calls = BTreeMap::new();
     let runs = |step: &&Step| {
         step.action.has_effect() && step.action != Action::Resolve && prepared.plan.is_group(&step.type_name)
@@ -102,19 +102,21 @@ fn calls(prepared: &PreparedPlan) -> BTreeMap<&RowId, Call<'_>> {
             Some(Observation::Present { properties, .. }) => Some(properties),
             _ => None,
         };
-        let unsaved = seen.and_then(|it| it.at(&Path::of([UNSAVED]))?.masked().as_object().cloned());
+        let unsaved =
+            seen.and_then(|properties| properties.at(&Path::of([UNSAVED]))?.masked().as_object().cloned());
         let is_unread = seen.is_none() || !row.deposed.is_empty();
         if unsaved.is_some() || is_unread {
             let names = decision_names(&prepared.plan, step);
             let unsaved = unsaved.unwrap_or_default();
-            let call = calls.entry(id).or_insert(Call { step, names, unsaved, is_unread, goes: false });
-            call.goes |= matches!(step.action, Action::Delete { .. } | Action::Replace);
+            let call =
+                calls.entry(id).or_insert(ModuleCall { step, names, unsaved, is_unread, is_deleted: false });
+            call.is_deleted |= matches!(step.action, Action::Delete { .. } | Action::Replace);
         }
     }
     calls
 }
 
-impl Call<'_> {
+impl ModuleCall<'_> {
     /// The address that follows one of its names in a decision's key, which is empty for the whole call.
     fn address_in<'k>(&self, key: &'k str) -> Option<&'k str> {
         let mut rests = self.names.iter().rev().filter_map(|name| key.strip_prefix(name.as_str()));
@@ -124,9 +126,11 @@ impl Call<'_> {
         })
     }
 
+    /// Adds one `--adopt` or `--discard` to `decided`. `address` is the part of `key` that follows the call's name.
     fn decide(
         &self,
-        (key, address): (&str, &str),
+        key: &str,
+        address: &str,
         id: Option<&NativeId>,
         decided: &mut Decided,
     ) -> Result<(), ControlError> {
@@ -143,7 +147,7 @@ impl Call<'_> {
             (_, None) => format!(
                 "`--discard` takes the whole call: `--discard {word}` covers the objects that you do not adopt."
             ),
-            _ if self.goes => format!(
+            _ if self.is_deleted => format!(
                 "'{name}' is deleted, so it cannot adopt an object. Delete the object yourself, and pass `--discard {word}`."
             ),
             (_, Some(id)) if self.is_unread || self.unsaved.contains_key(address) => {
@@ -157,7 +161,7 @@ impl Call<'_> {
 
     fn refusal(&self, name: &str, open: &Map<String, Json>) -> ControlError {
         let line = |(address, id): (&String, &Json)| match id.as_str() {
-            _ if !self.goes => {
+            _ if !self.is_deleted => {
                 let flag = format!("{name}/{address}={}", id.as_str().unwrap_or("ID"));
                 format!("--adopt {}", shell_word(&flag))
             }
@@ -166,7 +170,7 @@ impl Call<'_> {
         };
         let word = shell_word(name);
         let lines = open.iter().map(line).collect::<Vec<_>>().join("\n  ");
-        let advice = if self.goes {
+        let advice = if self.is_deleted {
             format!("Delete those that exist at the provider, and then pass `--discard {word}`")
         } else {
             format!(
