@@ -149,10 +149,10 @@ impl TypeCatalog {
     pub(crate) fn lacks_plugin_for(&self, target: &Row) -> bool {
         let namespace = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));
         let Some(Stored::Plain(Json::String(namespace))) = namespace else { return false };
-        let is_its = |name: &TypeName| {
-            name.as_str().split("::").next().is_some_and(|it| it.eq_ignore_ascii_case(&namespace))
+        let is_in_namespace = |name: &TypeName| {
+            name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(&namespace))
         };
-        self.served_in(&namespace).is_none() && !self.names().iter().any(is_its)
+        self.served_in(&namespace).is_none() && !self.names().iter().any(is_in_namespace)
     }
 
     /// The types that discovery lists on a target.
@@ -160,20 +160,25 @@ impl TypeCatalog {
         let namespace = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));
         let Some(Stored::Plain(Json::String(namespace))) = namespace else { return Vec::new() };
         if let Some(served) = self.served_in(&namespace) {
-            let listed = served.into_iter().filter(|it| it.capabilities.list).map(|it| it.name);
-            return listed.filter(|name| self.get(name).is_some_and(|it| it.discovery().is_some())).collect();
+            let listed = served
+                .into_iter()
+                .filter(|plugin_type| plugin_type.capabilities.list)
+                .map(|plugin_type| plugin_type.name);
+            return listed
+                .filter(|name| self.get(name).is_some_and(|rules| rules.discovery().is_some()))
+                .collect();
         }
-        let lives_there = |name: &TypeName| {
+        let is_discoverable_there = |name: &TypeName| {
             self.get(name).is_some_and(|rules| {
                 rules.discovery().is_some()
                     && rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(&namespace))
             })
         };
         // The rules of a large type are built on first use, so filter by name first.
-        let is_named_so = |name: &TypeName| {
-            name.as_str().split("::").next().is_some_and(|it| it.eq_ignore_ascii_case(&namespace))
+        let is_in_namespace = |name: &TypeName| {
+            name.as_str().split("::").next().is_some_and(|prefix| prefix.eq_ignore_ascii_case(&namespace))
         };
-        self.names().into_iter().filter(is_named_so).filter(lives_there).collect()
+        self.names().into_iter().filter(is_in_namespace).filter(is_discoverable_there).collect()
     }
 
     fn outside(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
@@ -198,9 +203,11 @@ impl Catalog for TypeCatalog {
         let taken: BTreeSet<TypeName> = names.iter().cloned().collect();
         let plugins: Vec<TypeName> = self.plugins.iter().flat_map(|plugins| plugins.names()).collect();
         // Only the types of plugins use targets.
-        let target = (!plugins.is_empty()).then(|| TARGET_TYPE.into());
+        let has_plugins = !plugins.is_empty();
         names.extend(plugins.into_iter().filter(|name| !taken.contains(name)));
-        names.extend(target);
+        if has_plugins {
+            names.push(TARGET_TYPE.into());
+        }
         names
     }
 
@@ -232,8 +239,11 @@ impl ResourceTypes {
     /// Fills in the types of a plugin that serves a whole namespace, which are listed on demand.
     fn with_types(&self, plugin: &InstalledPlugin) -> InstalledPlugin {
         let mut plugin = plugin.clone();
-        let served = self.catalog.served_in(&plugin.namespace).filter(|_| plugin.types.is_empty());
-        plugin.types.extend(served.into_iter().flatten().map(|served| served.name));
+        if let Some(served) = self.catalog.served_in(&plugin.namespace)
+            && plugin.types.is_empty()
+        {
+            plugin.types.extend(served.into_iter().map(|plugin_type| plugin_type.name));
+        }
         plugin
     }
 

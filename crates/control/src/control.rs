@@ -249,7 +249,7 @@ impl Control {
             sign_on_rules: SignOnRules::new(services, &authoriser),
             sign_in: SignIn::new(services, &logins),
             types: ResourceTypes::new(services),
-            history: History::new(services, &operations, (&stacks, &formation_records), pipeline),
+            history: History::new(services, &operations, &stacks, &formation_records, pipeline),
             notifier: services.notifier.clone(),
             overview: Overview::new(services, &stacks, &operations, pipeline),
             rotation_schedules: RotationSchedules::new(services, &projects, &stacks, &formae, &reviews),

@@ -1,4 +1,7 @@
-//! Tells the deploy pipeline how the stacks of formae and of formations differ, and formae which names are formations.
+//! The differences between the stacks of the two front ends, as the deploy pipeline needs to know them. Also finds
+//! formations by name.
+//!
+//! A *forma* is a Pkl file that declares stacks. A *formation* is one deployment of a YAML or JSON template.
 
 use crate::deploy::StackConventions;
 use crate::forma::policies::users_of;
@@ -80,7 +83,7 @@ impl StackConventions for FrontEndConventions {
 
     fn renamed_stacks(&self, plan: &Plan) -> Vec<(String, String)> {
         let renames = SettingChange::of_plan(plan).into_iter().filter(|change| change.kind == "label");
-        renames.filter_map(|it| Some((it.before?.as_str()?.to_owned(), it.stack?))).collect()
+        renames.filter_map(|change| Some((change.before?.as_str()?.to_owned(), change.stack?))).collect()
     }
 
     /// Omits a forma's record of how it wrote its values, which is encoded.

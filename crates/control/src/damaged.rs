@@ -1,4 +1,5 @@
-//! Damaged records in work that cannot fail for them: it replaces or deletes the record, or serves many others.
+//! Decodes stored records without failing on a damaged one, which is logged instead. This suits work that replaces or
+//! deletes the record anyway, or that handles many records at once.
 
 use formwork_store_core::{Original, Record, StoredObject, UnreadableRecord};
 

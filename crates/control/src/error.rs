@@ -98,6 +98,7 @@ impl ControlError {
         .with_meta(serde_json::json!({ "step": step.0, "logical_id": label, "action": action }))
     }
 
+    /// A decision on a create with an unknown outcome is too early: the call can still take effect for `millis`.
     pub(crate) fn may_land(step: StepId, plan: &formwork_core_model::Plan, millis: u64) -> Self {
         let label = plan.step(step).map_or("?", |step| step.label.as_str());
         Self::of(
@@ -110,6 +111,7 @@ impl ControlError {
         )
     }
 
+    /// The object that the user asked to adopt does not exist, or reading it failed.
     pub(crate) fn not_adoptable(
         step: StepId,
         plan: &formwork_core_model::Plan,

@@ -56,12 +56,12 @@ impl Hooks for Finisher {
                 continue;
             };
             let lineage = Lineage::of(&doc, &pending, ending);
-            close(&mut doc, &stack.id, pending, ending);
+            record_outcome(&mut doc, &stack.id, pending, ending);
             writes.extend(self.history(&mut doc, &stack.id, project.as_ref(), lineage, ending).await?);
             writes
                 .push(ObjectWrite::Update(ObjectChange { expected_version: None, ..doc.change(&original) }));
         }
-        writes.extend(adopted(ending));
+        writes.extend(forget_adopted(ending));
         writes.extend(crate::deploy::restore::ending_write(&*self.reader, &self.attendance, ending).await?);
         writes.extend(crate::deploy::host::host_check_done(ending));
         writes.extend(ClosedScopes::deletion(&*self.reader, ending.operation).await?);
@@ -76,7 +76,9 @@ impl Hooks for Finisher {
         let mut stacks = Vec::new();
         for (type_name, linked) in [(forma::STACK, None), (FORMATION, Some(live_link()))] {
             let query = ListQuery::of_type(type_name).in_project(project).linked(linked);
-            stacks.extend(self.reader.objects(&query).await?.items.into_iter().map(|it| StackId::new(it.id)));
+            stacks.extend(
+                self.reader.objects(&query).await?.items.into_iter().map(|object| StackId::new(object.id)),
+            );
         }
         Ok(stacks)
     }
@@ -120,7 +122,7 @@ impl Finisher {
 }
 
 /// Deletes the discovery records of the objects that the operation imported.
-fn adopted(ending: &Ending<'_>) -> impl Iterator<Item = ObjectWrite> {
+fn forget_adopted(ending: &Ending<'_>) -> impl Iterator<Item = ObjectWrite> {
     ending.plan.steps.iter().filter_map(|step| {
         let Action::Adopt { native_id } = &step.action else { return None };
         let row = (ending.rows)(&step.row)?;
@@ -130,7 +132,8 @@ fn adopted(ending: &Ending<'_>) -> impl Iterator<Item = ObjectWrite> {
     })
 }
 
-fn close(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &Ending<'_>) {
+/// Sets a formation's status from the outcome of its pending deploy.
+fn record_outcome(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &Ending<'_>) {
     doc.error = ending.failure.cloned();
     doc.failed = None;
     doc.former_ids.update(ending);
@@ -147,7 +150,7 @@ fn close(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &
             doc.resolved_parameters = pending.resolved_parameters;
             doc.template = pending.template.or_else(|| doc.template.take());
             doc.declared_properties = DeclaredProperties::of_kept(pending.kept_secrets);
-            resolve(doc, id, ending);
+            update_outputs(doc, id, ending);
         }
         _ => {
             doc.status = FormationStatus::Failed;
@@ -158,7 +161,7 @@ fn close(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &
 }
 
 /// Recomputes the outputs and metadata after a successful deploy.
-fn resolve(doc: &mut FormationDoc, id: &StackId, ending: &Ending<'_>) {
+fn update_outputs(doc: &mut FormationDoc, id: &StackId, ending: &Ending<'_>) {
     let Some(stack) = ending.plan.stacks.iter().find(|stack| stack.id == *id) else { return };
     let (outputs, metadata) = resolve_outputs(stack, ending.rows);
     let outputs = outputs.into_iter().map(|(name, value)| (name.to_string(), value));

@@ -114,7 +114,7 @@ impl Gatekeeper {
                 Gate::UpdateFormation(id) => {
                     let record = self.formation_records.get(p, id).await?;
                     self.authoriser
-                        .permit(p, &record.question("formations:UpdateFormation"), id.as_str())
+                        .permit(p, &record.request("formations:UpdateFormation"), id.as_str())
                         .await
                         .map(drop)
                 }
@@ -131,22 +131,22 @@ impl Gatekeeper {
                 Gate::CreateResource(type_name, named) => {
                     let access = self.resources.access(type_name)?;
                     let project = self.resources.home(p, type_name, named.as_ref(), &access).await?;
-                    let question =
+                    let request =
                         access.writing(p, Verb::Create, project.as_ref(), Target::New(&Json::Null))?;
-                    self.authoriser.permit(p, &question, "").await.map(drop)
+                    self.authoriser.permit(p, &request, "").await.map(drop)
                 }
                 Gate::UpdateResource(type_name, id) => {
                     let access = self.resources.access(type_name)?;
                     let object = self.resources.resource(p, type_name, id).await?;
-                    let question =
+                    let request =
                         access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
-                    self.authoriser.permit(p, &question, id).await.map(drop)
+                    self.authoriser.permit(p, &request, id).await.map(drop)
                 }
                 Gate::ActOnResource(type_name, id, action) => {
                     let access = self.resources.access(type_name)?;
                     let object = self.resources.resource(p, type_name, id).await?;
-                    let question = access.doing(p, action.operation, &object);
-                    self.authoriser.permit(p, &question, id).await.map(drop)
+                    let request = access.doing(p, action.operation, &object);
+                    self.authoriser.permit(p, &request, id).await.map(drop)
                 }
                 Gate::ValidateOrchestration(named) => Resources::demand_validating(p, named.as_ref()),
                 Gate::UploadFile(named) => {

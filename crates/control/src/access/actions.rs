@@ -1,4 +1,6 @@
 //! The IAM actions that the routes of a type require. A template that declares the type requires the same ones.
+//!
+//! An *SRN* is the name of a resource in an access policy. It holds the project, the type and the id.
 
 use super::authorise::{AccessRequest, forbidden};
 use crate::{ControlError, Principal, TypeCatalog};
@@ -128,7 +130,7 @@ impl Access {
         action: String,
         object: &'a StoredObject,
     ) -> AccessRequest<'a> {
-        self.question(p, action, object.project.as_ref(), Target::Stored(object))
+        self.request_for(p, action, object.project.as_ref(), Target::Stored(object))
     }
 
     /// The access request for a write.
@@ -142,7 +144,7 @@ impl Access {
         project: Option<&'a ProjectId>,
         target: Target<'_>,
     ) -> Result<AccessRequest<'a>, ControlError> {
-        Ok(self.question(p, self.action(verb)?, project, target))
+        Ok(self.request_for(p, self.action(verb)?, project, target))
     }
 
     /// The action that a write requires.
@@ -165,7 +167,7 @@ impl Access {
         }
     }
 
-    fn question<'a>(
+    fn request_for<'a>(
         &self,
         p: &Principal,
         action: String,
@@ -273,11 +275,11 @@ impl<'a> PlannedProperties<'a> {
 /// caller's policies has a tag condition.
 pub(crate) fn retagging<'a>(
     p: &Principal,
-    question: &AccessRequest<'a>,
+    request_for: &AccessRequest<'a>,
     context: Context,
 ) -> Option<AccessRequest<'a>> {
-    let matters = p.subject.asks_for_tags() && context != question.context;
-    matters.then(|| AccessRequest { context, ..question.clone() })
+    let matters = p.subject.asks_for_tags() && context != request_for.context;
+    matters.then(|| AccessRequest { context, ..request_for.clone() })
 }
 
 /// The access request for deleting an object; `None` if its type has no delete route.

@@ -106,6 +106,7 @@ impl<'a> Callers<'a> {
         if actor.is_credential && self.principal.is_unlimited() {
             caller.credential = Some(actor.name.clone());
         }
+        // Follow the creators of a key or token up to the user or rule that owns it.
         for _ in 0..MAX_CREATORS {
             let Some(creator) = actor.creator.take() else { break };
             let Some(next) = self.visible(creator.as_str()).await? else { break };
@@ -117,6 +118,7 @@ impl<'a> Callers<'a> {
         Ok(caller)
     }
 
+    /// The actor with this id, unless it is confined to another project.
     async fn visible(&self, id: &str) -> Result<Option<Actor>, ControlError> {
         let actor = self.reader.object(id).await?.and_then(Actor::of);
         Ok(actor.filter(|actor| actor.project.as_ref().is_none_or(|project| project == self.project)))

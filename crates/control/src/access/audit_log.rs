@@ -121,12 +121,12 @@ impl Authoriser {
     pub(crate) async fn audit_read(
         &self,
         p: &Principal,
-        question: &AccessRequest<'_>,
+        request: &AccessRequest<'_>,
         subject: &str,
     ) -> Result<(), ControlError> {
-        let Some(project) = question.project else { return Ok(()) };
+        let Some(project) = request.project else { return Ok(()) };
         if self.projects.settings(project).await?.audit_reads_enabled {
-            self.store.audit(self.judged(p, question, subject)).await?;
+            self.store.audit(self.judged(p, request, subject)).await?;
         }
         Ok(())
     }
@@ -143,8 +143,8 @@ impl Authoriser {
         srn_type: &str,
     ) -> Result<(), ControlError> {
         for project in &self.projects.reads_audited(projects).await? {
-            let question = AccessRequest::new(action, project, Srn::any(project, srn_type));
-            self.store.audit(self.judged(p, &question, "")).await?;
+            let request = AccessRequest::new(action, project, Srn::any(project, srn_type));
+            self.store.audit(self.judged(p, &request, "")).await?;
         }
         Ok(())
     }

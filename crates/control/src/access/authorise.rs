@@ -56,7 +56,8 @@ pub(crate) struct Permit(AuditRecord);
 impl Permit {
     /// A permit for a decision that the caller has made: the action is granted, or another permission implies it.
     pub(crate) fn implied(mut record: AuditRecord) -> Self {
-        if !std::mem::replace(&mut record.allowed, true) {
+        if !record.allowed {
+            record.allowed = true;
             record.detail["by"] = "implied by permissions on stacks".into();
         }
         Self(record)
@@ -98,7 +99,7 @@ impl Permits {
     /// The audit records. Only the first gets `more`, the details of the write as a whole.
     pub(crate) fn records(self, subject: &str, detail: &Json, more: Json) -> Vec<AuditRecord> {
         let Self { first, others, named } = self;
-        let of = |permit: Permit, detail: Json| {
+        let to_record = |permit: Permit, detail: Json| {
             let subject = if named { permit.0.subject.clone() } else { subject.to_owned() };
             permit.record(&subject, detail)
         };
@@ -106,8 +107,8 @@ impl Permits {
         if let (Json::Object(members), Json::Object(more)) = (&mut whole, more) {
             members.extend(more);
         }
-        std::iter::once(of(first, whole))
-            .chain(others.into_iter().map(|other| of(other, detail.clone())))
+        std::iter::once(to_record(first, whole))
+            .chain(others.into_iter().map(|other| to_record(other, detail.clone())))
             .collect()
     }
 }
@@ -121,30 +122,30 @@ pub(super) fn truncated(text: &str) -> String {
 }
 
 /// The error for a denied request. It is not audited yet.
-pub(crate) fn forbidden(p: &Principal, question: &AccessRequest<'_>) -> ControlError {
-    let mut error = forbidden_for(p, question);
-    error.refusal = Some(Refusal(Box::new(audit_record(p, question, "", Timestamp(0)))));
+pub(crate) fn forbidden(p: &Principal, request: &AccessRequest<'_>) -> ControlError {
+    let mut error = forbidden_for(p, request);
+    error.refusal = Some(Refusal(Box::new(audit_record(p, request, "", Timestamp(0)))));
     error
 }
 
-fn forbidden_for(p: &Principal, question: &AccessRequest<'_>) -> ControlError {
-    let reason = if question.admin_only && !p.is_admin() {
+fn forbidden_for(p: &Principal, request: &AccessRequest<'_>) -> ControlError {
+    let reason = if request.admin_only && !p.is_admin() {
         "only an admin who is not confined to a project has that permission"
-    } else if question.project.is_some_and(|project| !sees(p, project)) {
+    } else if request.project.is_some_and(|project| !sees(p, project)) {
         "the credential is confined to another project"
     } else {
         ""
     };
-    forbidden_all(&[(question.clone(), reason)])
+    forbidden_all(&[(request.clone(), reason)])
 }
 
 /// The error that names missing actions and their resources. A reason that is not empty follows each.
 pub(crate) fn forbidden_all(missing: &[(AccessRequest<'_>, &str)]) -> ControlError {
-    let in_words = |(question, reason): &(AccessRequest<'_>, &str)| {
-        let needed = format!("`{}` on `{}`", question.action, question.srn);
+    let in_words = |(request, reason): &(AccessRequest<'_>, &str)| {
+        let needed = format!("`{}` on `{}`", request.action, request.srn);
         if reason.is_empty() { needed } else { format!("{needed} ({reason})") }
     };
-    let to_json = |(question, _): &(AccessRequest<'_>, &str)| serde_json::json!({ "action": question.action, "resource": question.srn.to_string() });
+    let to_json = |(request, _): &(AccessRequest<'_>, &str)| serde_json::json!({ "action": request.action, "resource": request.srn.to_string() });
     let needed: Vec<String> = missing.iter().map(in_words).collect();
     let denied: Vec<Json> = missing.iter().map(to_json).collect();
     ControlError::new(
@@ -157,19 +158,19 @@ pub(crate) fn forbidden_all(missing: &[(AccessRequest<'_>, &str)]) -> ControlErr
 /// Decides a request and returns the decision as an audit record, without storing it.
 pub(crate) fn audit_record(
     p: &Principal,
-    question: &AccessRequest<'_>,
+    request: &AccessRequest<'_>,
     subject: &str,
     at: Timestamp,
 ) -> AuditRecord {
-    let decision = decision(p, question);
+    let decision = decision(p, request);
     let mut record = AuditRecord {
         at,
         actor: p.actor.to_string(),
-        project: question.project.map(|project| truncated(project.as_str()).into()),
-        action: question.action.to_string(),
+        project: request.project.map(|project| truncated(project.as_str()).into()),
+        action: request.action.to_string(),
         subject: truncated(subject),
         allowed: decision.allowed,
-        detail: serde_json::json!({ "srn": truncated(&question.srn.to_string()), "by": decision.by.to_string() }),
+        detail: serde_json::json!({ "srn": truncated(&request.srn.to_string()), "by": decision.by.to_string() }),
     };
     p.via.annotate(&mut record.detail);
     record
@@ -216,23 +217,23 @@ impl Authoriser {
     pub(crate) async fn permit(
         &self,
         p: &Principal,
-        question: &AccessRequest<'_>,
+        request: &AccessRequest<'_>,
         subject: &str,
     ) -> Result<Permit, ControlError> {
-        let record = self.judged(p, question, subject);
+        let record = self.judged(p, request, subject);
         if record.allowed {
             return Ok(Permit(record));
         }
         self.store.audit(record).await?;
-        if p.via.forbids(&question.action) {
-            return Err(super::logins::forbidden_to_jobs(&question.action));
+        if p.via.forbids(&request.action) {
+            return Err(super::logins::forbidden_to_jobs(&request.action));
         }
-        Err(forbidden_for(p, question))
+        Err(forbidden_for(p, request))
     }
 
     /// [`audit_record`] at the current time.
-    pub(crate) fn judged(&self, p: &Principal, question: &AccessRequest<'_>, subject: &str) -> AuditRecord {
-        audit_record(p, question, subject, self.clock.now())
+    pub(crate) fn judged(&self, p: &Principal, request: &AccessRequest<'_>, subject: &str) -> AuditRecord {
+        audit_record(p, request, subject, self.clock.now())
     }
 
     /// The projects in which the principal may perform a read action on a type; `None` means all.
@@ -296,22 +297,23 @@ pub(crate) fn sees(p: &Principal, project: &ProjectId) -> bool {
     p.scope.as_ref().is_none_or(|scope| scope == project)
 }
 
-fn decision(p: &Principal, question: &AccessRequest<'_>) -> Decision {
-    let mut decision = decide(&p.subject, &question.action, &question.srn, &question.context);
-    let in_reach = question.project.is_none_or(|project| sees(p, project));
-    decision.allowed &= in_reach && (!question.admin_only || p.is_admin());
-    decision.allowed &= !p.via.forbids(&question.action);
+/// The decision of the caller's policies, narrowed by the credential's project, the admin role and the limits of CI jobs.
+fn decision(p: &Principal, request: &AccessRequest<'_>) -> Decision {
+    let mut decision = decide(&p.subject, &request.action, &request.srn, &request.context);
+    let in_reach = request.project.is_none_or(|project| sees(p, project));
+    decision.allowed &= in_reach && (!request.admin_only || p.is_admin());
+    decision.allowed &= !p.via.forbids(&request.action);
     decision
 }
 
 /// Whether the principal is allowed an action. For reads; writes use [`Authoriser::permit`].
-pub(crate) fn may(p: &Principal, question: &AccessRequest<'_>) -> bool {
-    decision(p, question).allowed
+pub(crate) fn may(p: &Principal, request: &AccessRequest<'_>) -> bool {
+    decision(p, request).allowed
 }
 
 /// Requires permission for a read. The error carries the denial, which the server audits.
-pub(crate) fn demand(p: &Principal, question: &AccessRequest<'_>) -> Result<(), ControlError> {
-    if may(p, question) { Ok(()) } else { Err(forbidden(p, question)) }
+pub(crate) fn demand(p: &Principal, request: &AccessRequest<'_>) -> Result<(), ControlError> {
+    if may(p, request) { Ok(()) } else { Err(forbidden(p, request)) }
 }
 
 /// Audits that a request which was allowed as such is denied because of its contents.

@@ -17,9 +17,13 @@ const PROVIDERS: &str = "FORMWORK_ALLOWED_PROVIDERS";
 
 /// A target as a request would make it, and as it is stored.
 pub(crate) struct TargetChange<'a> {
+    /// The requested properties.
     pub(crate) after: Config,
+    /// The stored properties; `None` for a new target.
     pub(crate) before: Option<Config>,
+    /// The key of the digests by which secrets are compared.
     pub(crate) key: &'a InstanceKey,
+    /// The plugins' declarations of which settings name parts of the machine.
     pub(crate) hints: &'a PluginHints,
 }
 
@@ -95,6 +99,7 @@ impl HostAccess {
         settings.map(|setting| self.setting(setting, change)).fold(whole, Verdict::and)
     }
 
+    /// The decision on one setting that may name a file, a directory or a socket.
     fn setting(&self, setting: &HostSetting, change: &TargetChange<'_>) -> Verdict {
         let always = HostCase::default();
         let case = if setting.cases.is_empty() {
@@ -121,6 +126,7 @@ impl HostAccess {
         change.unless_kept(&kept, self.not_listed_path(setting, case, path.is_some()))
     }
 
+    /// Whether the operator's lists allow a path.
     fn lists(&self, kind: HostSettingKind, path: &str) -> bool {
         match kind {
             HostSettingKind::Directory => {
@@ -185,10 +191,13 @@ impl HostAccess {
         (!self.lists_provider(namespace)).then_some(Refusal { reason, setting: Some(PROVIDERS) })
     }
 
-    /// Any setting of another plugin may name a file or a program.
+    /// The decision on a plugin that is not confined, any of whose settings may name a file or a program. The operator
+    /// must list it, unless the configuration is unchanged apart from its credentials.
     fn provider(&self, namespace: &str, change: &TargetChange<'_>) -> Verdict {
         let mut configured = std::iter::once(namespace.to_owned()).chain(change.inner_namespaces(namespace));
-        let Some(namespace) = configured.find(|it| !self.lists_provider(it)) else { return Verdict::Allowed };
+        let Some(namespace) = configured.find(|name| !self.lists_provider(name)) else {
+            return Verdict::Allowed;
+        };
         let uses = format!(
             "configures the plugin `{namespace}`, which runs with the server's rights and credentials"
         );
@@ -259,6 +268,7 @@ impl TargetChange<'_> {
         self.unless_kept(&kept, Verdict::Refused(Refusal { reason, setting: None }))
     }
 
+    /// Allows settings that are unchanged, and defers the decision if one is not known yet. Otherwise returns `refused`.
     fn unless_kept(&self, settings: &[&String], refused: Verdict) -> Verdict {
         if self.keeps(settings) {
             Verdict::Allowed
@@ -282,7 +292,7 @@ fn not_listed(uses: &str, listing: &str, setting: &'static str) -> Verdict {
 fn is_within(path: &str, directories: &[PathBuf]) -> bool {
     let path = Path::new(path);
     !path.components().any(|part| part == Component::ParentDir)
-        && directories.iter().any(|it| path.starts_with(it))
+        && directories.iter().any(|directory| path.starts_with(directory))
 }
 
 // The tests judge by the real tables. A dependency on their crate would add the Pkl evaluator to every test build.
@@ -413,7 +423,7 @@ mod tests {
     fn only_a_listed_provider_is_started_to_validate() {
         let host = HostAccess { providers: vec!["tfrandom".to_owned()], ..HostAccess::default() };
         assert_eq!(host.refusal_to_validate("TFRANDOM"), None);
-        assert_eq!(host.refusal_to_validate("TFLOCAL").and_then(|it| it.setting), Some(PROVIDERS));
+        assert_eq!(host.refusal_to_validate("TFLOCAL").and_then(|refusal| refusal.setting), Some(PROVIDERS));
     }
 
     #[test]

@@ -93,7 +93,8 @@ fn member(value: &Value, key: &str) -> Value {
     value.child(&Segment::Key(key.into())).unwrap_or(Tree::Plain(Json::Null))
 }
 
-/// With `rotates`, a secret may have any new value, unless its key names a file.
+/// Whether two values are the same; `None` if that depends on an unknown value. With `rotates`, a secret may have any
+/// new value, unless its key names a file.
 fn matches(after: &Value, before: &Value, rotates: bool, key: &InstanceKey) -> Option<bool> {
     match (after, before) {
         (Tree::Plain(after), Tree::Plain(before)) => Some(same(after, before)),
@@ -111,6 +112,7 @@ fn matches(after: &Value, before: &Value, rotates: bool, key: &InstanceKey) -> O
     }
 }
 
+/// [`matches()`] for two objects or two arrays. A certain difference outweighs an unknown one.
 fn parts_match(after: &Value, before: &Value, rotates: bool, key: &InstanceKey) -> Option<bool> {
     let mut results = Vec::new();
     if let (Some(now), Some(was)) = (after.members(), before.members()) {
@@ -126,5 +128,9 @@ fn parts_match(after: &Value, before: &Value, rotates: bool, key: &InstanceKey) 
         results.push(Some(!now.is_empty() && now.len() == was.len()));
         results.extend(now.iter().zip(&was).map(|(after, before)| matches(after, before, rotates, key)));
     }
-    if results.contains(&Some(false)) { Some(false) } else { results.into_iter().try_fold(true, |_, it| it) }
+    if results.contains(&Some(false)) {
+        Some(false)
+    } else {
+        results.into_iter().try_fold(true, |_, is_match| is_match)
+    }
 }

@@ -130,7 +130,7 @@ impl Logins {
     ) -> BoxFuture<'a, Result<Page<LoginRecord>, ControlError>> {
         Box::pin(async move {
             let sees_all = may(p, &AccessRequest::global("logins:ListLogins", Srn::any_global(TYPE)));
-            let holder = holder.or((!sees_all).then_some(&p.actor));
+            let holder = if sees_all { holder } else { holder.or(Some(&p.actor)) };
             let now = self.clock.now();
             let mut found = Page { items: Vec::new(), total: 0 };
             for start in (0..).step_by(BATCH) {
@@ -173,8 +173,8 @@ impl Logins {
             let record = if login.as_ref().is_some_and(|login| is_own(p, login)) {
                 own_decision(p, self.clock.now(), DELETE, id)
             } else {
-                let question = AccessRequest::global(DELETE, Srn::global(TYPE, id));
-                let permit = self.authoriser.permit(p, &question, id).await?;
+                let request = AccessRequest::global(DELETE, Srn::global(TYPE, id));
+                let permit = self.authoriser.permit(p, &request, id).await?;
                 if found.is_none() {
                     return Err(ControlError::not_found("Login", id));
                 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The most names in a summary.
-const MOST_NAMES: usize = 5;
+const MAX_NAMES: usize = 5;
 
 /// Prepares the webhook deliveries of the events about stacks.
 pub struct Notifier {
@@ -79,7 +79,7 @@ impl Audience<'_> {
 
 /// Names for a summary: `a, b and 3 more`.
 pub(crate) fn some_names(names: &[impl AsRef<str>]) -> String {
-    let (named, others) = names.split_at(names.len().min(MOST_NAMES));
+    let (named, others) = names.split_at(names.len().min(MAX_NAMES));
     let named = named.iter().map(AsRef::as_ref).collect::<Vec<_>>().join(", ");
     if others.is_empty() { named } else { format!("{named} and {} more", others.len()) }
 }

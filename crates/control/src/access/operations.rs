@@ -9,20 +9,20 @@ use formwork_iam::Srn;
 
 /// Whether a principal may follow an operation: it started it, could have started it, or may read its stacks.
 pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {
-    let may = |asked| access_requests(record, asked).iter().all(|question| super::may(p, question));
+    let may = |intent| access_requests(record, intent).iter().all(|request| super::may(p, request));
     super::sees(p, &record.project) && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
 }
 
 /// Whether a principal may learn who runs an operation, and where: it may follow the operation, or plan all of its stacks.
 pub(crate) fn may_know(p: &Principal, record: &OperationRecord) -> bool {
-    let may_plan = || access_requests(record, Intent::Plan).iter().all(|question| super::may(p, question));
+    let may_plan = || access_requests(record, Intent::Plan).iter().all(|request| super::may(p, request));
     follows(p, record) || super::sees(p, &record.project) && may_plan()
 }
 
 /// Whether a principal may see the values in an operation's plan, which include live ones: it could have planned or
 /// started the operation.
 pub(crate) fn may_see_values(p: &Principal, record: &OperationRecord) -> bool {
-    let may = |asked| access_requests(record, asked).iter().all(|question| super::may(p, question));
+    let may = |intent| access_requests(record, intent).iter().all(|request| super::may(p, request));
     follows(p, record) && (may(Intent::Plan) || may(Intent::Start))
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn is_of_formae(record: &OperationRecord) -> bool {
 }
 
 /// The action that is required to start an operation on a formation.
-fn starting(kind: OperationKind) -> &'static str {
+fn action_to_start(kind: OperationKind) -> &'static str {
     match kind {
         OperationKind::Create => "formations:CreateFormation",
         OperationKind::Update => "formations:UpdateFormation",
@@ -49,9 +49,9 @@ fn starting(kind: OperationKind) -> &'static str {
 }
 
 /// The access requests for an operation's formation, or for each of its stacks. All must be allowed.
-pub(crate) fn access_requests(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
+pub(crate) fn access_requests(record: &OperationRecord, intent: Intent) -> Vec<AccessRequest<'_>> {
     if is_of_formae(record) {
-        let action = match (asked, record.kind) {
+        let action = match (intent, record.kind) {
             (Intent::Follow, _) => "stacks:ListStacks",
             (Intent::Plan, _) => PLAN,
             (Intent::Start, OperationKind::Delete) => DESTROY,
@@ -61,10 +61,10 @@ pub(crate) fn access_requests(record: &OperationRecord, asked: Intent) -> Vec<Ac
         let named: Vec<_> = stacks_of(record).map(of).collect();
         return if named.is_empty() { vec![of("*")] } else { named };
     }
-    let action = match asked {
+    let action = match intent {
         Intent::Follow => "formations:ListFormationEvents",
         Intent::Plan => "formations:PlanFormation",
-        Intent::Start => starting(record.kind),
+        Intent::Start => action_to_start(record.kind),
     };
     let formation = record.stacks.first().map_or("*", StackId::as_str);
     let srn = Srn::new(&record.project, FORMATION_SRN_TYPE, formation);

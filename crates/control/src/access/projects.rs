@@ -140,10 +140,12 @@ pub(crate) async fn demand_known(
     if !exists && super::is_member(p, id) { Err(missing(id)) } else { Ok(()) }
 }
 
+/// The error for a project that does not exist.
 pub(crate) fn missing(id: &ProjectId) -> ControlError {
     ControlError::not_found("Project", id.as_str())
 }
 
+/// The query for a page of all projects.
 pub(crate) fn all(limit: usize, offset: usize) -> ListQuery {
     ProjectDoc::query().page(limit, offset)
 }

@@ -24,8 +24,8 @@ impl Users {
         role: Role,
     ) -> BoxFuture<'a, Result<UserView, ControlError>> {
         Box::pin(async move {
-            let question = AccessRequest::global("users:CreateServiceAccount", Srn::any_global(TYPE));
-            let permit = self.authoriser.permit(p, &question, &name).await?;
+            let request = AccessRequest::global("users:CreateServiceAccount", Srn::any_global(TYPE));
+            let permit = self.authoriser.permit(p, &request, &name).await?;
             check_text("name", &name, MAX_USERNAME_CHARS)?;
             let id = ids::mint("user");
             let record = permit.record(&id, serde_json::json!({ "username": name, "role": role }));
@@ -37,9 +37,9 @@ impl Users {
 impl Authoriser {
     /// Requires permission to create a key or token that belongs to a service account. Admins only, since the
     /// credential is not limited by its creator's permissions. The creation's own audit entry names the account.
-    pub(crate) async fn demand_service_account(&self, p: &Principal, id: &str) -> Result<(), ControlError> {
-        let question = AccessRequest::global("users:UseServiceAccount", Srn::global(TYPE, id));
-        let _ = self.permit(p, &question, id).await?;
+    pub(crate) async fn check_service_account(&self, p: &Principal, id: &str) -> Result<(), ControlError> {
+        let request = AccessRequest::global("users:UseServiceAccount", Srn::global(TYPE, id));
+        let _ = self.permit(p, &request, id).await?;
         let found = UserRecord::load(&*self.store.reader(), id).await?;
         match found.map(|user| user.kind()) {
             Some(UserKind::ServiceAccount) => Ok(()),
@@ -58,11 +58,13 @@ impl Authoriser {
         type_name: &TypeName,
         body: &Json,
     ) -> Result<Json, ControlError> {
-        let named = body[ApiKeyRecord::SERVICE_ACCOUNT].as_str();
-        let Some(id) = named.filter(|_| type_name.as_str() == ApiKeyRecord::TYPE) else {
+        if type_name.as_str() != ApiKeyRecord::TYPE {
+            return Ok(Json::Null);
+        }
+        let Some(id) = body[ApiKeyRecord::SERVICE_ACCOUNT].as_str() else {
             return Ok(Json::Null);
         };
-        self.demand_service_account(p, id).await?;
+        self.check_service_account(p, id).await?;
         Ok(serde_json::json!({ "service_account_id": id }))
     }
 }

@@ -120,8 +120,8 @@ impl Tokens {
     ) -> Result<Permit, ControlError> {
         let srn = Srn::global(TYPE, if subject.is_empty() { "*" } else { subject });
         // No policy covers tokens, so only an unrestricted caller qualifies.
-        let question = AccessRequest { admin_only: !p.is_unlimited(), ..AccessRequest::global(action, srn) };
-        self.authoriser.permit(p, &question, subject).await
+        let request = AccessRequest { admin_only: !p.is_unlimited(), ..AccessRequest::global(action, srn) };
+        self.authoriser.permit(p, &request, subject).await
     }
 
     /// Creates a token. Its plaintext is returned only here. A token that is confined to a project can create
@@ -142,14 +142,14 @@ impl Tokens {
             let lifetime = lifetime.transpose().map_err(ControlError::validation)?;
             let mut detail = serde_json::json!({ "project_id": project });
             if let Some(account) = &new.service_account {
-                self.authoriser.demand_service_account(p, account.as_str()).await?;
+                self.authoriser.check_service_account(p, account.as_str()).await?;
                 detail["service_account_id"] = account.as_str().into();
             }
             let token =
                 Secret::new(format!("fw_{}", formwork_secret::hex(&formwork_secret::random_bytes::<32>())));
             let id = ids::mint("token");
             let now = self.clock.now();
-            let made = TokenRecord {
+            let token_record = TokenRecord {
                 id: id.clone(),
                 name: new.name,
                 project_id: project.clone(),
@@ -159,7 +159,7 @@ impl Tokens {
                 host: None,
                 directory: None,
             };
-            let object = self.authenticator.new_token(&made, &token);
+            let object = self.authenticator.new_token(&token_record, &token);
             let record = permit.record(&id, detail);
             let job = Box::new(move |tx: &mut dyn DomainTx| {
                 project.as_ref().map_or(Ok(()), |project| demand_project(tx, project))?;
@@ -167,8 +167,9 @@ impl Tokens {
                 tx.audit(record).map(|()| Json::Null)
             });
             self.store.domain(None, None, job).await?;
-            let made = self.reader.object(&id).await?.ok_or_else(|| ControlError::not_found("Token", &id))?;
-            Ok((TokenRecord::decode(made)?, token))
+            let token_record =
+                self.reader.object(&id).await?.ok_or_else(|| ControlError::not_found("Token", &id))?;
+            Ok((TokenRecord::decode(token_record)?, token))
         })
     }
 

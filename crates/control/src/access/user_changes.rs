@@ -54,12 +54,12 @@ impl Users {
         change: UserChange,
     ) -> BoxFuture<'a, Result<(UserView, Vec<String>), ControlError>> {
         Box::pin(async move {
-            let question = AccessRequest::global("users:UpdateUser", Srn::global(TYPE, id));
-            let permit = self.authoriser.permit(p, &question, id).await?;
+            let request = AccessRequest::global("users:UpdateUser", Srn::global(TYPE, id));
+            let permit = self.authoriser.permit(p, &request, id).await?;
             let seen = self.user(id).await?;
             let UserChange { role, password, ci_accounts } = change;
             if role.is_some() || password.is_some() {
-                demand_local(&seen)?;
+                check_is_local(&seen)?;
             } else if ci_accounts.is_none() {
                 return Err(ControlError::validation(
                     "Nothing to change: pass `role`, `password` or `ci_accounts`",
@@ -98,7 +98,7 @@ impl Users {
             let mut record = own_decision(p, self.clock.now(), "users:ChangePassword", p.owner.as_str());
             let user = UserRecord::load(&*self.reader, p.actor.as_str()).await?;
             let refusal = if let Some(user) = user {
-                demand_local(&user)?;
+                check_is_local(&user)?;
                 match self.authenticator.verify_password(user.username(), current, source, record.at).await {
                     Ok(seen) if seen.id() == user.id() => {
                         let password = Some(self.hash_for(&seen, new).await?);
@@ -133,8 +133,8 @@ impl Users {
         id: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {
-            let question = AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id));
-            let permit = self.authoriser.permit(p, &question, id).await?;
+            let request = AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id));
+            let permit = self.authoriser.permit(p, &request, id).await?;
             let found = self.reader.object(id).await?.filter(|object| object.type_name == TYPE);
             // A damaged user can be deleted too.
             let user =
@@ -151,7 +151,7 @@ impl Users {
                 tx.delete(id.as_str())?;
                 logins::end_all_of(tx, &id)?;
                 if let Some(user) = user {
-                    caller.demand_an_admin_left(tx, &user)?;
+                    caller.check_an_admin_remains(tx, &user)?;
                 }
                 tx.audit(record).map(|()| Json::Null)
             });
@@ -177,7 +177,7 @@ impl Users {
             // An account that no token can name would make its user count as someone else.
             let is_account =
                 !account.is_empty() && !account.contains(char::is_whitespace) && !account.contains('@');
-            let Some(provider) = provider.filter(|_| is_account) else {
+            let (Some(provider), true) = (provider, is_account) else {
                 return Err(ControlError::validation(format!(
                     "`{text}` is not a CI account. Write the name of an identity provider for CI jobs, a colon, and the \
                      login or the numeric id there, as in `github:octocat`. See `formwork list-identity-providers`."
@@ -239,7 +239,7 @@ impl Users {
                 user.end_signed_logins(now);
                 tx.update(user.into_change())?;
                 logins::end_all_of(tx, before.id())?;
-                caller.demand_an_admin_left(tx, &before)?;
+                caller.check_an_admin_remains(tx, &before)?;
             }
             tx.audit(record).map(|()| Json::Null)
         });
@@ -253,7 +253,7 @@ impl Users {
 }
 
 /// Rejects a change to a user from an identity provider. It would have no effect.
-pub(super) fn demand_local(user: &UserRecord) -> Result<(), ControlError> {
+pub(super) fn check_is_local(user: &UserRecord) -> Result<(), ControlError> {
     if !matches!(user.kind(), UserKind::External { .. }) {
         return Ok(());
     }
@@ -278,7 +278,7 @@ impl Caller {
 
     /// Fails if a write to a user has left no admin: neither the caller, nor anybody who can log in. It runs after the
     /// write, in its transaction, so two admins cannot remove each other.
-    fn demand_an_admin_left(&self, tx: &mut dyn DomainTx, before: &UserRecord) -> Result<(), DomainError> {
+    fn check_an_admin_remains(&self, tx: &mut dyn DomainTx, before: &UserRecord) -> Result<(), DomainError> {
         if before.role() != Role::Admin || self.is_admin_by_rule {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 
 use super::Authoriser;
 use super::authorise::AccessRequest;
-use super::user_changes::demand_local;
+use super::user_changes::check_is_local;
 use crate::input::check_text;
 use crate::services::Services;
 use crate::{ControlError, Principal, Role, access, ids};
@@ -103,8 +103,8 @@ impl Users {
         new: NewUser,
     ) -> BoxFuture<'a, Result<UserView, ControlError>> {
         Box::pin(async move {
-            let question = AccessRequest::global("users:CreateUser", Srn::any_global(TYPE));
-            let permit = self.authoriser.permit(p, &question, &new.username).await?;
+            let request = AccessRequest::global("users:CreateUser", Srn::any_global(TYPE));
+            let permit = self.authoriser.permit(p, &request, &new.username).await?;
             let detail = serde_json::json!({ "username": new.username, "role": new.role });
             let object = self.new_user(new).await?;
             let record = permit.record(&object.id, detail);
@@ -166,10 +166,10 @@ impl Users {
                 return Err(ControlError::validation(message));
             }
             let user = self.user(id).await?;
-            demand_local(&user)?;
+            check_is_local(&user)?;
             let record = permit.record(id, serde_json::json!({ "policy_ids": policy_ids }));
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                policy_ids.iter().try_for_each(|policy| demand_policy(tx, policy))?;
+                policy_ids.iter().try_for_each(|policy| check_policy_exists(tx, policy))?;
                 let mut user = stored_user(tx, user.id().as_str())?;
                 user.set_policies(policy_ids);
                 tx.update(user.into_change())?;
@@ -224,6 +224,7 @@ impl Users {
         Ok(self.authenticator.new_user(ids::mint("user"), new).await?)
     }
 
+    /// Stores a user with its audit record, if `admit` succeeds in the same transaction.
     pub(super) async fn insert_user(
         &self,
         object: NewObject,
@@ -255,7 +256,7 @@ fn already_completed() -> DomainError {
     refused(WireCode::BootstrapAlreadyCompleted, "Users already exist: log in as one of them.".to_owned())
 }
 
-pub(super) fn demand_policy(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {
+pub(super) fn check_policy_exists(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {
     match tx.get(id)?.as_ref().map_or(Ok(None), formwork_platform::policy_document)? {
         Some(_) => Ok(()),
         None => Err(refused(WireCode::PolicyNotFound, format!("Policy not found: {id}"))),

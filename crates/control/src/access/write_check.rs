@@ -49,18 +49,20 @@ impl Companion for WriteCheck {
     }
 
     fn changed(&self, object: &StoredObject) -> Result<(), DomainError> {
-        let demanded = |about: &CheckedObject| about.demand_tags(&self.record.action, object);
-        self.about.as_ref().map_or(Ok(()), demanded)
+        let check = |about: &CheckedObject| about.check_tags_allowed(&self.record.action, object);
+        self.about.as_ref().map_or(Ok(()), check)
     }
 
     fn along(&self, objects: &[StoredObject]) -> Result<(), DomainError> {
-        self.about.as_ref().map_or(Ok(()), |about| about.demand_cascade(objects))
+        self.about.as_ref().map_or(Ok(()), |about| about.check_cascade_allowed(objects))
     }
 
     fn after(&self, tx: &mut dyn DomainTx, answer: &Json) -> Result<(), DomainError> {
         let mut record = self.record.clone();
         // The id of a new object is known only after the write.
-        if let (true, Some(id)) = (record.subject.is_empty(), answer["shown"]["id"].as_str()) {
+        if record.subject.is_empty()
+            && let Some(id) = answer["shown"]["id"].as_str()
+        {
             id.clone_into(&mut record.subject);
         }
         tx.audit(record)
@@ -70,12 +72,12 @@ impl Companion for WriteCheck {
 impl CheckedObject {
     /// Requires permission to delete all these objects. The error counts them by type and action, because the
     /// caller may not be allowed to know their ids.
-    fn demand_cascade(&self, objects: &[StoredObject]) -> Result<(), DomainError> {
+    fn check_cascade_allowed(&self, objects: &[StoredObject]) -> Result<(), DomainError> {
         let mut missing: BTreeMap<(String, String), usize> = BTreeMap::new();
         for object in objects {
-            let Some(question) = deleting(&self.catalog, &self.principal, object) else { continue };
-            if !access::may(&self.principal, &question) {
-                let action = question.action.into_owned();
+            let Some(request) = deleting(&self.catalog, &self.principal, object) else { continue };
+            if !access::may(&self.principal, &request) {
+                let action = request.action.into_owned();
                 *missing.entry((object.type_name.clone(), action)).or_default() += 1;
             }
         }
@@ -105,7 +107,7 @@ impl CheckedObject {
 
     /// Requires that the action is also allowed on the changed object. A caller who may change only objects
     /// with a certain tag can then neither add that tag to others nor remove it, by any route.
-    fn demand_tags(&self, action: &str, changed: &StoredObject) -> Result<(), DomainError> {
+    fn check_tags_allowed(&self, action: &str, changed: &StoredObject) -> Result<(), DomainError> {
         if !self.principal.subject.asks_for_tags() {
             return Ok(());
         }
@@ -115,10 +117,10 @@ impl CheckedObject {
             meta,
         };
         let access = Access::of(&self.catalog, &self.object.type_name.as_str().into()).map_err(refused)?;
-        let question = access.taking(&self.principal, action.to_owned(), &self.object);
-        match retagging(&self.principal, &question, Context::of_properties(&shown_properties(changed))) {
-            Some(question) if !access::may(&self.principal, &question) => {
-                Err(refused(forbidden_all(&[(question, "with the tags that it would have")])))
+        let request = access.taking(&self.principal, action.to_owned(), &self.object);
+        match retagging(&self.principal, &request, Context::of_properties(&shown_properties(changed))) {
+            Some(request) if !access::may(&self.principal, &request) => {
+                Err(refused(forbidden_all(&[(request, "with the tags that it would have")])))
             }
             _ => Ok(()),
         }

@@ -126,7 +126,9 @@ impl Discovery {
                     && target.map_or_else(|| is_discoverable(row), |name| name == row.label.as_str())
             };
             let targets: Vec<&Row> = rows.iter().filter(wanted).collect();
-            if let Some(name) = target.filter(|_| targets.is_empty()) {
+            if let Some(name) = target
+                && targets.is_empty()
+            {
                 return Err(ControlError::not_found("Target", name));
             }
             let mut all = DiscoveryReport::default();
@@ -182,6 +184,7 @@ impl Discovery {
         })
     }
 
+    /// Scans one target, adds the results to `all`, and stores them.
     async fn discover_at(
         &self,
         p: &Principal,
@@ -201,6 +204,7 @@ impl Discovery {
             return Ok(());
         }
         self.health.sample(project, target, discoveries.reachability).await?;
+        // Only the records of types that were listed in full are replaced.
         let mut complete: BTreeSet<TypeName> = self.catalog.discovered_at(target).into_iter().collect();
         for left_out in discoveries.left_out {
             complete.retain(|name| *name != left_out.type_name && left_out.type_name.as_str() != "*");
@@ -260,8 +264,9 @@ impl Discovery {
             found.map(|doc| ((doc.type_name, doc.native_id), doc.label)).collect();
         let mut managed = BTreeSet::new();
         let rows = self.pipeline.locator.rows_of(project).await?;
-        let is_there = |row: &&Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
-        for row in rows.iter().filter(is_there) {
+        let is_on_target =
+            |row: &&Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
+        for row in rows.iter().filter(is_on_target) {
             for (type_name, native_id) in row.objects() {
                 let object = (type_name.clone(), native_id.clone());
                 labels.insert(object.clone(), row.label.to_string());
@@ -271,7 +276,7 @@ impl Discovery {
         // Versions may spell an object's id differently, so those of the target's stacks serve if no lock file names one.
         self.pipeline
             .versions
-            .adopt(rows.iter().filter(is_there).map(|row| row.stack.clone()).collect())
+            .adopt(rows.iter().filter(is_on_target).map(|row| row.stack.clone()).collect())
             .await?;
         // After the rows: an object that they lack has its record by then.
         let mut secret_paths = former_secrets::load(&*self.reader, project).await?;
@@ -335,8 +340,8 @@ impl Discovery {
 
 /// Whether resources are discovered at a target.
 fn is_discoverable(target: &Row) -> bool {
-    let said = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["discoverable"])));
-    said != Some(Stored::Plain(Json::Bool(false)))
+    let setting = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["discoverable"])));
+    setting != Some(Stored::Plain(Json::Bool(false)))
 }
 
 impl FoundResource {

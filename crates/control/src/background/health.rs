@@ -2,6 +2,7 @@
 //!
 //! Syncs, discoveries and the reaper's probes supply the samples. A record belongs to one generation of the
 //! target's row, so a change to the target resets it and a late sample is dropped.
+//! A target that stays unreachable is *reaped*: its resources are no longer managed.
 
 use crate::ControlError;
 use crate::damaged::{reported, to_replace};
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// How long a target may be unreachable by default, in milliseconds.
-const DEFAULT_PATIENCE: u64 = 86_400_000;
+const DEFAULT_OUTAGE_LIMIT: u64 = 86_400_000;
 /// The longest gap between two samples that counts towards an outage, in milliseconds. During a longer one the target
 /// was not being monitored.
 const MAX_SAMPLE_GAP: u64 = 1_800_000;
@@ -88,17 +89,18 @@ impl Samples {
         Some(Self { generation, last_at: at, last_seen_at, outage })
     }
 
-    /// Folds in the next sample. A gap counts for at most half of `patience`, so two unlucky calls never reap a
+    /// Folds in the next sample. A gap counts for at most half of `outage_limit`, so two unlucky calls never reap a
     /// target.
-    fn and(self, next: Self, patience: Option<u64>) -> Self {
+    fn and(self, next: Self, outage_limit: Option<u64>) -> Self {
         if (next.generation, next.last_at) < (self.generation, self.last_at) {
             return self;
         }
         if next.generation != self.generation {
             return next;
         }
-        let gap = Some(next.last_at.since(self.last_at)).filter(|gap| *gap <= MAX_SAMPLE_GAP).unwrap_or(0);
-        let gap = patience.map_or(gap, |patience| gap.min(patience.div_ceil(2)));
+        let elapsed = next.last_at.since(self.last_at);
+        let gap = if elapsed <= MAX_SAMPLE_GAP { elapsed } else { 0 };
+        let gap = outage_limit.map_or(gap, |outage_limit| gap.min(outage_limit.div_ceil(2)));
         let longer = |outage: Outage| Outage { accrued: outage.accrued.saturating_add(gap), ..outage };
         Self {
             last_seen_at: next.last_seen_at.or(self.last_seen_at),
@@ -107,10 +109,10 @@ impl Samples {
         }
     }
 
-    fn state(self, patience: Option<u64>, now: Timestamp) -> HealthState {
+    fn state(self, outage_limit: Option<u64>, now: Timestamp) -> HealthState {
         let Some(outage) = self.outage else { return HealthState::Reachable };
         let is_watched = now.since(self.last_at) <= MAX_SAMPLE_GAP;
-        if is_watched && patience.is_some_and(|patience| outage.accrued >= patience) {
+        if is_watched && outage_limit.is_some_and(|outage_limit| outage.accrued >= outage_limit) {
             HealthState::ReapPending
         } else {
             HealthState::Unreachable
@@ -130,9 +132,9 @@ fn may_have_outage(record: &StoredObject) -> bool {
 
 /// How long a target may be unreachable before it is reaped, in milliseconds. `None` means forever, which is also the
 /// result for an unrecognised setting.
-fn patience(target: &Row) -> Option<u64> {
+fn outage_limit(target: &Row) -> Option<u64> {
     let Some(reaping) = target.current.as_ref()?.sent.at(&Path::of(["reaping"])) else {
-        return Some(DEFAULT_PATIENCE);
+        return Some(DEFAULT_OUTAGE_LIMIT);
     };
     let reaping = reaping.into_plain().filter(|reaping| reaping["Kind"] == "after")?;
     Some(reaping["MaxUnreachableSeconds"].as_u64()?.max(1).saturating_mul(1_000))
@@ -183,8 +185,8 @@ impl HealthMonitor {
     /// The health of a target.
     pub(crate) async fn of_target(&self, target: &Row) -> Result<TargetHealth, ControlError> {
         let samples = Samples::load(&*self.reader, &record_id(&target.id)).await?.map(|record| record.doc);
-        let samples = samples.filter(|it| it.generation == target.generation || target.is_reaped());
-        let state = samples.map(|samples| samples.state(patience(target), self.clock.now()));
+        let samples = samples.filter(|samples| samples.generation == target.generation || target.is_reaped());
+        let state = samples.map(|samples| samples.state(outage_limit(target), self.clock.now()));
         Ok(TargetHealth {
             state: if target.is_reaped() { HealthState::Reaped } else { state.unwrap_or_default() },
             last_seen_at: samples.and_then(|samples| samples.last_seen_at),
@@ -207,10 +209,10 @@ impl HealthMonitor {
         }
         let id = record_id(&target.id);
         let project = project.clone();
-        let patience = patience(target);
+        let outage_limit = outage_limit(target);
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let (before, original) = to_replace::<Samples>(tx.get(&id)?);
-            let after = before.map_or(sample, |before| before.and(sample, patience));
+            let after = before.map_or(sample, |before| before.and(sample, outage_limit));
             after.write(&id, Some(&project), original.as_ref()).apply(tx)?;
             Ok(Json::Null)
         });
@@ -242,11 +244,14 @@ mod tests {
 
     /// The state after samples of (generation, minute, outcome), with a patience of twenty minutes.
     fn state(samples: &[(u64, i64, Reachability)], minute: i64) -> HealthState {
-        let patience = Some(1_200_000);
+        let outage_limit = Some(1_200_000);
         let at = |minute| Timestamp(minute * 60_000);
         let samples =
             samples.iter().filter_map(|(of, minute, seen)| Samples::one(Generation(*of), *seen, at(*minute)));
-        samples.reduce(|all, next| all.and(next, patience)).expect("a sample").state(patience, at(minute))
+        samples
+            .reduce(|all, next| all.and(next, outage_limit))
+            .expect("a sample")
+            .state(outage_limit, at(minute))
     }
 
     #[test]

@@ -17,10 +17,14 @@ use std::collections::BTreeMap;
 /// The most resources that an event lists.
 const MAX_LISTED: usize = 50;
 
+/// Updates a stack's known drift and queues webhooks for new drift.
+///
 /// `seen` has each object that the sync has read, with the generation of its row.
 pub(super) async fn record(
-    (store, notifier): (&dyn Store, &Notifier),
-    (project, stack): (&ProjectId, &StackRef),
+    store: &dyn Store,
+    notifier: &Notifier,
+    project: &ProjectId,
+    stack: &StackRef,
     seen: BTreeMap<RowId, (Generation, Seen)>,
     now: Timestamp,
 ) -> Result<(), ControlError> {
@@ -36,15 +40,15 @@ pub(super) async fn record(
     let Some((write, new)) = known.updated((project, &rows), &seen, now) else { return Ok(()) };
     let mut deliveries = Vec::new();
     if !new.is_empty() {
-        let (resource_type, resource_id, question) = if is_forma_stack(&stack.id) {
+        let (resource_type, resource_id, request) = if is_forma_stack(&stack.id) {
             ("stack", stack.name.as_str(), stack_request(PLAN, project, &stack.name))
         } else {
             ("formation", stack.id.as_str(), Formations::planning(project, Some(&stack.id)))
         };
-        let data = &data(&stack.name, &new);
+        let data = &event_data(&stack.name, &new);
         let event = Event { project, name: "stacks.drift.detected", resource_type, resource_id, data };
         let audience = notifier.audience(event, now).await?;
-        deliveries = audience.writes(|p| access::may(p, &question).then(|| data.clone()));
+        deliveries = audience.writes(|p| access::may(p, &request).then(|| data.clone()));
     }
     let stack = stack.id.clone();
     let job = Box::new(move |tx: &mut dyn DomainTx| {
@@ -66,7 +70,8 @@ pub(super) async fn record(
     Ok(())
 }
 
-fn data(stack: &str, new: &[(&Row, Seen)]) -> Json {
+/// The payload of the event `stacks.drift.detected`.
+fn event_data(stack: &str, new: &[(&Row, Seen)]) -> Json {
     let resource = |(row, seen): &(&Row, Seen)| {
         let status = if *seen == Seen::Gone { "gone" } else { "changed" };
         json!({ "type": row.type_name, "label": row.label, "status": status })

@@ -36,6 +36,7 @@ impl PolicyTimers {
         *times += 1;
     }
 
+    /// Records a success, which ends the back-off.
     pub(super) fn acted(&mut self, stack: &StackId) {
         self.backoffs.remove(stack);
     }
@@ -51,9 +52,9 @@ impl PolicyTimers {
     }
 
     /// Drops the entries of stacks that do not exist.
-    pub(crate) fn keep(&mut self, is_there: impl Fn(&StackId) -> bool) {
-        self.reconciled.retain(|stack, _| is_there(stack));
-        self.backoffs.retain(|stack, _| is_there(stack));
+    pub(crate) fn keep(&mut self, exists: impl Fn(&StackId) -> bool) {
+        self.reconciled.retain(|stack, _| exists(stack));
+        self.backoffs.retain(|stack, _| exists(stack));
     }
 }
 

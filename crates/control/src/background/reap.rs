@@ -134,6 +134,7 @@ impl Reaper {
         })
     }
 
+    /// Probes an unreachable target again. Returns whether it has exceeded its limit and none of its stacks is locked.
     async fn is_to_be_reaped(
         &self,
         p: &Clearance,

@@ -24,7 +24,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The members of a platform record that show an operator what it would do.
-const SHOWN: [&str; 14] = [
+const SHOWN_MEMBERS: [&str; 14] = [
     "name",
     "status",
     "cron",
@@ -80,9 +80,10 @@ impl PausedWork {
             tracing::warn!("{error}");
             Json::Null
         });
-        let member =
-            |name: &&str| Some(((*name).to_owned(), shown.get(name).filter(|it| !it.is_null())?.clone()));
-        let details = SHOWN.iter().filter_map(member).collect();
+        let member = |name: &&str| {
+            Some(((*name).to_owned(), shown.get(name).filter(|value| !value.is_null())?.clone()))
+        };
+        let details = SHOWN_MEMBERS.iter().filter_map(member).collect();
         Self { kind: object.type_name, id: object.id, project_id: object.project, details }
     }
 }
@@ -147,7 +148,7 @@ impl RestoredWork {
                 let chosen = chosen(paused(tx)?, ids.as_ref())?;
                 let audited = permit.record("", json!({}));
                 for work in &chosen {
-                    carry_out(tx, &key, (verdict, &actor), work, now)?;
+                    apply_decision(tx, &key, verdict, &actor, work, now)?;
                     let mut record = audited.clone();
                     record.subject.clone_from(&work.id);
                     record.project.clone_from(&work.project_id);
@@ -220,6 +221,7 @@ fn paused(tx: &mut dyn DomainTx) -> Result<Vec<PausedWork>, DomainError> {
     Ok(stacks.into_iter().map(PausedWork::of_stack).chain(records).collect())
 }
 
+/// Narrows the paused work to the given ids, if there are any. Fails for an id that is not among it.
 fn chosen(mut all: Vec<PausedWork>, ids: Option<&BTreeSet<String>>) -> Result<Vec<PausedWork>, DomainError> {
     let Some(ids) = ids else { return Ok(all) };
     all.retain(|work| ids.contains(&work.id));
@@ -235,10 +237,12 @@ fn chosen(mut all: Vec<PausedWork>, ids: Option<&BTreeSet<String>>) -> Result<Ve
     })
 }
 
-fn carry_out(
+/// Resumes or discards one piece of paused work.
+fn apply_decision(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
-    (verdict, actor): (Verdict, &ActorId),
+    verdict: Verdict,
+    actor: &ActorId,
     work: &PausedWork,
     now: Timestamp,
 ) -> Result<(), DomainError> {

@@ -1,4 +1,6 @@
-//! Rotates the generators that are due, and finishes the rotations that have left a resource behind.
+//! Rotates the generators that are due, and finishes the rotations that have not yet updated every resource.
+//!
+//! A *generator* is a resource that holds a random password or key pair. Each new value is a *draw*.
 
 use super::PolicyAction;
 use crate::access::ProjectRecords;
@@ -43,10 +45,11 @@ struct WatchedStack {
 #[derive(Debug)]
 struct WatchedGenerator {
     row: Row,
-    /// Whether its users were found up to date, and no operation has ended since.
+    /// Whether the resources that use its value were found up to date, and no operation has ended since.
     is_settled: bool,
-    /// The number of attempts since they were.
+    /// The number of attempts since it was last settled.
     attempts: u32,
+    /// The earliest time of the next attempt.
     not_before: Timestamp,
 }
 
@@ -210,6 +213,7 @@ impl RotationSchedules {
         })
     }
 
+    /// Starts a generator's rotation if it has work to do. One that needs approval is submitted for review, and fails.
     async fn rotate(
         &self,
         project: &ProjectId,

@@ -84,11 +84,11 @@ impl StackPolicies {
     ) -> BoxFuture<'a, Result<Vec<PolicyAction>, ControlError>> {
         Box::pin(async move {
             let mut actions = Vec::new();
-            let mut there = BTreeSet::new();
+            let mut existing = BTreeSet::new();
             for project in self.projects.ids().await? {
                 let mut named = None;
                 for stack in self.stacks.readable_stacks(&project).await? {
-                    there.insert(stack.id.clone());
+                    existing.insert(stack.id.clone());
                     if stack.doc.policies.is_empty() || stack.doc.policies_paused {
                         continue;
                     }
@@ -112,7 +112,7 @@ impl StackPolicies {
                     }
                 }
             }
-            timers.keep(|stack| there.contains(stack));
+            timers.keep(|stack| existing.contains(stack));
             Ok(actions)
         })
     }
@@ -211,6 +211,7 @@ impl StackPolicies {
         Ok(outcome.transpose().map(|outcome| (actor, outcome)))
     }
 
+    /// Whether `interval` has passed since a stack's last operation and its last reconcile.
     async fn is_due(
         &self,
         timers: &PolicyTimers,
@@ -307,7 +308,7 @@ impl Redeclarer {
         let mut input = FormaPlanInput::new(desired);
         input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
         self.planner.load(p, &mut input).await?;
-        demand_unchanged(made_from, &input.rows)?;
+        check_unchanged(made_from, &input.rows)?;
         let mut planning = match self.planner.consulted_plan(p, &mut input).await {
             Err(error) if leave_out_lost(&mut input.desired, &error) => {
                 self.planner.consulted_plan(p, &mut input).await
@@ -321,7 +322,7 @@ impl Redeclarer {
         }
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         // The cascade reloads the rows, so check them again.
-        demand_unchanged(made_from, &input.rows)?;
+        check_unchanged(made_from, &input.rows)?;
         demand_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
         let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
         let prepared = PreparedPlan { observed: input.observed, is_unattended: true, ..prepared };
@@ -336,13 +337,21 @@ impl Redeclarer {
 /// Removes the resources that need an unavailable secret, so that they do not keep the others from being restored.
 /// Returns whether there were any.
 fn leave_out_lost(desired: &mut Desired, error: &ControlError) -> bool {
-    let lost: Vec<&Diagnostic> =
-        error.diagnostics.iter().filter(|it| it.code == DiagnosticCode::SecretUnavailable).collect();
-    for one in &lost {
-        tracing::warn!(reason = one.message, "skipping a resource that only applying its forma can restore");
+    let lost: Vec<&Diagnostic> = error
+        .diagnostics
+        .iter()
+        .filter(|diagnostic| diagnostic.code == DiagnosticCode::SecretUnavailable)
+        .collect();
+    for diagnostic in &lost {
+        tracing::warn!(
+            reason = diagnostic.message,
+            "skipping a resource that only applying its forma can restore"
+        );
     }
     for stack in &mut desired.stacks {
-        stack.resources.retain(|resource| lost.iter().all(|one| !resource.path.contains(&one.path)));
+        stack
+            .resources
+            .retain(|resource| lost.iter().all(|diagnostic| !resource.path.contains(&diagnostic.path)));
     }
     !lost.is_empty()
 }
@@ -361,7 +370,7 @@ fn leave_out_lossy(desired: &mut Desired, lossy: &BTreeMap<RowId, String>) {
 }
 
 /// Fails if any row of `before` has been deleted or has another revision in `now`.
-fn demand_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
+fn check_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
     let now: BTreeSet<_> = now.iter().map(|row| (&row.id, row.revision)).collect();
     let Some(moved) = before.iter().find(|row| !now.contains(&(&row.id, row.revision))) else {
         return Ok(());

@@ -30,14 +30,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// How many stacks, and how many targets per stack, are read concurrently.
-const STACKS: usize = 4;
-const TARGETS: usize = 4;
+const CONCURRENT_STACKS: usize = 4;
+const CONCURRENT_TARGETS: usize = 4;
 /// How many objects are read before the observations are stored.
-const CHUNK: usize = 128;
+const CHUNK_SIZE: usize = 128;
 /// How many objects of a target are read first. If all of these fail, the rest are not read.
-const PROBE: usize = 4;
+const PROBE_SIZE: usize = 4;
 /// The maximum number of objects in one scheduled round.
-const ROUND: usize = 2_000;
+const MAX_PER_ROUND: usize = 2_000;
 /// The actor of scheduled syncs.
 const SYNC_ACTOR: &str = "agent:sync";
 
@@ -73,12 +73,12 @@ struct Group<'a> {
     stack: &'a StackRef,
     /// The targets that the stack can use: a formation's own, or the project's.
     targets: &'a [Row],
-    site: GroupKey,
+    key: GroupKey,
 }
 
 impl Group<'_> {
     fn place(&self) -> SkipScope {
-        let (_, target, namespace) = &self.site;
+        let (_, target, namespace) = &self.key;
         SkipScope::Target(target.to_string(), namespace.clone())
     }
 }
@@ -177,7 +177,7 @@ impl Syncer {
                 }
             }
             let due: BTreeSet<RowId> =
-                timers.due(&candidates, cadence, now, ROUND).rows.into_iter().collect();
+                timers.due(&candidates, cadence, now, MAX_PER_ROUND).rows.into_iter().collect();
             drop(candidates);
             if due.is_empty() {
                 return Ok(None);
@@ -233,6 +233,7 @@ impl Syncer {
         })
     }
 
+    /// Syncs the wanted rows of some stacks, and records the health of the project's targets.
     async fn sync_stacks(
         &self,
         p: &Principal,
@@ -251,12 +252,12 @@ impl Syncer {
             outages: Mutex::default(),
         };
         // The stacks are read side by side, each with its own versions of providers.
-        let looks: Vec<_> = (stacks.iter())
+        let syncs: Vec<_> = (stacks.iter())
             .map(|stack| VersionChoice::default().scope(self.sync_stack(&sync, stack, &is_wanted)).boxed())
             .collect();
-        let mut looks = stream::iter(looks).buffer_unordered(STACKS);
+        let mut syncs = stream::iter(syncs).buffer_unordered(CONCURRENT_STACKS);
         let mut all = Synchronized::default();
-        while let Some(one) = looks.next().await {
+        while let Some(one) = syncs.next().await {
             all.add(one?);
         }
         let Synchronized { as_left: unchanged, changed, gone, failed, .. } = all;
@@ -269,6 +270,7 @@ impl Syncer {
         Ok(all.sorted())
     }
 
+    /// Syncs the wanted rows of one stack, grouped by connection, and records its new drift.
     async fn sync_stack(
         &self,
         sync: &SyncContext<'_>,
@@ -293,10 +295,10 @@ impl Syncer {
         };
         let mut groups: BTreeMap<GroupKey, Vec<Row>> = BTreeMap::new();
         for row in rows {
-            let Some(object) = row.current.as_ref().filter(|_| !self.pipeline.locator.is_data_source(&row))
-            else {
+            let Some(object) = row.current.as_ref() else { continue };
+            if self.pipeline.locator.is_data_source(&row) {
                 continue;
-            };
+            }
             if sync.reaped.hides(&row) {
                 let place =
                     SkipScope::Target(object.target.name.to_string(), namespace(object.type_name.as_str()));
@@ -313,24 +315,23 @@ impl Syncer {
                     reason.as_deref().unwrap_or("no plugin serves it"),
                 );
             } else if self.pipeline.locator.can_be_read(&row) {
-                let site = (owner.clone(), object.target.name.clone(), namespace(object.type_name.as_str()));
-                groups.entry(site).or_default().push(row);
+                let key = (owner.clone(), object.target.name.clone(), namespace(object.type_name.as_str()));
+                groups.entry(key).or_default().push(row);
             } else {
                 report.skipped += 1;
                 report.unseen(SkipScope::Type(object.type_name.to_string()), 1, "it can't be read");
             }
         }
-        let looks: Vec<_> = groups
+        let syncs: Vec<_> = groups
             .into_iter()
-            .map(|(site, rows)| self.sync_group(sync, Group { stack, targets, site }, rows).boxed())
+            .map(|(key, rows)| self.sync_group(sync, Group { stack, targets, key }, rows).boxed())
             .collect();
-        let mut looks = stream::iter(looks).buffer_unordered(TARGETS);
-        while let Some(one) = looks.next().await {
+        let mut syncs = stream::iter(syncs).buffer_unordered(CONCURRENT_TARGETS);
+        while let Some(one) = syncs.next().await {
             report.add(one?);
         }
         let seen = std::mem::take(&mut report.seen);
-        new_drift::record((&*self.store, &self.notifier), (sync.project, stack), seen, self.clock.now())
-            .await?;
+        new_drift::record(&*self.store, &self.notifier, sync.project, stack, seen, self.clock.now()).await?;
         Ok(report)
     }
 
@@ -344,17 +345,17 @@ impl Syncer {
         let request =
             self.pipeline.locator.observing(sync.p, sync.project, rows, group.targets, Share::Spare);
         let _forecast = formwork_engine::progress::forecast_reads(&request.rows, &*request.types);
-        let is_worth_it =
-            sync.outage(&group.site).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
-        let confirmed = if is_worth_it { self.providers.confirm(&request).await } else { BTreeMap::new() };
+        let should_list =
+            sync.outage(&group.key).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
+        let confirmed = if should_list { self.providers.confirm(&request).await } else { BTreeMap::new() };
         let (listed, mut rows): (Vec<Row>, Vec<Row>) =
             request.rows.into_iter().partition(|row| confirmed.contains_key(&row.id));
         let mut report = self.store_seen(sync, &group, &listed, confirmed).await?;
         one_of_each_type_first(&mut rows);
         let mut rest = &rows[..];
-        let mut size = PROBE;
+        let mut size = PROBE_SIZE;
         while !rest.is_empty() {
-            if let Some(why) = sync.outage(&group.site) {
+            if let Some(why) = sync.outage(&group.key) {
                 report.failed += rest.len();
                 report.looked.extend(rest.iter().map(|row| (row.id.clone(), false)));
                 report.unseen(group.place(), rest.len(), &why);
@@ -363,16 +364,16 @@ impl Syncer {
             let (chunk, others) = rest.split_at(size.min(rest.len()));
             let seen = self.sync_chunk(sync, &group, chunk).await?;
             // No read has succeeded, so skip the rest of this connection's objects, in all stacks.
-            if seen.failed >= PROBE.max(chunk.len())
+            if seen.failed >= PROBE_SIZE.max(chunk.len())
                 && report.checked == 0
                 && let Some(first) = seen.unseen.first()
             {
                 let mut outages = sync.outages.lock().unwrap_or_else(PoisonError::into_inner);
-                outages.insert(group.site.clone(), first.reason.clone());
+                outages.insert(group.key.clone(), first.reason.clone());
             }
             report.add(seen);
             rest = others;
-            size = CHUNK;
+            size = CHUNK_SIZE;
         }
         Ok(report)
     }
@@ -409,7 +410,7 @@ impl Syncer {
         let stack = group.stack;
         let Some(reachability) = observed.values().map(Reachability::from).max() else { return Ok(report) };
         if is_forma_stack(&stack.id) {
-            let (_, target, _) = &group.site;
+            let (_, target, _) = &group.key;
             report.reached.insert((target.clone(), reachability));
         }
         let mut found = self
@@ -422,7 +423,7 @@ impl Syncer {
         for row in rows {
             let Some(seen) = observed.remove(&row.id) else { continue };
             let drift = found.remove(&row.id);
-            if let Some(DriftFound::Unreadable(message)) = drift.as_ref().map(|it| &it.found) {
+            if let Some(DriftFound::Unreadable(message)) = drift.as_ref().map(|drift| &drift.found) {
                 report.failed += 1;
                 report.looked.push((row.id.clone(), false));
                 report.unseen(group.place(), 1, message);
@@ -459,8 +460,9 @@ impl Syncer {
 }
 
 impl SyncContext<'_> {
-    fn outage(&self, site: &GroupKey) -> Option<String> {
-        self.outages.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned()
+    /// The reason why no read has succeeded in a group, if that is so.
+    fn outage(&self, key: &GroupKey) -> Option<String> {
+        self.outages.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
     }
 }
 

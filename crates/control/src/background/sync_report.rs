@@ -72,9 +72,11 @@ impl Synchronized {
 
     /// Whether an object that can be read was not: its read failed, or its stack was busy.
     pub fn is_incomplete(&self) -> bool {
-        self.has_failed_reads() || self.unseen.iter().any(|it| matches!(it.place, SkipScope::Stack(_)))
+        self.has_failed_reads()
+            || self.unseen.iter().any(|skipped| matches!(skipped.place, SkipScope::Stack(_)))
     }
 
+    /// Records why some objects were not read. Entries with the same scope are merged.
     pub(super) fn unseen(&mut self, place: SkipScope, resources: usize, reason: &str) {
         if resources == 0 {
             return;
@@ -117,10 +119,11 @@ impl Synchronized {
         self.unseen(SkipScope::Stack(stack.name.clone()), resources, "an operation is changing it");
     }
 
+    /// Records an object that was read, with its drift if it has any.
     pub(super) fn count(&mut self, stack: &StackRef, row: &Row, drift: Option<ResourceDrift>) {
         self.checked += 1;
         self.looked.push((row.id.clone(), true));
-        let seen = match drift.as_ref().map(|it| &it.found) {
+        let seen = match drift.as_ref().map(|drift| &drift.found) {
             None => Seen::AsApplied,
             Some(DriftFound::Gone) => Seen::Gone,
             Some(_) => Seen::Changed,

@@ -83,7 +83,7 @@ impl SyncTimers {
                 // The write that created it returned its state, so count that as a read.
                 self.looked_at.entry(candidate.row.clone()).or_insert(now);
             }
-            let (at, seen) = self.when(candidate, interval);
+            let (at, seen) = self.due_and_last_read(candidate, interval);
             if at <= now {
                 due.push((seen, &candidate.row));
                 // It is read in this round, and is due again after its interval, less the jitter.
@@ -104,7 +104,7 @@ impl SyncTimers {
     }
 
     /// When an object is due, and when it was last read.
-    fn when(&self, candidate: &Candidate, interval: u64) -> (Timestamp, Option<Timestamp>) {
+    fn due_and_last_read(&self, candidate: &Candidate, interval: u64) -> (Timestamp, Option<Timestamp>) {
         let seen = candidate.seen.max(self.looked_at.get(&candidate.row).copied());
         let early = interval / 10;
         // The jitter only shortens the interval, so no object is read less often than configured.
@@ -131,9 +131,10 @@ impl SyncTimers {
         if self.looked_at.len() + self.backoffs.len() <= candidates.len() {
             return;
         }
-        let there: std::collections::BTreeSet<&RowId> = candidates.iter().map(|it| &it.row).collect();
-        self.looked_at.retain(|row, _| there.contains(row));
-        self.backoffs.retain(|row, _| there.contains(row));
+        let current: std::collections::BTreeSet<&RowId> =
+            candidates.iter().map(|candidate| &candidate.row).collect();
+        self.looked_at.retain(|row, _| current.contains(row));
+        self.backoffs.retain(|row, _| current.contains(row));
     }
 }
 

@@ -69,6 +69,7 @@ impl WatchedStacks {
     }
 }
 
+/// Keeps the stacks and formations that the principal may plan and that the request's selection covers.
 fn plannable(
     p: &Principal,
     project: &ProjectId,

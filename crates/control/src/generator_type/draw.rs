@@ -1,4 +1,4 @@
-//! The settings of each kind of generator, and the drawing of its values.
+//! The settings of password and key pair generators, and the generation ("drawing") of their random values.
 
 use formwork_core_model::generator::KEY_PAIR;
 use formwork_core_model::{Json, Secret, TypeName};
@@ -72,13 +72,13 @@ impl Default for KeyPair {
 
 /// A setting with which nothing can be drawn.
 #[derive(Debug)]
-pub(crate) struct Problem {
+pub(crate) struct InvalidSetting {
     /// The property, if one is to blame.
     pub(super) property: Option<&'static str>,
     pub(super) message: String,
 }
 
-impl Problem {
+impl InvalidSetting {
     fn at(property: &'static str, message: String) -> Self {
         Self { property: Some(property), message }
     }
@@ -86,8 +86,8 @@ impl Problem {
 
 impl Settings {
     /// Reads and checks the settings among a generator's properties.
-    pub(crate) fn read(type_name: &TypeName, properties: &Json) -> Result<Self, Problem> {
-        let unreadable = |error: serde_json::Error| Problem {
+    pub(crate) fn read(type_name: &TypeName, properties: &Json) -> Result<Self, InvalidSetting> {
+        let unreadable = |error: serde_json::Error| InvalidSetting {
             property: None,
             message: format!("The settings of a generator are not valid: {error}"),
         };
@@ -98,7 +98,7 @@ impl Settings {
         }
         let pair = KeyPair::deserialize(properties).map_err(unreadable)?;
         if !KEY_SIZES.contains(&pair.bits) {
-            return Err(Problem::at("bits", "`bits` must be 2048, 3072 or 4096".to_owned()));
+            return Err(InvalidSetting::at("bits", "`bits` must be 2048, 3072 or 4096".to_owned()));
         }
         Ok(Self::KeyPair(pair))
     }
@@ -134,20 +134,20 @@ impl Password {
         alphabets
     }
 
-    fn check(&self) -> Result<(), Problem> {
+    fn check(&self) -> Result<(), InvalidSetting> {
         if !LENGTHS.contains(&self.length) {
             let message = format!("`length` must be from {} to {}", LENGTHS.start(), LENGTHS.end());
-            return Err(Problem::at("length", message));
+            return Err(InvalidSetting::at("length", message));
         }
         let alphabets = self.alphabets();
         if alphabets.is_empty() {
             let message = "One of `uppercase`, `lowercase`, `digits` and `symbols` must be true".to_owned();
-            return Err(Problem::at("lowercase", message));
+            return Err(InvalidSetting::at("lowercase", message));
         }
         if let Some((setting, _)) = alphabets.iter().find(|(_, alphabet)| alphabet.is_empty()) {
             let message =
                 format!("`excludeCharacters` leaves no character for `{setting}`: set that to false");
-            return Err(Problem::at("excludeCharacters", message));
+            return Err(InvalidSetting::at("excludeCharacters", message));
         }
         Ok(())
     }

@@ -1,7 +1,8 @@
 //! The resource types of generators, which are served in this process.
 //!
-//! A generator's values are the private bytes of its object. The engine encrypts those, and stores them in the commit
-//! that records the draw, so no resource is sent a value that a crash could lose.
+//! A *generator* is a resource that holds a random password or key pair, and a *draw* gives it a new one. Its values
+//! are the private bytes of its object. The engine encrypts those, and stores them in the commit that records the draw,
+//! so no resource is sent a value that a crash could lose.
 
 mod draw;
 
@@ -25,7 +26,7 @@ use formwork_plugin::{
 use serde_json::json;
 use std::sync::Arc;
 
-/// The types.
+/// The names of the generator types.
 pub(crate) const TYPES: [&str; 2] = [PASSWORD, KEY_PAIR];
 
 /// The shortest lifetime of a value.
@@ -128,19 +129,19 @@ impl TypeRules for GeneratorRules {
 }
 
 /// The content of an object's private bytes.
-struct Kept {
+struct GeneratorState {
     /// The properties, with the time of the draw.
     shown: Json,
     values: Secret<Json>,
 }
 
-impl Kept {
+impl GeneratorState {
     fn read(private: &Private) -> Option<Self> {
         let (shown, values) = serde_json::from_slice(private.expose()).ok()?;
         Some(Self { shown, values: Secret::new(values) })
     }
 
-    fn into_answer(self, operation: Operation, native_id: NativeId) -> WithPrivate<ProgressResult> {
+    fn into_result(self, operation: Operation, native_id: NativeId) -> WithPrivate<ProgressResult> {
         let private = Private::new(json!([self.shown, self.values.expose()]).to_string().into_bytes());
         WithPrivate::new(ProgressResult::success(operation, native_id, self.shown), Some(private))
     }
@@ -155,11 +156,11 @@ impl GeneratorPlugin {
         &self,
         type_name: &TypeName,
         mut shown: Json,
-        earlier: Option<Kept>,
-    ) -> Result<Kept, String> {
+        earlier: Option<GeneratorState>,
+    ) -> Result<GeneratorState, String> {
         if let Some(earlier) = earlier.filter(|earlier| earlier.shown[GENERATION] == shown[GENERATION]) {
             shown[DRAWN_AT] = earlier.shown[DRAWN_AT].clone();
-            return Ok(Kept { shown, values: earlier.values });
+            return Ok(GeneratorState { shown, values: earlier.values });
         }
         let settings = Settings::read(type_name, &shown).map_err(|problem| problem.message)?;
         let values = match settings {
@@ -169,17 +170,17 @@ impl GeneratorPlugin {
             }
         };
         shown[DRAWN_AT] = in_words(self.0.now()).into();
-        Ok(Kept { shown, values })
+        Ok(GeneratorState { shown, values })
     }
 }
 
-fn answer(
+fn write_result(
     operation: Operation,
     native_id: NativeId,
-    written: Result<Kept, String>,
+    written: Result<GeneratorState, String>,
 ) -> WithPrivate<ProgressResult> {
     match written {
-        Ok(kept) => kept.into_answer(operation, native_id),
+        Ok(state) => state.into_result(operation, native_id),
         Err(message) => {
             ProgressResult::failure(operation, OperationErrorCode::InvalidRequest, message).into()
         }
@@ -233,7 +234,7 @@ impl ResourcePlugin for GeneratorPlugin {
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
         let written = self.written(&request.resource_type, request.properties.into_exposed(), None).await;
         // The id is a part of the values' marks, so a generator that is declared again must get another.
-        Ok(answer(Operation::Create, ids::mint("gen").into(), written))
+        Ok(write_result(Operation::Create, ids::mint("gen").into(), written))
     }
 
     async fn read_with_private(
@@ -242,7 +243,8 @@ impl ResourcePlugin for GeneratorPlugin {
         request: ReadRequest,
         private: Option<Private>,
     ) -> Result<WithPrivate<ReadResult>, PluginError> {
-        let Some(Kept { mut shown, values }) = private.as_ref().and_then(Kept::read) else {
+        let Some(GeneratorState { mut shown, values }) = private.as_ref().and_then(GeneratorState::read)
+        else {
             return Ok(ReadResult::absent(request.resource_type, request.native_id).into());
         };
         if !request.redact_sensitive {
@@ -259,9 +261,9 @@ impl ResourcePlugin for GeneratorPlugin {
         request: UpdateRequest,
         private: Option<Private>,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
-        let earlier = private.as_ref().and_then(Kept::read);
+        let earlier = private.as_ref().and_then(GeneratorState::read);
         let written =
             self.written(&request.resource_type, request.desired_properties.into_exposed(), earlier).await;
-        Ok(answer(Operation::Update, request.native_id, written))
+        Ok(write_result(Operation::Update, request.native_id, written))
     }
 }

@@ -85,7 +85,7 @@ struct Cause {
 }
 
 /// The search in the history of one row.
-struct Search<'a> {
+struct BlameSearch<'a> {
     history: &'a History,
     row: &'a Row,
     sent: &'a Stored,
@@ -102,13 +102,13 @@ impl History {
     pub fn blame<'a>(
         &'a self,
         p: &'a Principal,
-        asked: &'a BlameQuery,
+        query: &'a BlameQuery,
     ) -> BoxFuture<'a, Result<Blame, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, asked.project_id.as_ref())?;
-            let mut rows = self.rows_like(p, &project, None, &asked.address).await?;
+            let project = access::project_of(p, query.project_id.as_ref())?;
+            let mut rows = self.rows_like(p, &project, None, &query.address).await?;
             rows.retain(|(_, row)| row.is_live());
-            let listed @ (stack, row) = find_row(&asked.address, &rows)?;
+            let listed @ (stack, row) = find_row(&query.address, &rows)?;
             let effect = if is_forma_stack(&row.stack) {
                 access::may(p, &stack_request(PLAN, &project, stack)).then(|| Effect::Stack(stack.clone()))
             } else {
@@ -117,11 +117,11 @@ impl History {
                 access::demand(p, &Formations::planning(&record.project, Some(&record.id)))?;
                 Some(Effect::Formation(Some(record.id)))
             };
-            let mut properties = Vec::new();
+            let mut properties: Vec<BlamedProperty> = Vec::new();
             let mut operations = BTreeMap::new();
             let empty = Stored::empty_object();
             let sent = row.current.as_ref().map_or(&empty, |object| &object.sent);
-            let search = Search { history: self, row, sent, outcomes: BTreeMap::new() };
+            let search = BlameSearch { history: self, row, sent, outcomes: BTreeMap::new() };
             let mut causes = search.causes(&project).await?;
             self.conceal_earlier_values(row, &mut causes).await?;
             let credentials = row
@@ -135,11 +135,13 @@ impl History {
                 } else {
                     sent.at(&path).map(|value| value.masked()).unwrap_or_default()
                 };
-                let source = cause.filter(|it| follows(p, &it.record)).map(|cause| {
-                    let before = cause.before.filter(|_| !cause.reverts || may_see_values(p, &cause.record));
+                let source = cause.filter(|cause| follows(p, &cause.record)).map(|cause| {
+                    // Reverted drift is a live value, which needs more permission than an applied one.
+                    let is_hidden = cause.reverts && !may_see_values(p, &cause.record);
+                    let before = if is_hidden { None } else { cause.before };
                     let source = PropertySource {
                         operation: cause.record.id.clone(),
-                        before: before.map(|it| it.masked()),
+                        before: before.map(|value| value.masked()),
                         reverted_drift: cause.reverts,
                         line: cause.line.map(|Line(file, line)| (file.to_string(), line)),
                     };
@@ -152,21 +154,23 @@ impl History {
             for record in operations.into_values().rev() {
                 let provenance = self.provenance(p, &record).await?;
                 // A template is sent without its name.
-                let file = provenance
-                    .as_ref()
-                    .and_then(|it| it.report.file.as_ref())
-                    .filter(|_| !is_forma_stack(&row.stack));
-                let sources = properties.iter_mut().filter_map(|it| it.source.as_mut());
-                for (line, file) in
-                    sources.filter(|it| it.operation == record.id).filter_map(|it| it.line.as_mut().zip(file))
+                if !is_forma_stack(&row.stack)
+                    && let Some(file) =
+                        provenance.as_ref().and_then(|provenance| provenance.report.file.as_ref())
                 {
-                    line.0.clone_from(file);
+                    for source in properties.iter_mut().filter_map(|property| property.source.as_mut()) {
+                        if source.operation == record.id
+                            && let Some((name, _)) = &mut source.line
+                        {
+                            name.clone_from(file);
+                        }
+                    }
                 }
                 named.push((record, provenance));
             }
-            let is_live = asked.live && effect.is_some();
+            let is_live = query.live && effect.is_some();
             let drift = match effect {
-                Some(effect) if asked.live => self.live_drift(p, &project, effect, row, &rows).await?,
+                Some(effect) if query.live => self.live_drift(p, &project, effect, row, &rows).await?,
                 Some(_) => self.pipeline.describer.recorded_drift(row),
                 None => None,
             };
@@ -197,6 +201,7 @@ impl History {
         Ok(())
     }
 
+    /// Reads a row's object from its provider, and returns its drift.
     async fn live_drift(
         &self,
         p: &Principal,
@@ -216,7 +221,7 @@ impl History {
             return Ok(unread("its target was reaped"));
         }
         let mut all: Vec<Row> =
-            listed.iter().map(|(_, it)| it).filter(|it| it.stack == row.stack).cloned().collect();
+            listed.iter().map(|(_, other)| other).filter(|other| other.stack == row.stack).cloned().collect();
         if is_forma_stack(&row.stack) {
             all.extend(self.reader.rows(&target_stack(project)).await?);
         }
@@ -233,7 +238,7 @@ impl History {
     }
 }
 
-impl Search<'_> {
+impl BlameSearch<'_> {
     /// Each property with its cause.
     async fn causes(mut self, project: &ProjectId) -> Result<Vec<(Path, Option<Cause>)>, ControlError> {
         let created = self.creation().await?;
@@ -245,9 +250,9 @@ impl Search<'_> {
             // An entry is at an outer path if the value there was not known when it was planned.
             let depths = (1..=path.segments().len()).rev();
             for at in depths.map(|depth| path.segments()[..depth].iter().cloned().collect::<Path>()) {
-                let floor = cause.as_ref().map(|it| it.number).or(floor);
+                let floor = cause.as_ref().map(|found| found.number).or(floor);
                 if !unused.contains(&at.pointer()) {
-                    cause = self.change((&at, &path), floor, &mut unused).await?.or(cause);
+                    cause = self.change(&at, &path, floor, &mut unused).await?.or(cause);
                 }
             }
             let of_creation = |(cause, lines): &(Cause, BTreeMap<String, Line>)| Cause {
@@ -267,7 +272,8 @@ impl Search<'_> {
         let mut before = None;
         while let Some(batch) = self.next(&key, &mut before).await? {
             for FoundEntry { number, operation, body } in batch {
-                let (record, Creation { step, line, lines }) = (operation?, read_entry(body)?);
+                let record = operation?;
+                let Creation { step, line, lines } = read_entry(body)?;
                 if self.took_effect(&record, step).await? {
                     return Ok(Some((Cause { number, record, before: None, reverts: false, line }, lines)));
                 }
@@ -280,7 +286,8 @@ impl Search<'_> {
     /// added to `unused`.
     async fn change(
         &mut self,
-        (at, path): (&Path, &Path),
+        at: &Path,
+        path: &Path,
         floor: Option<u64>,
         unused: &mut BTreeSet<String>,
     ) -> Result<Option<Cause>, ControlError> {
@@ -293,9 +300,9 @@ impl Search<'_> {
                     return Ok(None);
                 }
                 let mut entry: PropertyEntry = read_entry(body)?;
-                entry.before = entry.before.and_then(|it| member(&it, &within));
-                entry.live = entry.live.and_then(|it| member(&it, &within));
-                if let Some(cause) = self.judge(path, entry, (number, operation?)).await? {
+                entry.before = entry.before.and_then(|value| member(&value, &within));
+                entry.live = entry.live.and_then(|value| member(&value, &within));
+                if let Some(cause) = self.cause_of(path, entry, number, operation?).await? {
                     return Ok(Some(cause));
                 }
             }
@@ -307,13 +314,15 @@ impl Search<'_> {
     }
 
     /// The cause that an entry describes, if it took effect. No later one has, so it did if the value differs now.
-    async fn judge(
+    async fn cause_of(
         &mut self,
         path: &Path,
         entry: PropertyEntry,
-        (number, record): (u64, OperationRecord),
+        number: u64,
+        record: OperationRecord,
     ) -> Result<Option<Cause>, ControlError> {
-        let [was, is] = [entry.before.clone(), self.sent.at(path)].map(|it| it.map(|it| it.comparable()));
+        let was = entry.before.as_ref().map(Stored::comparable);
+        let is = self.sent.at(path).as_ref().map(Stored::comparable);
         let is_changed = !was.zip(is).is_some_and(|(was, is)| same(&was, &is));
         if !(is_changed || entry.reverts && self.took_effect(&record, entry.step).await?) {
             return Ok(None);
@@ -347,7 +356,7 @@ impl Search<'_> {
                         let line = step.place.as_ref().map(Line::from);
                         *cause = Some(Cause { number, record, before: None, reverts: false, line });
                     } else if let Some(entry) = PropertyEntry::of_patch(step, path) {
-                        *cause = self.judge(path, entry, (number, record)).await?;
+                        *cause = self.cause_of(path, entry, number, record).await?;
                     }
                 }
             }
@@ -355,6 +364,7 @@ impl Search<'_> {
         Ok(())
     }
 
+    /// The next batch of older entries, if there are any. It advances `before`.
     async fn next(
         &self,
         key: &HistoryKey,
@@ -362,9 +372,10 @@ impl Search<'_> {
     ) -> Result<Option<Vec<FoundEntry>>, ControlError> {
         let batch = self.history.reader.history(key, *before, BATCH).await?;
         *before = batch.last().map(|last| last.number).or(*before);
-        Ok(Some(batch).filter(|batch| !batch.is_empty()))
+        Ok(if batch.is_empty() { None } else { Some(batch) })
     }
 
+    /// Whether a step changed the row's object and was not rolled back.
     async fn took_effect(&mut self, record: &OperationRecord, step: StepId) -> Result<bool, ControlError> {
         if record.status == OperationStatus::Succeeded {
             return Ok(true);
@@ -372,7 +383,9 @@ impl Search<'_> {
         if !self.outcomes.contains_key(&record.id) {
             let mut succeeded = BTreeSet::new();
             for event in self.history.reader.events(&record.id, 0, usize::MAX).await? {
-                let Some(subject) = event.subject.filter(|it| it.row == self.row.id) else { continue };
+                let Some(subject) = event.subject.filter(|subject| subject.row == self.row.id) else {
+                    continue;
+                };
                 // A create that fails later, such as while it waits, still leaves its object.
                 let has_object = event.native_id.is_some() && event.action == EventAction::Create;
                 if event.status == EventStatus::Succeeded && event.action == EventAction::Rollback {

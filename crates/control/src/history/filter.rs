@@ -33,7 +33,7 @@ pub struct HistoryFilter {
     pub before: Option<OperationId>,
 }
 
-type Numbered = (u64, Result<OperationRecord, StoreError>);
+type NumberedOperation = (u64, Result<OperationRecord, StoreError>);
 
 impl History {
     /// The newest commands of a project that the principal may follow, and that pass a query and a filter.
@@ -43,7 +43,8 @@ impl History {
     pub fn commands<'a>(
         &'a self,
         p: &'a Principal,
-        (asked, filter): (&'a CommandQuery, &'a HistoryFilter),
+        asked: &'a CommandQuery,
+        filter: &'a HistoryFilter,
         limit: usize,
     ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
         Box::pin(async move {
@@ -55,18 +56,18 @@ impl History {
                 Some(name) => self.rows_named(p, &project, stack, name).await?,
                 None => Vec::new(),
             };
-            let keys: Vec<HistoryKey> = match stack.filter(|_| rows.is_empty()) {
-                Some(name) => vec![HistoryKey::of_stack(&project, name)],
-                None => rows
+            let keys: Vec<HistoryKey> = match stack {
+                Some(name) if rows.is_empty() => vec![HistoryKey::of_stack(&project, name)],
+                _ => rows
                     .iter()
-                    .flat_map(|it| [Subject::Created(&it.id).key(), Subject::Changed(&it.id).key()])
+                    .flat_map(|row| [Subject::Created(&row.id).key(), Subject::Changed(&row.id).key()])
                     .collect(),
             };
             let mut found = Vec::new();
             let mut before = None;
             let mut is_skipping = filter.before.is_some();
             'pages: loop {
-                let batch = self.batch(&project, (&keys, &rows), before).await?;
+                let batch = self.batch(&project, &keys, &rows, before).await?;
                 let Some((last, _)) = batch.last() else { break };
                 before = Some(*last);
                 // A damaged record fails a request for that record, but must not break the list.
@@ -92,9 +93,10 @@ impl History {
     async fn batch(
         &self,
         project: &ProjectId,
-        (keys, rows): (&[HistoryKey], &[Row]),
+        keys: &[HistoryKey],
+        rows: &[Row],
         before: Option<u64>,
-    ) -> Result<Vec<Numbered>, ControlError> {
+    ) -> Result<Vec<NumberedOperation>, ControlError> {
         if keys.is_empty() {
             return Ok(self.reader.latest_operations(project, before, BATCH).await?);
         }
@@ -105,12 +107,12 @@ impl History {
                     .history(key, before, BATCH)
                     .await?
                     .into_iter()
-                    .map(|it| (it.number, it.operation)),
+                    .map(|entry| (entry.number, entry.operation)),
             );
         }
         if merged.is_empty() && !rows.is_empty() {
             let earlier = self.unindexed_changes(project, rows, before, BATCH).await?;
-            return Ok(earlier.into_iter().map(|it| (it.number, Ok(it.record))).collect());
+            return Ok(earlier.into_iter().map(|change| (change.number, Ok(change.record))).collect());
         }
         Ok(merged.into_iter().rev().take(BATCH).collect())
     }
@@ -144,7 +146,7 @@ impl History {
     ) -> Result<Vec<Listed>, ControlError> {
         let visible = self.stacks.visible_stacks(p, project, &Query::default(), "stack").await?;
         let mut stacks: BTreeMap<StackId, String> =
-            visible.into_iter().map(|it| (it.id, it.doc.label)).collect();
+            visible.into_iter().map(|record| (record.id, record.doc.label)).collect();
         // A destroyed stack has no record, but its rows remain.
         if let Some(label) = stack.filter(|label| access::may(p, &stack_request(LIST, project, label))) {
             stacks.insert(stack_id(project, label), label.to_owned());
@@ -161,14 +163,14 @@ impl History {
             |label: &String| name.strip_prefix(label.as_str()).is_some_and(|rest| rest.starts_with('/'));
         let (named, others): (Vec<_>, Vec<_>) = stacks.into_iter().partition(|(_, label)| is_named(label));
         let mut all: Vec<Listed> = Vec::new();
+        // The stacks that the name begins with come first. The others are read only if those have no match.
         for group in [named, others] {
             for (id, label) in group {
                 all.extend(self.reader.rows(&id).await?.into_iter().map(|row| (label.clone(), row)));
             }
-            if all
-                .iter()
-                .any(|(_, row)| name.strip_suffix(row.label.as_str()).is_some_and(|it| it.ends_with('/')))
-            {
+            if all.iter().any(|(_, row)| {
+                name.strip_suffix(row.label.as_str()).is_some_and(|prefix| prefix.ends_with('/'))
+            }) {
                 break;
             }
         }

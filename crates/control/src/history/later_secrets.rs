@@ -56,7 +56,7 @@ impl History {
             for (record, about) in shown.iter_mut().filter(|(record, _)| record.project == project) {
                 let public = about.variables.iter().filter(|(_, value)| **value != mask());
                 let undecided = public.map(|(name, _)| name.clone()).collect();
-                open.push(Shown { record, about, undecided, dropped: BTreeSet::new() });
+                open.push(ShownOperation { record, about, undecided, dropped: BTreeSet::new() });
             }
             let key = Subject::About(&project).key();
             let mut before = None;
@@ -80,12 +80,15 @@ impl History {
     }
 
     /// Masks the dropped variables whose values have been secret since. They may have been renamed when they were marked.
-    async fn mask_dropped_variables(&self, operations: &mut [Shown<'_>]) -> Result<(), ControlError> {
+    async fn mask_dropped_variables(
+        &self,
+        operations: &mut [ShownOperation<'_>],
+    ) -> Result<(), ControlError> {
         let records = || operations.iter().map(|operation| operation.record);
         let Some(oldest) = records().min_by_key(|record| record.started_at) else { return Ok(()) };
         let stacks: Vec<StackId> = records().flat_map(|record| record.stacks.clone()).collect();
         let secrets = self.secrets.since(&stacks, Moment::of(oldest)).await?;
-        for Shown { about, dropped, .. } in operations {
+        for ShownOperation { about, dropped, .. } in operations {
             for (_, value) in about.variables.iter_mut().filter(|(name, _)| dropped.contains(*name)) {
                 if !secrets.paths_in(value, &Path::root(), &[]).is_empty() {
                     *value = mask();
@@ -97,7 +100,7 @@ impl History {
 }
 
 /// An operation whose variables are about to be shown.
-struct Shown<'a> {
+struct ShownOperation<'a> {
     record: &'a OperationRecord,
     about: &'a mut Provenance,
     /// The public variables that no later operation has masked or repeated so far.
@@ -106,7 +109,7 @@ struct Shown<'a> {
     dropped: BTreeSet<String>,
 }
 
-impl Shown<'_> {
+impl ShownOperation<'_> {
     /// Takes the next older operation of the history into account.
     fn follow(&mut self, record: &OperationRecord, about: &Provenance) {
         if record.id == self.record.id {

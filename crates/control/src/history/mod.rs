@@ -39,7 +39,8 @@ impl History {
     pub(crate) fn new(
         services: &Services,
         operations: &Arc<Operations>,
-        (stacks, formation_records): (&Arc<FormaStacks>, &Arc<FormationRecords>),
+        stacks: &Arc<FormaStacks>,
+        formation_records: &Arc<FormationRecords>,
         pipeline: &Arc<Pipeline>,
     ) -> Self {
         Self {
@@ -80,7 +81,9 @@ impl History {
             for record in records {
                 let body = self.reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
                 let mut found: Option<Provenance> = body.map(read_entry).transpose()?;
-                if let Some(found) = found.as_mut().filter(|_| !may_see_values(p, record)) {
+                if let Some(found) = found.as_mut()
+                    && !may_see_values(p, record)
+                {
                     found.variables.clear();
                 }
                 all.push(found);
@@ -131,7 +134,9 @@ impl History {
             let settings: StoredSettings = settings.map(read_entry).transpose()?.unwrap_or_default();
             let mut changes = self.pipeline.describer.past_changes(&plan, &settings);
             // The plan does not have the properties of an unchanged resource.
-            changes.iter_mut().filter(|it| it.action == "no-op").for_each(|it| it.diff = None);
+            for change in changes.iter_mut().filter(|change| change.action == "no-op") {
+                change.diff = None;
+            }
             let mut planned = PlannedForma::past(plan, record.plan_hash, changes);
             planned.settings.iter_mut().for_each(crate::SettingChange::hide_users);
             self.conceal_settings(&record, &mut planned, &secrets).await?;

@@ -26,7 +26,7 @@ impl History {
         mut before: Option<u64>,
         most: usize,
     ) -> Result<Vec<UnindexedChange>, ControlError> {
-        let is_of = |step: &Step, row: &Row| match &step.row {
+        let is_step_of = |step: &Step, row: &Row| match &step.row {
             RowRef::Existing(id) => *id == row.id,
             RowRef::New(_) => {
                 (&step.stack, &step.type_name, &step.label) == (&row.stack, &row.type_name, &row.label)
@@ -39,14 +39,14 @@ impl History {
             let Some(last) = batch.last() else { return Ok(found) };
             before = Some(last.number);
             for entry in batch {
-                let is_near =
+                let shares_stack =
                     |record: &OperationRecord| rows.iter().any(|row| record.stacks.contains(&row.stack));
-                let Some(record) = entry.operation.ok().filter(is_near) else { continue };
+                let Some(record) = entry.operation.ok().filter(shares_stack) else { continue };
                 let Some(plan) = self.reader.plan(&record.id).await? else { continue };
                 let own = plan
                     .steps
                     .iter()
-                    .filter(|step| changes_state(step) && rows.iter().any(|row| is_of(step, row)));
+                    .filter(|step| changes_state(step) && rows.iter().any(|row| is_step_of(step, row)));
                 let steps: Vec<Step> = own.cloned().collect();
                 if !steps.is_empty() {
                     found.push(UnindexedChange { number: entry.number, record, steps });

@@ -247,11 +247,13 @@ impl DriftReports {
         stack: &StackId,
         resources: &mut [ResourceDrift],
     ) -> Result<(), ControlError> {
-        let mut open: BTreeMap<_, _> =
-            resources.iter_mut().map(|it| ((it.resource_type.clone(), it.logical_id.clone()), it)).collect();
+        let mut open: BTreeMap<_, _> = resources
+            .iter_mut()
+            .map(|drift| ((drift.resource_type.clone(), drift.logical_id.clone()), drift))
+            .collect();
         let total = self.reader.operations(stack, 1, 0).await?.total;
         let latest = self.reader.operations(stack, HISTORY, total.saturating_sub(HISTORY)).await?.items;
-        for operation in latest.iter().rev().filter(|it| it.status == OperationStatus::Succeeded) {
+        for operation in latest.iter().rev().filter(|record| record.status == OperationStatus::Succeeded) {
             if open.is_empty() {
                 break;
             }

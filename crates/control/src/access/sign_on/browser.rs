@@ -1,6 +1,6 @@
 //! Signing in a person in a browser, by the authorisation code flow.
 
-use super::providers::{MOST_PROVIDERS, registration};
+use super::providers::{MAX_PROVIDERS, registration};
 use super::unfinished::Stage;
 use super::{SignIn, refused};
 use crate::ControlError;
@@ -14,10 +14,10 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 /// The claims that may give a user's name, best first.
-const NAMES: [&str; 4] = ["email", "preferred_username", "name", "sub"];
-const MOST_NAME_CHARS: usize = 128;
+const NAME_CLAIMS: [&str; 4] = ["email", "preferred_username", "name", "sub"];
+const MAX_NAME_CHARS: usize = 128;
 /// The most characters of a provider's error that are shown.
-const MOST_ERROR_CHARS: usize = 300;
+const MAX_ERROR_CHARS: usize = 300;
 
 /// The purpose of a sign-in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,11 +73,15 @@ impl SignIn {
     ) -> BoxFuture<'a, Result<Start, ControlError>> {
         Box::pin(async move {
             let mut providers = self.providers_of_people().await?;
-            providers.retain(|it| provider.is_none_or(|wanted| wanted == it.id || wanted == it.doc.name));
+            providers.retain(|candidate| {
+                provider.is_none_or(|wanted| wanted == candidate.id || wanted == candidate.doc.name)
+            });
             if providers.len() > 1 {
-                return Ok(Start::Choose(providers.into_iter().map(|it| it.doc.name).collect()));
+                return Ok(Start::Choose(
+                    providers.into_iter().map(|candidate| candidate.doc.name).collect(),
+                ));
             }
-            let chosen = providers.first().and_then(|it| Some((it, it.doc.client()?)));
+            let chosen = providers.first().and_then(|candidate| Some((candidate, candidate.doc.client()?)));
             let (provider, client) = chosen.ok_or_else(no_such_provider)?;
             let attempt = self.attempt(browser, &hex(&random_bytes::<32>()));
             let registration = registration(&self.key, provider, client)?;
@@ -123,7 +127,7 @@ impl SignIn {
 
     /// The providers that sign in people: at least one.
     pub(super) async fn providers_of_people(&self) -> Result<Vec<Provider>, ControlError> {
-        let query = ProviderDoc::query().page(MOST_PROVIDERS, 0);
+        let query = ProviderDoc::query().page(MAX_PROVIDERS, 0);
         let mut providers = Vec::new();
         let mut damaged = None;
         // One damaged provider must not lock out the admin who would delete it.
@@ -174,7 +178,8 @@ impl SignIn {
         source: &str,
     ) -> Result<Person, ControlError> {
         let code = callback.code.map_err(|error| {
-            let error: String = error.chars().filter(|it| !it.is_control()).take(MOST_ERROR_CHARS).collect();
+            let error: String =
+                error.chars().filter(|character| !character.is_control()).take(MAX_ERROR_CHARS).collect();
             refused("access_denied", format!("The identity provider did not sign you in: {error}"))
         })?;
         let provider = ProviderDoc::load(&*self.reader, provider).await?;
@@ -234,9 +239,9 @@ impl SignIn {
 
 /// The first name that is safe to show in a terminal. It identifies nobody.
 fn name_of(signed_on: &SignedOn) -> String {
-    let mut names = NAMES.into_iter().filter_map(|claim| signed_on.first_of(&[claim]));
+    let mut names = NAME_CLAIMS.into_iter().filter_map(|claim| signed_on.first_of(&[claim]));
     let name = names.find(|name| !name.trim().is_empty() && name_problem(name).is_none());
-    name.unwrap_or("unnamed").chars().take(MOST_NAME_CHARS).collect()
+    name.unwrap_or("unnamed").chars().take(MAX_NAME_CHARS).collect()
 }
 
 fn no_such_provider() -> ControlError {

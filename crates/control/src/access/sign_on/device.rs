@@ -96,8 +96,11 @@ impl SignIn {
         Box::pin(async move {
             let expired = || refused("expired_token", "Your sign-in has expired. Start again.");
             let (activation, person) = self.activation(secret).await?.ok_or_else(expired)?;
-            let letters: String =
-                typed.chars().filter(char::is_ascii_alphanumeric).map(|it| it.to_ascii_uppercase()).collect();
+            let letters: String = typed
+                .chars()
+                .filter(char::is_ascii_alphanumeric)
+                .map(|letter| letter.to_ascii_uppercase())
+                .collect();
             let waiting = async {
                 let found = self.unfinished.find(&self.unfinished.key(USER_CODE, &letters)).await?;
                 found.filter(|record| matches!(record.doc.stage, Stage::Waiting)).ok_or_else(wrong_code)
@@ -153,6 +156,7 @@ impl SignIn {
         })
     }
 
+    /// The sign-in that a browser's secret leads to, and the person who may confirm a code with it.
     async fn activation(
         &self,
         secret: &Secret<String>,
@@ -170,7 +174,7 @@ fn random_letters() -> String {
     (0..CODE_LETTERS).map(|_| char::from(LETTERS[random.random_range(0..LETTERS.len())])).collect()
 }
 
-/// `BCDF-GHJK`.
+/// Formats the letters of a user code as `BCDF-GHJK`.
 fn displayed(letters: &str) -> String {
     let (first, second) = letters.split_at(letters.len() / 2);
     format!("{first}-{second}")

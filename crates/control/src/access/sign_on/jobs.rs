@@ -1,6 +1,6 @@
 //! Exchanging the token of a CI job for a login (RFC 8693).
 
-use super::providers::MOST_ISSUER_CHARS;
+use super::providers::MAX_ISSUER_CHARS;
 use super::{SignIn, SignedIn, refused};
 use crate::ControlError;
 use formwork_core_model::{Json, Secret};
@@ -10,9 +10,9 @@ use formwork_store_core::Record as _;
 use futures_util::future::BoxFuture;
 
 /// The claims that may name a job's repository, for which its failures are counted.
-const ACCOUNTS: [&str; 3] = ["repository_id", "project_id", "sub"];
+const REPOSITORY_CLAIMS: [&str; 3] = ["repository_id", "project_id", "sub"];
 /// The claims that rules usually test. A refusal shows them, so that the job's log says which rule is missing.
-const SHOWN: [&str; 8] = [
+const SHOWN_CLAIMS: [&str; 8] = [
     "repository_id",
     "repository_owner_id",
     "project_id",
@@ -83,21 +83,23 @@ impl SignIn {
     }
 
     async fn provider_of_jobs(&self, issuer: &str) -> Result<Option<Provider>, ControlError> {
-        if issuer.chars().count() > MOST_ISSUER_CHARS || !is_acceptable_issuer(issuer) {
+        if issuer.chars().count() > MAX_ISSUER_CHARS || !is_acceptable_issuer(issuer) {
             return Ok(None);
         }
         Ok(ProviderDoc::find(&*self.reader, None, &ProviderDoc::issuer_key(issuer, false)).await?)
     }
 }
 
+/// The name under which a job's failures are counted.
 fn account_of(token: &Unverified<'_>) -> String {
-    let repository = ACCOUNTS.into_iter().find_map(|claim| token.asserted(claim));
+    let repository = REPOSITORY_CLAIMS.into_iter().find_map(|claim| token.asserted(claim));
     format!("jobs of {} {}", token.asserted("iss").unwrap_or_default(), repository.unwrap_or_default())
 }
 
+/// The error for a job that no rule matches.
 fn unmatched(signed_on: &SignedOn) -> ControlError {
     let shown = |claim: &str| Some(format!("{claim}={}", signed_on.first_of(&[claim])?.escape_debug()));
-    let claims: Vec<_> = SHOWN.into_iter().filter_map(shown).collect();
+    let claims: Vec<_> = SHOWN_CLAIMS.into_iter().filter_map(shown).collect();
     let claims = if claims.is_empty() { String::new() } else { format!(" ({})", claims.join(", ")) };
     let message = format!(
         "No sign-on rule matches this job{claims}. An admin can add one with `formwork create-sign-on-rule`."

@@ -27,7 +27,7 @@ use formwork_identity::{Authenticator, IssuedLogin};
 use formwork_oidc::OidcError;
 use formwork_store_core::{AuditRecord, Reader, Store, StoredObject};
 use std::sync::Arc;
-use unfinished::Unfinished;
+use unfinished::UnfinishedSignIns;
 
 /// The member of an error's `meta` that holds its OAuth code (RFC 6749 §5.2).
 pub const OAUTH_ERROR: &str = "oauth_error";
@@ -40,7 +40,7 @@ pub struct SignIn {
     key: InstanceKey,
     authenticator: Arc<Authenticator>,
     logins: Arc<Logins>,
-    unfinished: Unfinished,
+    unfinished: UnfinishedSignIns,
 }
 
 /// A login that a client has asked for.
@@ -61,7 +61,7 @@ impl SignIn {
             key: services.key.clone(),
             authenticator: services.authenticator.clone(),
             logins: logins.clone(),
-            unfinished: Unfinished::new(services),
+            unfinished: UnfinishedSignIns::new(services),
         }
     }
 

@@ -18,12 +18,12 @@ use formwork_store_core::{DomainTx, Original, Page, Reader, Record as _, Store};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
-pub(super) const MOST_PROVIDERS: usize = 100;
+pub(super) const MAX_PROVIDERS: usize = 100;
 /// The most characters of an issuer.
-pub(super) const MOST_ISSUER_CHARS: usize = 512;
-const MOST_CHARS: usize = 255;
-const MOST_SECRET_BYTES: usize = 4096;
-const MOST_SCOPES: usize = 32;
+pub(super) const MAX_ISSUER_CHARS: usize = 512;
+const MAX_CHARS: usize = 255;
+const MAX_SECRET_BYTES: usize = 4096;
+const MAX_SCOPES: usize = 32;
 const OPENID: &str = "openid";
 /// The hosts of the issuers that everyone on GitHub or GitLab shares.
 const SHARED_ISSUERS: [&str; 2] = ["token.actions.githubusercontent.com", "gitlab.com"];
@@ -90,9 +90,10 @@ impl IdentityProviders {
         new: NewProvider,
     ) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
-            let permit = self.authoriser.permit(p, &asking("CreateIdentityProvider", "*"), &new.name).await?;
+            let permit =
+                self.authoriser.permit(p, &access_request("CreateIdentityProvider", "*"), &new.name).await?;
             let NewProvider { name, issuer, id_claim, client } = new;
-            check_text("issuer", &issuer, MOST_ISSUER_CHARS)?;
+            check_text("issuer", &issuer, MAX_ISSUER_CHARS)?;
             if !is_acceptable_issuer(&issuer) {
                 return Err(ControlError::validation(
                     "`issuer` must be an `https:` URL without a query. Only an issuer on loopback may use `http:`.",
@@ -120,7 +121,7 @@ impl IdentityProviders {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<Provider>, ControlError>> {
         Box::pin(async move {
-            access::demand(p, &asking("ListIdentityProviders", "*"))?;
+            access::demand(p, &access_request("ListIdentityProviders", "*"))?;
             Ok(ProviderDoc::list(&*self.reader, &ProviderDoc::query().page(limit, offset)).await?)
         })
     }
@@ -132,7 +133,10 @@ impl IdentityProviders {
     pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
             let found = provider(&*self.reader, id).await;
-            access::demand(p, &asking("GetIdentityProvider", found.as_ref().map_or(id, |it| &it.id)))?;
+            access::demand(
+                p,
+                &access_request("GetIdentityProvider", found.as_ref().map_or(id, |stored| &stored.id)),
+            )?;
             found
         })
     }
@@ -164,7 +168,8 @@ impl IdentityProviders {
         Box::pin(async move {
             let found = named(&*self.reader, PROVIDER, id).await?;
             let id = found.as_ref().map_or(id, |object| &object.id).to_owned();
-            let permit = self.authoriser.permit(p, &asking("DeleteIdentityProvider", &id), &id).await?;
+            let permit =
+                self.authoriser.permit(p, &access_request("DeleteIdentityProvider", &id), &id).await?;
             let object = found.ok_or_else(|| ControlError::not_found("Identity provider", &id))?;
             let doc = reported(ProviderDoc::from_document(&id, &object.doc));
             let (name, issuer) = doc.map(|doc| (doc.name, doc.issuer)).unzip();
@@ -196,11 +201,12 @@ impl IdentityProviders {
         id: &str,
     ) -> Result<(Permit, Provider), ControlError> {
         let found = provider(&*self.reader, id).await;
-        let id = found.as_ref().map_or(id, |it| &it.id);
-        let permit = self.authoriser.permit(p, &asking(operation, id), id).await?;
+        let id = found.as_ref().map_or(id, |stored| &stored.id);
+        let permit = self.authoriser.permit(p, &access_request(operation, id), id).await?;
         Ok((permit, found?))
     }
 
+    /// Applies `change`, and stores and audits the provider. `original` is `None` for a new one.
     async fn save(
         &self,
         permit: Permit,
@@ -229,8 +235,8 @@ impl IdentityProviders {
                 let message = format!("The identity provider '{}' already has this issuer.", other.doc.name);
                 return Err(refused(WireCode::NameConflict, message));
             }
-            if original.is_none() && tx.list(&ProviderDoc::query().page(1, 0))?.total >= MOST_PROVIDERS {
-                let message = format!("There can be at most {MOST_PROVIDERS} identity providers.");
+            if original.is_none() && tx.list(&ProviderDoc::query().page(1, 0))?.total >= MAX_PROVIDERS {
+                let message = format!("There can be at most {MAX_PROVIDERS} identity providers.");
                 return Err(refused(WireCode::ValidationFailed, message));
             }
             doc.write(&own_id, None, original.as_ref()).apply(tx)?;
@@ -247,11 +253,11 @@ impl IdentityProviders {
         change: ProviderChange,
     ) -> Result<(), ControlError> {
         if let Some(client_id) = change.client_id {
-            check_text("client_id", &client_id, MOST_CHARS)?;
+            check_text("client_id", &client_id, MAX_CHARS)?;
             client.client_id = client_id;
         }
         if let Some(claim) = change.groups_claim {
-            check_text("groups_claim", &claim, MOST_CHARS)?;
+            check_text("groups_claim", &claim, MAX_CHARS)?;
             client.groups_claim = claim;
         }
         if let Some(scopes) = change.scopes {
@@ -259,11 +265,11 @@ impl IdentityProviders {
         }
         if let Some(secret) = change.client_secret {
             let bytes = secret.expose().as_bytes();
-            if bytes.len() > MOST_SECRET_BYTES {
-                let message = format!("`client_secret` must have at most {MOST_SECRET_BYTES} bytes");
+            if bytes.len() > MAX_SECRET_BYTES {
+                let message = format!("`client_secret` must have at most {MAX_SECRET_BYTES} bytes");
                 return Err(ControlError::validation(message));
             }
-            client.client_secret = (!bytes.is_empty()).then(|| self.key.seal(&secret_place(id), bytes));
+            client.client_secret = (!bytes.is_empty()).then(|| self.key.seal(&secret_context(id), bytes));
         }
         Ok(())
     }
@@ -281,7 +287,7 @@ pub(super) fn registration(
     provider: &Provider,
     client: &PeopleClient,
 ) -> Result<Registration, ControlError> {
-    let opened = client.client_secret.as_ref().map(|sealed| key.open(&secret_place(&provider.id), sealed));
+    let opened = client.client_secret.as_ref().map(|sealed| key.open(&secret_context(&provider.id), sealed));
     let secret = opened.transpose().map_err(|_| {
         let message = format!(
             "The client secret of the identity provider '{}' cannot be decrypted. An admin must set it again.",
@@ -297,11 +303,12 @@ pub(super) fn registration(
     })
 }
 
-fn secret_place(id: &str) -> Vec<u8> {
+/// The context to which the encryption of a provider's client secret is bound.
+fn secret_context(id: &str) -> Vec<u8> {
     format!("client secret of {id}").into_bytes()
 }
 
-fn asking(operation: &str, id: &str) -> AccessRequest<'static> {
+fn access_request(operation: &str, id: &str) -> AccessRequest<'static> {
     AccessRequest::global(format!("identity-providers:{operation}"), Srn::global(PROVIDER, id))
 }
 
@@ -326,7 +333,7 @@ fn check_unchanged(change: &ProviderChange) -> Result<(), ControlError> {
 }
 
 fn check_id_claim(claim: &str, issuer: &str, is_for_people: bool) -> Result<(), ControlError> {
-    check_text("id_claim", claim, MOST_CHARS)?;
+    check_text("id_claim", claim, MAX_CHARS)?;
     let host = issuer.split('/').nth(2).unwrap_or_default();
     if is_for_people || SHARED_ISSUERS.iter().any(|shared| host.eq_ignore_ascii_case(shared)) {
         return Err(ControlError::validation(
@@ -343,10 +350,10 @@ fn check_id_claim(claim: &str, issuer: &str, is_for_people: bool) -> Result<(), 
 
 fn checked_scopes(mut scopes: Vec<String>) -> Result<Vec<String>, ControlError> {
     let is_scope = |scope: &String| {
-        (1..=MOST_CHARS).contains(&scope.len()) && scope.bytes().all(|it| it.is_ascii_graphic())
+        (1..=MAX_CHARS).contains(&scope.len()) && scope.bytes().all(|byte| byte.is_ascii_graphic())
     };
-    if scopes.len() > MOST_SCOPES || !scopes.iter().all(is_scope) {
-        let message = format!("`scopes` must have at most {MOST_SCOPES} items, each one word of ASCII");
+    if scopes.len() > MAX_SCOPES || !scopes.iter().all(is_scope) {
+        let message = format!("`scopes` must have at most {MAX_SCOPES} items, each one word of ASCII");
         return Err(ControlError::validation(message));
     }
     if !scopes.iter().any(|scope| scope == OPENID) {

@@ -1,10 +1,13 @@
 //! Creating, listing, changing and deleting sign-on rules.
+//!
+//! A sign-on rule grants a role or policies to the people or CI jobs whose claims at an identity provider meet its
+//! conditions.
 
 use super::named;
 use super::providers::provider;
 use crate::access::Authoriser;
 use crate::access::authorise::{AccessRequest, Permit, demand_project};
-use crate::access::users::{MAX_POLICIES, demand_policy, refused};
+use crate::access::users::{MAX_POLICIES, check_policy_exists, refused};
 use crate::damaged::reported;
 use crate::input::check_name;
 use crate::services::Services;
@@ -67,7 +70,7 @@ impl SignOnRules {
     pub fn create<'a>(&'a self, p: &'a Principal, new: NewRule) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
             let name = new.settings.name.clone().unwrap_or_default();
-            let permit = self.authoriser.permit(p, &asking("CreateSignOnRule", "*"), &name).await?;
+            let permit = self.authoriser.permit(p, &access_request("CreateSignOnRule", "*"), &name).await?;
             let doc = RuleDoc {
                 name,
                 provider: provider(&*self.reader, &new.provider).await?.id,
@@ -91,7 +94,7 @@ impl SignOnRules {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<Rule>, ControlError>> {
         Box::pin(async move {
-            access::demand(p, &asking("ListSignOnRules", "*"))?;
+            access::demand(p, &access_request("ListSignOnRules", "*"))?;
             Ok(RuleDoc::list(&*self.reader, &RuleDoc::query().page(limit, offset)).await?)
         })
     }
@@ -103,7 +106,7 @@ impl SignOnRules {
     pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
             let found = self.rule(id).await;
-            access::demand(p, &asking("GetSignOnRule", found.as_ref().map_or(id, |it| &it.id)))?;
+            access::demand(p, &access_request("GetSignOnRule", found.as_ref().map_or(id, |rule| &rule.id)))?;
             found
         })
     }
@@ -132,7 +135,7 @@ impl SignOnRules {
         Box::pin(async move {
             let found = named(&*self.reader, RULE, id).await?;
             let id = found.as_ref().map_or(id, |object| &object.id).to_owned();
-            let permit = self.authoriser.permit(p, &asking("DeleteSignOnRule", &id), &id).await?;
+            let permit = self.authoriser.permit(p, &access_request("DeleteSignOnRule", &id), &id).await?;
             let object = found.ok_or_else(|| ControlError::not_found("Sign-on rule", &id))?;
             let name = reported(RuleDoc::from_document(&id, &object.doc)).map(|doc| doc.name);
             let record = permit.record(&id, serde_json::json!({ "name": name }));
@@ -159,8 +162,8 @@ impl SignOnRules {
         id: &str,
     ) -> Result<(Permit, Rule), ControlError> {
         let found = self.rule(id).await;
-        let id = found.as_ref().map_or(id, |it| &it.id);
-        let permit = self.authoriser.permit(p, &asking(operation, id), id).await?;
+        let id = found.as_ref().map_or(id, |rule| &rule.id);
+        let permit = self.authoriser.permit(p, &access_request(operation, id), id).await?;
         Ok((permit, found?))
     }
 
@@ -175,7 +178,7 @@ impl SignOnRules {
     ) -> Result<Rule, ControlError> {
         let new_policies = change.policy_ids.clone().unwrap_or_default();
         let new_project = change.project.clone().filter(|project| project.as_str() != ALL_PROJECTS);
-        let doc = changed(doc, change);
+        let doc = with_change(doc, change);
         check(&doc, &provider(&*self.reader, &doc.provider).await?)?;
         let record = permit.record(id, serde_json::json!(doc));
         let write = doc.write(id, None, original.as_ref());
@@ -188,7 +191,7 @@ impl SignOnRules {
                 let message = format!("An identity provider can have at most {MOST_RULES} rules.");
                 return Err(refused(WireCode::ValidationFailed, message));
             }
-            new_policies.iter().try_for_each(|policy| demand_policy(tx, policy))?;
+            new_policies.iter().try_for_each(|policy| check_policy_exists(tx, policy))?;
             new_project.iter().try_for_each(|project| demand_project(tx, project))?;
             write.apply(tx)?;
             tx.audit(record).map(|()| Json::Null)
@@ -198,11 +201,11 @@ impl SignOnRules {
     }
 }
 
-fn asking(operation: &str, id: &str) -> AccessRequest<'static> {
+fn access_request(operation: &str, id: &str) -> AccessRequest<'static> {
     AccessRequest::global(format!("sign-on-rules:{operation}"), Srn::global(RULE, id))
 }
 
-fn changed(doc: RuleDoc, change: RuleChange) -> RuleDoc {
+fn with_change(doc: RuleDoc, change: RuleChange) -> RuleDoc {
     let role = change.role.unwrap_or(doc.role);
     let kept_policies = if role == Role::Admin { Vec::new() } else { doc.policy_ids };
     RuleDoc {

@@ -20,10 +20,10 @@ use std::sync::Arc;
 const TYPE: &str = "sign_in";
 /// How long each stage may take.
 pub(super) const LIFETIME_SECONDS: u64 = 10 * 60;
-/// The most of one source. More are refused.
-const MOST_OF_SOURCE: usize = 100;
-/// The most of all sources. A further one ends the oldest, so that many sources cannot keep everyone else out.
-const MOST: usize = 5_000;
+/// The most unfinished sign-ins from one address. More are refused.
+const MAX_PER_SOURCE: usize = 100;
+/// The most unfinished sign-ins in total. A further one ends the oldest, so that many addresses cannot keep others out.
+const MAX_TOTAL: usize = 5_000;
 /// How many of the oldest are checked for expiry when one is added. It is more than one, so they cannot pile up.
 const PRUNED_BY_EACH: usize = 16;
 
@@ -73,14 +73,14 @@ impl Record for SignInDoc {
 }
 
 /// Reads and writes the records.
-pub(super) struct Unfinished {
+pub(super) struct UnfinishedSignIns {
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
     clock: Arc<dyn Clock>,
     key: InstanceKey,
 }
 
-impl Unfinished {
+impl UnfinishedSignIns {
     pub(super) fn new(services: &Services) -> Self {
         Self {
             store: services.store.clone(),
@@ -158,7 +158,7 @@ fn source_link(source: &str) -> Link {
 fn make_room(tx: &mut dyn DomainTx, source: &str, now: Timestamp) -> Result<(), DomainError> {
     let oldest_few = SignInDoc::query().page(PRUNED_BY_EACH, 0);
     let of_source = oldest_few.clone().linked(source_link(source));
-    if let Some(oldest) = prune(tx, &of_source, now, MOST_OF_SOURCE)? {
+    if let Some(oldest) = prune(tx, &of_source, now, MAX_PER_SOURCE)? {
         let seconds = (oldest.expires_at.0 - now.0).div_euclid(1_000) + 1;
         return Err(DomainError::Refused {
             code: WireCode::RateLimited.as_str().to_owned(),
@@ -168,7 +168,7 @@ fn make_room(tx: &mut dyn DomainTx, source: &str, now: Timestamp) -> Result<(), 
             meta: Some(serde_json::json!({ "retry_after_seconds": seconds })),
         });
     }
-    if let Some(oldest) = prune(tx, &oldest_few, now, MOST)? {
+    if let Some(oldest) = prune(tx, &oldest_few, now, MAX_TOTAL)? {
         tx.delete(&oldest.id)?;
     }
     Ok(())

@@ -20,42 +20,50 @@ impl Extractor {
         &self,
         p: &Principal,
         project: &ProjectId,
-        material: &mut ExtractInput,
+        input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let imports = |name| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
         let stack = target_stack(project);
         let id = |position: usize| RowId::from(position.to_string());
-        let asked = material.resources.iter().enumerate().filter_map(|(position, it)| {
-            let native_id = it.native_id.clone().filter(|_| it.stack.is_none() && imports(&it.type_name))?;
-            let row =
-                stand_in(id(position), &stack, (&it.type_name, &it.label), &it.target, native_id.clone());
+        let requests = input.resources.iter().enumerate().filter_map(|(position, resource)| {
+            let native_id = resource.native_id.clone()?;
+            if resource.stack.is_some() || !imports(&resource.type_name) {
+                return None;
+            }
+            let row = stand_in(
+                id(position),
+                &stack,
+                (&resource.type_name, &resource.label),
+                &resource.target,
+                native_id.clone(),
+            );
             let source = ImportSource::Known { native_id, private: None };
             Some((row, ImportQuestion { source, wants_declaration: true, secret_paths: Vec::new() }))
         });
-        let asked: Vec<_> = asked.collect();
-        if asked.is_empty() {
+        let requests: Vec<_> = requests.collect();
+        if requests.is_empty() {
             return Ok(());
         }
         let mut effects = Effects::default();
-        for target in asked.iter().filter_map(|(row, _)| row.target()) {
+        for target in requests.iter().filter_map(|(row, _)| row.target()) {
             effects.add_use(target.as_str());
         }
         let p = &self.pipeline.authoriser.clear(p, project, Purpose::List, effects).await?;
         let mut answers = self
             .pipeline
             .importer
-            .import_in_place(p, project, asked, &self.reader.rows(&stack).await?)
+            .import_in_place(p, project, requests, &self.reader.rows(&stack).await?)
             .await?;
         let rows = self.pipeline.locator.rows_of(project).await?;
         let mut former = former_secrets::load(&*self.reader, project).await?;
         former_secrets::add_managed(&mut former, &rows, self.catalog.hints());
         let mut by_target = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
-        for (position, resource) in std::mem::take(&mut material.resources).into_iter().enumerate() {
+        for (position, resource) in std::mem::take(&mut input.resources).into_iter().enumerate() {
             let report = |loss, message: &str| resource.report(String::new(), loss, message);
             match answers.remove(&id(position)) {
-                None => material.resources.push(resource),
-                Some(Ok(None)) => material.reports.push(report(Loss::Gone, "it no longer exists")),
-                Some(Err(failure)) => material.reports.push(report(Loss::Unreadable, &failure.message)),
+                None => input.resources.push(resource),
+                Some(Ok(None)) => input.reports.push(report(Loss::Gone, "it no longer exists")),
+                Some(Err(failure)) => input.reports.push(report(Loss::Unreadable, &failure.message)),
                 Some(Ok(Some(mut found))) => {
                     // The plugin does not know which values were secret while the object was managed.
                     if let Some(native_id) = &resource.native_id {
@@ -70,7 +78,9 @@ impl Extractor {
                             former.recognise(&resource.type_name, declaration.expose(), &self.key);
                         found.answer.secret_paths.extend(recognised.into_iter().map(|(path, _)| path));
                     }
-                    material.reports.extend(found.answer.warnings.iter().map(|it| report(Loss::Differs, it)));
+                    input
+                        .reports
+                        .extend(found.answer.warnings.iter().map(|warning| report(Loss::Differs, warning)));
                     let (resources, objects) = by_target.entry(resource.target.clone()).or_default();
                     objects.push(linkable(resource.label.clone(), resource.type_name.clone(), found.answer));
                     resources.push(resource);
@@ -81,7 +91,7 @@ impl Extractor {
             let declarations = Linker::new(&objects, project, UNMANAGED).declarations();
             for (mut resource, declaration) in resources.into_iter().zip(declarations) {
                 resource.properties = declaration;
-                material.resources.push(resource);
+                input.resources.push(resource);
             }
         }
         Ok(())

@@ -18,10 +18,10 @@ impl Extractor {
         &self,
         p: &Principal,
         project: &ProjectId,
-        material: &mut ExtractInput,
+        input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let lacks_content = |resource: &FoundResource| lacks_required_content(resource, self.catalog.hints());
-        if !material.resources.iter().any(lacks_content) {
+        if !input.resources.iter().any(lacks_content) {
             return Ok(());
         }
         let p = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, Effects::default()).await?;
@@ -30,7 +30,7 @@ impl Extractor {
         let id = |position: usize| RowId::from(position.to_string());
         let mut effects = Effects::default();
         let mut probes = Vec::new();
-        for (position, file) in material.resources.iter().enumerate() {
+        for (position, file) in input.resources.iter().enumerate() {
             let Some(native_id) = &file.native_id else { continue };
             if lacks_content(file) && !closed.contains(file.target.as_str()) {
                 effects.add_use(file.target.as_str());
@@ -42,7 +42,7 @@ impl Extractor {
         let mut seen =
             self.pipeline.observer.observe(p, project, &probes, &self.reader.rows(&stack).await?).await?;
 
-        for (position, mut file) in std::mem::take(&mut material.resources).into_iter().enumerate() {
+        for (position, mut file) in std::mem::take(&mut input.resources).into_iter().enumerate() {
             let (loss, reason) = match seen.remove(&id(position)) {
                 None => (Loss::LeftOut, NOT_ALLOWED.to_owned()),
                 Some(Observation::Gone { .. }) => (Loss::Gone, "it no longer exists".to_owned()),
@@ -53,9 +53,9 @@ impl Extractor {
                 }
             };
             if lacks_content(&file) {
-                material.reports.push(file.report(String::new(), loss, reason));
+                input.reports.push(file.report(String::new(), loss, reason));
             } else {
-                material.resources.push(file);
+                input.resources.push(file);
             }
         }
         Ok(())

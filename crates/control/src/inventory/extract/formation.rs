@@ -128,7 +128,9 @@ fn default_to_last(parameter: &mut Map<String, Json>, given: Option<&Json>) {
     if given.is_some_and(|value| value == crate::formation::notes::NO_ECHO) {
         parameter.insert("no_echo".to_owned(), true.into());
     }
-    if let Some(value) = given.filter(|_| parameter.get("no_echo") != Some(&Json::Bool(true))) {
+    if let Some(value) = given
+        && parameter.get("no_echo") != Some(&Json::Bool(true))
+    {
         parameter.insert("default".to_owned(), value.clone());
     } else {
         parameter.shift_remove("default");
@@ -136,6 +138,7 @@ fn default_to_last(parameter: &mut Map<String, Json>, given: Option<&Json>) {
     }
 }
 
+/// Replaces each masked value, `{"no_echo": true}`, by the result of `with` for its path.
 fn replace_masks(value: &mut Json, path: &Path, with: &mut impl FnMut(&Path) -> Json) {
     match value {
         Json::Object(members) if members.len() == 1 && members.get("no_echo") == Some(&Json::Bool(true)) => {
