@@ -32,21 +32,28 @@ impl Owner {
 
     /// Its environment, if that is another one of the selected project.
     fn other_environment(&self, selection: &EnvironmentSelection) -> Option<&str> {
-        let environment = self.environment.as_deref().filter(|_| !self.is_other_project(selection));
-        environment.filter(|name| *name != selection.environment)
+        if self.is_other_project(selection) {
+            return None;
+        }
+        self.environment.as_deref().filter(|name| *name != selection.environment)
     }
 
     pub(crate) fn is_in(&self, selection: &EnvironmentSelection) -> bool {
         !self.is_other_project(selection) && self.other_environment(selection).is_none()
     }
 
-    /// Whether a list shows what it owns to this caller.
+    /// Whether the caller's lists include the items of this owner.
     pub(crate) fn is_selected_by(&self, p: &Principal) -> bool {
         p.via.selection.as_deref().is_none_or(|selection| self.is_in(selection))
     }
 
-    /// Fails if what the caller has named belongs to another environment.
-    fn demand(&self, selection: &EnvironmentSelection, noun: &str, name: &str) -> Result<(), ControlError> {
+    /// Fails if this owner is another environment. `noun` and `name` identify the item in the error.
+    fn check_environment(
+        &self,
+        selection: &EnvironmentSelection,
+        noun: &str,
+        name: &str,
+    ) -> Result<(), ControlError> {
         let Some(other) = self.other_environment(selection) else { return Ok(()) };
         Err(ControlError::validation(format!(
             "The {noun} `{name}` belongs to the environment `{other}`, not to `{}`. Pass `--environment {other}`.",
@@ -94,7 +101,7 @@ pub(crate) fn lists_formation(p: &Principal, formation: &FormationRecord) -> boo
 /// Fails if a stack belongs to another environment. The caller must be allowed to know of it.
 pub(crate) fn demand_stack(p: &Principal, stack: &StackDoc) -> Result<(), ControlError> {
     let Some(selection) = p.via.selection.as_deref() else { return Ok(()) };
-    stack.owner().demand(selection, "stack", &stack.label)
+    stack.owner().check_environment(selection, "stack", &stack.label)
 }
 
 /// Fails if a formation that the caller may read belongs to another environment.
@@ -103,7 +110,7 @@ pub(crate) fn demand_formation(p: &Principal, formation: &FormationRecord) -> Re
     if !access::may(p, &formation.question("formations:GetFormation")) {
         return Ok(());
     }
-    Owner::of_formation(formation).demand(selection, "formation", &formation.doc.name)
+    Owner::of_formation(formation).check_environment(selection, "formation", &formation.doc.name)
 }
 
 /// The labels of the targets at which only stacks outside the selection have resources.
@@ -203,6 +210,7 @@ impl<'a> SelectedOperations<'a> {
         Ok(vec![owner])
     }
 
+    /// The project and the environment that an operation's client reported.
     async fn started_in(&self, record: &OperationRecord) -> Result<Owner, ControlError> {
         let entry = self.reader.history_of(&record.id, &Subject::About(&record.project).key()).await?;
         // A damaged entry records no project, and must not break a list.
@@ -225,7 +233,7 @@ pub(crate) async fn demand_operation(
     if owners.iter().any(|owner| owner.is_in(selection)) {
         return Ok(());
     }
-    owners.iter().try_for_each(|owner| owner.demand(selection, "operation", record.id.as_str()))
+    owners.iter().try_for_each(|owner| owner.check_environment(selection, "operation", record.id.as_str()))
 }
 
 #[cfg(test)]
@@ -256,7 +264,11 @@ mod tests {
             let owner =
                 Owner { project: project.map(str::to_owned), environment: environment.map(str::to_owned) };
             assert_eq!(owner.is_in(&dev(None)), is_listed, "{owner:?}");
-            assert_eq!(owner.demand(&dev(None), "stack", "web").is_ok(), may_be_named, "{owner:?}");
+            assert_eq!(
+                owner.check_environment(&dev(None), "stack", "web").is_ok(),
+                may_be_named,
+                "{owner:?}"
+            );
         }
     }
 

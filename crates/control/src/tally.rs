@@ -25,6 +25,7 @@ pub struct Census {
     pub drifted: usize,
 }
 
+/// The counts of this process's syncs, and the cached count of resources.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     checks: Mutex<DriftChecks>,

@@ -101,7 +101,7 @@ mod tests {
         ];
         let found = misconfigured(&target, &shapes);
         assert_eq!(misconfigured(&target, &[]), [], "nothing is known of it");
-        found.into_iter().map(|it| (it.code, it.path.to_string())).collect()
+        found.into_iter().map(|diagnostic| (diagnostic.code, diagnostic.path.to_string())).collect()
     }
 
     #[test]

@@ -106,7 +106,7 @@ impl TypeRules for TargetRules {
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
         let mut found = Vec::new();
         if let Some(config) = properties.at(&config_path()) {
-            credentials(&config, &config_path(), &mut found);
+            collect_credentials(&config, &config_path(), &mut found);
         }
         found
     }
@@ -117,17 +117,19 @@ fn config_path() -> Path {
 }
 
 /// Collects the paths of plaintext credentials.
-fn credentials(value: &Expr, path: &Path, found: &mut Vec<Path>) {
+fn collect_credentials(value: &Expr, path: &Path, found: &mut Vec<Path>) {
     if let Expr::Array(_) | Expr::Plain(Json::Array(_)) = value {
         let items = (0..).map_while(|at| Some((at, value.child(&Segment::Index(at))?)));
-        items.for_each(|(at, item)| credentials(&item, &path.index(at), found));
+        for (at, item) in items {
+            collect_credentials(&item, &path.index(at), found);
+        }
         return;
     }
     for (name, member) in value.members().into_iter().flatten() {
         let path = path.key(name.clone());
         match member.as_plain() {
             Some(Json::String(_) | Json::Number(_)) if is_credential(&name) => found.push(path),
-            _ => credentials(&member, &path, found),
+            _ => collect_credentials(&member, &path, found),
         }
     }
 }

@@ -29,7 +29,7 @@ impl Inventory {
             let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
             let listed @ (_, row) = find_row(name, &rows)?;
             let may_plan = access::may(p, &Formations::planning(&formation.project_id, Some(id)));
-            let object = row.current.as_ref().filter(|_| may_plan);
+            let object = if may_plan { row.current.as_ref() } else { None };
             Ok(vec![StateEntry {
                 properties: object.map(|object| shown_properties(object, &self.catalog)),
                 attributes: object.map(|object| shown_attributes(object, &self.catalog)),

@@ -162,35 +162,41 @@ impl FormaGraphs {
 
 /// The graph of a plan that creates everything.
 fn graph(plan: &Plan) -> FormaGraph {
-    let made: Vec<&Step> = plan.steps.iter().filter(|step| step.action == Action::Create).collect();
-    let place: BTreeMap<StepId, usize> = made.iter().enumerate().map(|(at, step)| (step.id, at)).collect();
-    let of_row: BTreeMap<&RowRef, usize> =
-        made.iter().enumerate().map(|(at, step)| (&step.row, at)).collect();
-    let named: BTreeMap<_, usize> = made
+    let creates: Vec<&Step> = plan.steps.iter().filter(|step| step.action == Action::Create).collect();
+    let index_of_step: BTreeMap<StepId, usize> =
+        creates.iter().enumerate().map(|(at, step)| (step.id, at)).collect();
+    let index_of_row: BTreeMap<&RowRef, usize> =
+        creates.iter().enumerate().map(|(at, step)| (&step.row, at)).collect();
+    let index_of_name: BTreeMap<_, usize> = creates
         .iter()
         .enumerate()
-        .map(|(at, it)| ((it.stack.clone(), it.type_name.clone(), it.label.clone()), at))
+        .map(|(at, step)| ((step.stack.clone(), step.type_name.clone(), step.label.clone()), at))
         .collect();
     let mut edges: BTreeMap<(usize, usize), FormaEdgeKind> = BTreeMap::new();
-    for (from, step) in made.iter().enumerate() {
-        for (to, kind) in references(plan, step, &of_row) {
+    for (from, step) in creates.iter().enumerate() {
+        for (to, kind) in references(plan, step, &index_of_row) {
             let known = edges.entry((from, to)).or_insert(kind);
             *known = kind.max(*known);
         }
         for on in &step.metadata.lifecycle().depends_on {
             if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = on
-                && let Some(to) =
-                    named.get(&(stack_id(&plan.project, &stack.name), type_name.clone(), label.clone()))
+                && let Some(to) = index_of_name.get(&(
+                    stack_id(&plan.project, &stack.name),
+                    type_name.clone(),
+                    label.clone(),
+                ))
             {
                 edges.entry((from, *to)).or_insert(FormaEdgeKind::Dependency);
             }
         }
-        for to in step.after_steps.iter().filter_map(|id| place.get(id)) {
+        for to in step.after_steps.iter().filter_map(|id| index_of_step.get(id)) {
             // An ordering without a reference: the step's target, or a child of a runtime dependency.
-            let is_target = made[*to].type_name.as_str() == TARGET_TYPE;
+            let is_target = creates[*to].type_name.as_str() == TARGET_TYPE;
             // The order of a target's tiers is not a dependency, and would connect almost all of its resources.
             let pinned = plan.types.get(&step.type_name);
-            if !is_target && !pinned.is_some_and(|it| it.schema.has_edges(EdgeKind::RuntimeDependency)) {
+            if !is_target
+                && !pinned.is_some_and(|pinned| pinned.schema.has_edges(EdgeKind::RuntimeDependency))
+            {
                 continue;
             }
             let kind = if is_target { FormaEdgeKind::Target } else { FormaEdgeKind::RuntimeDependency };
@@ -198,7 +204,7 @@ fn graph(plan: &Plan) -> FormaGraph {
         }
     }
     FormaGraph {
-        nodes: made.iter().map(|step| node(plan, step)).collect(),
+        nodes: creates.iter().map(|step| node(plan, step)).collect(),
         edges: edges.into_iter().map(|((from, to), kind)| FormaEdge { from, to, kind }).collect(),
     }
 }
@@ -213,20 +219,24 @@ fn node(plan: &Plan, step: &Step) -> FormaNode {
 }
 
 /// The created resources that a step refers to, each with the edge kind of the referring property.
-fn references(plan: &Plan, step: &Step, of_row: &BTreeMap<&RowRef, usize>) -> Vec<(usize, FormaEdgeKind)> {
+fn references(
+    plan: &Plan,
+    step: &Step,
+    index_of_row: &BTreeMap<&RowRef, usize>,
+) -> Vec<(usize, FormaEdgeKind)> {
     let mut found = Vec::new();
     let Some(inputs) = &step.inputs else { return found };
     let schema = plan.types.get(&step.type_name).map(|pinned| &pinned.schema);
     inputs.for_each_leaf(&mut |path, leaf| {
         let kind = schema.map_or(EdgeKind::Dependency, |schema| schema.edge_kind(path));
-        each_row(leaf, &mut |reference| {
-            found.extend(of_row.get(&reference.row).map(|to| (*to, kind.into())));
+        for_each_reference(leaf, &mut |reference| {
+            found.extend(index_of_row.get(&reference.row).map(|to| (*to, kind.into())));
         });
     });
     found
 }
 
-fn each_row(leaf: &InputLeaf, visit: &mut dyn FnMut(&BoundRef)) {
+fn for_each_reference(leaf: &InputLeaf, visit: &mut dyn FnMut(&BoundRef)) {
     match leaf {
         InputLeaf::Ref(reference) => visit(reference),
         InputLeaf::Template(parts) | InputLeaf::Formula(_, parts) => {

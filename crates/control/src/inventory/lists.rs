@@ -159,11 +159,11 @@ impl Searchable for InventoryPolicy {
 }
 
 /// The prefix of a reference to a shared policy.
-const SHARED: &str = "policy://";
+const SHARED_POLICY_PREFIX: &str = "policy://";
 
 /// The label of a stack's policy: its own, or that of the one that it refers to.
 fn label_of(policy: &Json) -> Option<String> {
-    let shared = policy["$ref"].as_str().and_then(|reference| reference.strip_prefix(SHARED));
+    let shared = policy["$ref"].as_str().and_then(|reference| reference.strip_prefix(SHARED_POLICY_PREFIX));
     shared.or(policy["Label"].as_str()).map(str::to_owned)
 }
 
@@ -175,11 +175,11 @@ impl Inventory {
     pub fn stacks<'a>(
         &'a self,
         p: &'a Principal,
-        asked: &'a InventoryQuery,
+        request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryStack>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, asked.project_id.as_ref())?;
-            let query = Query::maybe(asked.query.as_deref(), &STACKS)?;
+            let project = access::project_of(p, request.project_id.as_ref())?;
+            let query = Query::maybe(request.query.as_deref(), &STACKS)?;
             let reaped = self.stacks.reaped(&project).await?;
             let mut stacks = Vec::new();
             for record in self.stacks.visible_stacks(p, &project, &query, "label").await? {
@@ -213,11 +213,11 @@ impl Inventory {
     pub fn resources<'a>(
         &'a self,
         p: &'a Principal,
-        asked: &'a InventoryQuery,
+        request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryResource>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, asked.project_id.as_ref())?;
-            let query = Query::maybe(asked.query.as_deref(), &RESOURCES)?;
+            let project = access::project_of(p, request.project_id.as_ref())?;
+            let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
             let reaped = self.stacks.reaped(&project).await?;
             let mut resources = Vec::new();
             for record in self.stacks.visible_stacks(p, &project, &query, "stack").await? {
@@ -301,11 +301,11 @@ impl Inventory {
     pub fn targets<'a>(
         &'a self,
         p: &'a Principal,
-        asked: &'a InventoryQuery,
+        request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryTarget>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, asked.project_id.as_ref())?;
-            let query = Query::maybe(asked.query.as_deref(), &TARGETS)?;
+            let project = access::project_of(p, request.project_id.as_ref())?;
+            let query = Query::maybe(request.query.as_deref(), &TARGETS)?;
             access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
             let closed = self.unlisted_targets(p, &project).await?;
             let mut targets = Vec::new();
@@ -339,11 +339,11 @@ impl Inventory {
     pub fn policies<'a>(
         &'a self,
         p: &'a Principal,
-        asked: &'a InventoryQuery,
+        request: &'a InventoryQuery,
     ) -> BoxFuture<'a, Result<Vec<InventoryPolicy>, ControlError>> {
         Box::pin(async move {
-            let project = access::project_of(p, asked.project_id.as_ref())?;
-            let query = Query::maybe(asked.query.as_deref(), &POLICIES)?;
+            let project = access::project_of(p, request.project_id.as_ref())?;
+            let query = Query::maybe(request.query.as_deref(), &POLICIES)?;
             // Do not filter the stacks: a policy selected by one stack is shown with all the stacks that use it.
             let stacks = self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await?;
             // A policy that no visible stack uses is shown only to callers who list all stacks.
@@ -353,7 +353,7 @@ impl Inventory {
             {
                 let has = |label: &str| {
                     stacks.iter().any(|stack| {
-                        stack.doc.policies.iter().any(|it| label_of(it).as_deref() == Some(label))
+                        stack.doc.policies.iter().any(|policy| label_of(policy).as_deref() == Some(label))
                     })
                 };
                 named.retain(|label, _| has(label));
@@ -377,7 +377,9 @@ fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<Inv
     for stack in stacks {
         let label = &stack.doc.label;
         for policy in &stack.doc.policies {
-            if let (Some(name), true) = (label_of(policy), policy["$ref"].is_string()) {
+            if let Some(name) = label_of(policy)
+                && policy["$ref"].is_string()
+            {
                 let known = shared.entry(name.clone()).or_insert_with(|| InventoryPolicy {
                     label: Some(name),
                     type_name: None,

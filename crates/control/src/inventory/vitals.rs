@@ -90,7 +90,9 @@ impl Monitoring {
             let open = self.reader.open_operations().await?;
             let running = self.runs.running();
             let now = self.clock.now();
-            let ages = open.iter().filter_map(|it| Some(now.since(it.record.as_ref().ok()?.started_at)));
+            let ages = open
+                .iter()
+                .filter_map(|operation| Some(now.since(operation.record.as_ref().ok()?.started_at)));
             let holders = open.iter().map(|operation| operation.holder.as_ref());
             Ok(Vitals {
                 running: running.len(),
@@ -99,7 +101,9 @@ impl Monitoring {
                     .flat_map(|handle| handle.waiting().into_iter().map(|step| step.on))
                     .collect(),
                 unfinished: open.len(),
-                unattended: holders.filter(|holder| holder.is_none_or(|it| it.expires_at <= now)).count(),
+                unattended: holders
+                    .filter(|holder| holder.is_none_or(|lease| lease.expires_at <= now))
+                    .count(),
                 oldest: Duration::from_millis(ages.max().unwrap_or_default()),
                 census,
                 checks: self.tally.checks(),
@@ -107,6 +111,7 @@ impl Monitoring {
         })
     }
 
+    /// Counts the managed and the drifted resources of all projects, or returns the cached counts.
     async fn census(&self) -> Result<Census, ControlError> {
         let mut last = self.tally.census.lock().await;
         let began = Instant::now();

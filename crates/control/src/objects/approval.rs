@@ -1,4 +1,5 @@
 //! Refuses the direct writes that would change an object of a stack or formation which requires approval.
+//! Such a stack and its objects are called *guarded*.
 
 use super::Resources;
 use crate::deploy::approval::RefusedChange;
@@ -29,8 +30,8 @@ impl Resources {
                 }
                 // An approval would not help a caller who lacks the permission.
                 if let Ok(access) = self.access(&object.type_name.as_str().into()) {
-                    let question = access.taking(p, action.to_owned(), &object);
-                    self.authoriser.permit(p, &question, id).await.map(drop)?;
+                    let request = access.taking(p, action.to_owned(), &object);
+                    self.authoriser.permit(p, &request, id).await.map(drop)?;
                 }
                 self.pipeline.approvals.check_object(p, action, &object).await?;
             }

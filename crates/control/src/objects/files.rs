@@ -25,9 +25,9 @@ impl Resources {
             let named = named_project(&mut body)?;
             let body = Json::Object(body);
             let project = self.authoriser.project_to_write(p, named.as_ref(), "files:UploadFile").await?;
-            let question =
+            let request =
                 AccessRequest { context: Context::of_properties(&body), ..Self::uploading(&project) };
-            let permit = self.authoriser.permit(p, &question, "").await?;
+            let permit = self.authoriser.permit(p, &request, "").await?;
             self.projects.demand_project(&project).await?;
             let platform = self.input(permit, "", Json::Null, &project);
             Ok(platform.rest_upload(&caller(p), &project, body).await?)
@@ -63,9 +63,9 @@ impl Resources {
             }
             let access = self.access(&type_name)?;
             let object = self.resource(p, &type_name, id).await?;
-            let question = access.doing(p, "DownloadFile", &object);
-            self.authoriser.audit_read(p, &question, id).await?;
-            if !access::may(p, &question) {
+            let request = access.doing(p, "DownloadFile", &object);
+            self.authoriser.audit_read(p, &request, id).await?;
+            if !access::may(p, &request) {
                 return Err(self.resource_missing(&type_name, id).await);
             }
             Ok(self.platform.rest_download(within(&object).as_deref(), id).await?)
@@ -83,10 +83,10 @@ impl Resources {
         prices: Vec<Json>,
     ) -> BoxFuture<'a, Result<Vec<Json>, ControlError>> {
         Box::pin(async move {
-            let question = Self::pricing(project);
-            let permit = self.authoriser.permit(p, &question, project.as_str()).await?;
+            let request = Self::pricing(project);
+            let permit = self.authoriser.permit(p, &request, project.as_str()).await?;
             self.projects.demand_project(project).await?;
-            self.check_prices_need_no_approval(p, &question.action, project, &prices).await?;
+            self.check_prices_need_no_approval(p, &request.action, project, &prices).await?;
             let detail = serde_json::json!({ "prices": prices.len() });
             let platform = self.input(permit, project.as_str(), detail, project);
             Ok(platform.rest_set_prices(&caller(p), project, prices).await?)

@@ -59,8 +59,8 @@ impl Projects {
         name: &'a str,
     ) -> BoxFuture<'a, Result<Project, ControlError>> {
         Box::pin(async move {
-            let question = AccessRequest::global("projects:CreateProject", Srn::any_global(TYPE));
-            let permit = self.authoriser.permit(p, &question, "").await?;
+            let request = AccessRequest::global("projects:CreateProject", Srn::any_global(TYPE));
+            let permit = self.authoriser.permit(p, &request, "").await?;
             check_name(name)?;
             let object = named(name);
             let record = permit.record(&object.id, serde_json::json!({ "name": name }));
@@ -112,9 +112,9 @@ impl Projects {
         id: &'a ProjectId,
     ) -> BoxFuture<'a, Result<Project, ControlError>> {
         Box::pin(async move {
-            let question = project_request("projects:GetProject", id);
-            self.authoriser.audit_read(p, &question, id.as_str()).await?;
-            if may_read(p, &question.action, id) { self.records.get(id).await } else { Err(missing(id)) }
+            let request = project_request("projects:GetProject", id);
+            self.authoriser.audit_read(p, &request, id.as_str()).await?;
+            if may_read(p, &request.action, id) { self.records.get(id).await } else { Err(missing(id)) }
         })
     }
 
@@ -195,7 +195,7 @@ impl Projects {
                 // Every create checks in its own transaction that the project exists, so none can slip in
                 // between this check and the delete.
                 for type_name in types.iter().map(String::as_str).chain(["formation", crate::forma::STACK]) {
-                    demand_none(tx, &project, type_name)?;
+                    check_has_none(tx, &project, type_name)?;
                 }
                 formwork_identity::tokens::revoke_all_of(tx, &project)?;
                 crate::deploy::approval::delete_all(tx, &project)?;
@@ -264,7 +264,7 @@ pub(crate) async fn default_project(store: &dyn Store) -> Result<Project, Contro
             .find_object(None, TYPE, &key)
             .await?
             .map_or_else(|| Err(ControlError::not_found("Project", DEFAULT)), Project::of),
-        made => made,
+        created => created,
     }
 }
 
@@ -279,12 +279,12 @@ async fn insert_project(
         record.map_or(Ok(()), |record| tx.audit(record)).map(|()| Json::Null)
     });
     store.domain(None, None, job).await?;
-    let made = store.reader().object(&id).await?;
-    made.map_or_else(|| Err(ControlError::not_found("Project", &id)), Project::of)
+    let created = store.reader().object(&id).await?;
+    created.map_or_else(|| Err(ControlError::not_found("Project", &id)), Project::of)
 }
 
 /// Fails if a project has any object of a type.
-fn demand_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> Result<(), DomainError> {
+fn check_has_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> Result<(), DomainError> {
     let live = (type_name == "formation").then(crate::formation::live_link);
     let query = ListQuery::of_type(type_name).in_project(project).linked(live).page(1, 0);
     let total = tx.list(&query)?.total;
@@ -301,9 +301,9 @@ fn demand_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> R
 /// Whether a caller may list or get a project. Any permission in it implies that, since requests name it by
 /// its id.
 fn may_read(p: &Principal, action: &str, id: &ProjectId) -> bool {
-    let question = project_request(action, id);
-    access::may(p, &question)
-        || !p.subject.is_denied(action, &question.srn, &Context::new()) && access::is_member(p, id)
+    let request = project_request(action, id);
+    access::may(p, &request)
+        || !p.subject.is_denied(action, &request.srn, &Context::new()) && access::is_member(p, id)
 }
 
 fn project_request<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> {

@@ -1,4 +1,7 @@
 //! CRUD for the types of the platform, through the same functions and rules as a deploy.
+//!
+//! The *platform* provides the built-in types, such as agents and files. *SOAT* is the product with whose API their
+//! routes are compatible.
 
 use super::Resources;
 use crate::access::actions::{Access, Target, Verb};
@@ -50,12 +53,12 @@ impl Resources {
                 && p.default_project.is_none();
             let named = named.or_else(|| is_loose_key.then(|| self.default_project.clone()));
             let project = self.home(p, type_name, named.as_ref(), &access).await?;
-            let question = access.writing(p, Verb::Create, project.as_ref(), Target::New(&body))?;
-            let permit = self.authoriser.permit(p, &question, "").await?;
+            let request = access.writing(p, Verb::Create, project.as_ref(), Target::New(&body))?;
+            let permit = self.authoriser.permit(p, &request, "").await?;
             if let Some(project) = &project {
                 self.projects.demand_project(project).await?;
             }
-            self.demand_inline_tools(p, type_name, project.as_ref(), &body).await?;
+            self.check_inline_tools(p, type_name, project.as_ref(), &body).await?;
             let owner = self.authoriser.owner_of_new_key(p, type_name, &body).await?;
             let record = permit.record("", owner);
             let decided = WriteCheck { record, made_in: project.clone(), about: None };
@@ -79,20 +82,23 @@ impl Resources {
     }
 
     /// A tool inside an agent can send the project's secrets anywhere, so it needs the permission to create a tool.
-    async fn demand_inline_tools(
+    async fn check_inline_tools(
         &self,
         p: &Principal,
         type_name: &TypeName,
         project: Option<&ProjectId>,
         body: &Json,
     ) -> Result<(), ControlError> {
-        let bindings = body["tool_bindings"].as_array().filter(|_| type_name.as_str() == "agent");
+        if type_name.as_str() != "agent" {
+            return Ok(());
+        }
+        let bindings = body["tool_bindings"].as_array();
         let tool =
             bindings.into_iter().flatten().map(|binding| &binding["tool"]).find(|tool| !tool.is_null());
         let Some(tool) = tool else { return Ok(()) };
         let access = self.access(&"tool".into())?;
-        let question = access.writing(p, Verb::Create, project, Target::New(tool))?;
-        self.authoriser.permit(p, &question, "").await.map(drop)
+        let request = access.writing(p, Verb::Create, project, Target::New(tool))?;
+        self.authoriser.permit(p, &request, "").await.map(drop)
     }
 
     /// The project of the object that a new one belongs to, such as a session's agent, if the principal may
@@ -107,8 +113,8 @@ impl Resources {
         let Some(id) = body[&property].as_str() else { return Ok(None) };
         let found = self.reader.object(id).await?.filter(|object| object.type_name == owner.as_str());
         let Some(project) = found.and_then(|object| object.project) else { return Ok(None) };
-        let question = self.access(type_name)?.writing(p, Verb::Create, Some(&project), Target::New(body))?;
-        Ok(access::may(p, &question).then(|| project.clone()))
+        let request = self.access(type_name)?.writing(p, Verb::Create, Some(&project), Target::New(body))?;
+        Ok(access::may(p, &request).then(|| project.clone()))
     }
 
     /// The project of a new resource; `None` for a global type.
@@ -188,7 +194,7 @@ impl Resources {
             let mut attempts = Attempts::new();
             loop {
                 match self.act_once(p, type_name, id, action, body.clone()).await {
-                    Err(error) if attempts.again(&error).await => {}
+                    Err(error) if attempts.should_retry(&error).await => {}
                     Err(error) => return Err(Attempts::outcome(error, id)),
                     done => return done,
                 }
@@ -206,15 +212,15 @@ impl Resources {
     ) -> Result<Json, ControlError> {
         let access = self.access(type_name)?;
         let object = self.resource(p, type_name, id).await?;
-        let question = access.doing(p, action.operation, &object);
+        let request = access.doing(p, action.operation, &object);
         if action.reads && !access::may(p, &access.getting(p, &object)) {
             return Err(self.resource_missing(type_name, id).await);
         }
         let caller = caller(p);
         let within = within(&object);
         if action.method == ActionMethod::Get {
-            self.authoriser.audit_read(p, &question, id).await?;
-            if !access::may(p, &question) {
+            self.authoriser.audit_read(p, &request, id).await?;
+            if !access::may(p, &request) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             return Ok(self
@@ -222,7 +228,7 @@ impl Resources {
                 .rest_act(&caller, type_name, within.as_deref(), id, action, body)
                 .await?);
         }
-        let permit = self.authoriser.permit(p, &question, id).await?;
+        let permit = self.authoriser.permit(p, &request, id).await?;
         let accompanied = self.rechecking(permit, Json::Null, p, &object);
         let acted =
             accompanied.platform.rest_act(&caller, type_name, within.as_deref(), id, action, body).await;
@@ -239,15 +245,16 @@ impl Resources {
         p: &'a Principal,
         type_name: &'a TypeName,
         id: &'a str,
-        (action, listed): (&'a RestAction, &'a Listed),
+        action: &'a RestAction,
+        listed: &'a Listed,
         slice: (usize, usize),
     ) -> BoxFuture<'a, Result<Page<Json>, ControlError>> {
         Box::pin(async move {
             let access = self.access(type_name)?;
             let object = self.resource(p, type_name, id).await?;
-            let question = access.doing(p, action.operation, &object);
-            self.authoriser.audit_read(p, &question, id).await?;
-            if !access::may(p, &question) {
+            let request = access.doing(p, action.operation, &object);
+            self.authoriser.audit_read(p, &request, id).await?;
+            if !access::may(p, &request) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             let items = self.access(&listed.type_name.into())?;
@@ -282,9 +289,9 @@ impl Resources {
                 return Err(access.only_for_admins(p, Some(id)));
             }
             let object = self.resource(p, type_name, id).await?;
-            let question = access.getting(p, &object);
-            self.authoriser.audit_read(p, &question, id).await?;
-            if !access::may(p, &question) {
+            let request = access.getting(p, &object);
+            self.authoriser.audit_read(p, &request, id).await?;
+            if !access::may(p, &request) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             Ok(self.platform.rest_get(type_name, within(&object).as_deref(), id).await?)
@@ -350,7 +357,7 @@ impl Resources {
             let mut attempts = Attempts::new();
             loop {
                 match self.change_once(p, type_name, id, body.clone()).await {
-                    Err(error) if attempts.again(&error).await => {}
+                    Err(error) if attempts.should_retry(&error).await => {}
                     Err(error) => return Err(Attempts::outcome(error, id)),
                     done => return done,
                 }
@@ -367,10 +374,10 @@ impl Resources {
     ) -> Result<Json, ControlError> {
         let access = self.access(type_name)?;
         let object = self.resource(p, type_name, id).await?;
-        let question = access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
-        let permit = self.authoriser.permit(p, &question, id).await?;
-        self.demand_inline_tools(p, type_name, object.project.as_ref(), &body).await?;
-        self.pipeline.approvals.check_object(p, &question.action, &object).await?;
+        let request = access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
+        let permit = self.authoriser.permit(p, &request, id).await?;
+        self.check_inline_tools(p, type_name, object.project.as_ref(), &body).await?;
+        self.pipeline.approvals.check_object(p, &request.action, &object).await?;
         let accompanied = self.rechecking(permit, Json::Null, p, &object);
         let caller = caller(p);
         let projects = within(&object);
@@ -395,7 +402,7 @@ impl Resources {
             let mut attempts = Attempts::new();
             loop {
                 match self.delete_once(p, type_name, id, force).await {
-                    Err(error) if attempts.again(&error).await => {}
+                    Err(error) if attempts.should_retry(&error).await => {}
                     Err(error) => return Err(Attempts::outcome(error, id)),
                     done => return done,
                 }
@@ -412,9 +419,9 @@ impl Resources {
     ) -> Result<(), ControlError> {
         let access = self.access(type_name)?;
         let object = self.resource(p, type_name, id).await?;
-        let question = access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(&object))?;
-        let permit = self.authoriser.permit(p, &question, id).await?;
-        self.check_deletion_needs_no_approval(p, &question.action, &object, force).await?;
+        let request = access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(&object))?;
+        let permit = self.authoriser.permit(p, &request, id).await?;
+        self.check_deletion_needs_no_approval(p, &request.action, &object, force).await?;
         let accompanied = self.rechecking(permit, serde_json::json!({ "force": force }), p, &object);
         let caller = caller(p);
         let within = within(&object);
@@ -520,7 +527,7 @@ impl Attempts {
     }
 
     /// Returns whether to retry. If so, it first waits for the back-off.
-    async fn again(&mut self, error: &ControlError) -> bool {
+    async fn should_retry(&mut self, error: &ControlError) -> bool {
         if error.code != WireCode::VersionConflict || self.began.elapsed() >= RETRY_TIMEOUT {
             return false;
         }

@@ -1,5 +1,5 @@
-//! Commands: operations under the names that the forma side uses. Operations on formations are included, since
-//! all operations share one table.
+//! Lists, shows and cancels commands. A *command* is an operation (one execution of a plan) as `formwork command`
+//! shows it. Operations on formations are included, since all operations share one table.
 
 use super::{Operations, follows, operation_view, stacks_of};
 use crate::access::actors::source;
@@ -289,7 +289,7 @@ impl Operations {
         }
         // An older version wrote the request only into the journal.
         let journal = self.reader.journal(&record.id).await?;
-        let asked = journal.iter().any(|it| matches!(it.entry, Entry::CancelRequested { .. }));
+        let asked = journal.iter().any(|line| matches!(line.entry, Entry::CancelRequested { .. }));
         Ok(if asked { CommandState::Canceling } else { state })
     }
 
@@ -408,6 +408,7 @@ impl Operations {
     }
 }
 
+/// Whether an operation matches a query and the principal may follow it.
 pub(crate) fn passes(p: &Principal, query: &Query, record: &OperationRecord) -> bool {
     query.passes(record) && follows(p, record)
 }

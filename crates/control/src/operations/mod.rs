@@ -186,8 +186,8 @@ impl Operations {
         Box::pin(async move {
             let record = self.record(p, id).await?;
             let mut permits = Vec::new();
-            for question in access_requests(&record, Intent::Start) {
-                permits.push(self.authoriser.permit(p, &question, id.as_str()).await?);
+            for request in access_requests(&record, Intent::Start) {
+                permits.push(self.authoriser.permit(p, &request, id.as_str()).await?);
             }
             let has_ended = record.status.is_final();
             if has_ended && !(force && self.awaits_restore(&record).await?) {
@@ -200,6 +200,7 @@ impl Operations {
             }
             let restore = restore_id(id);
             let mut id = id;
+            // The apply itself is over, so its restore is what gets cancelled.
             if has_ended {
                 restore::close(&*self.store, id, &ReportDoc::skipped(restore::GIVEN_UP), Vec::new()).await?;
                 if self.reader.operation(&restore).await?.is_none_or(|record| record.status.is_final()) {

@@ -1,6 +1,6 @@
 //! The graph of the references in a stack's state.
 
-use super::{Overview, Visible};
+use super::{Overview, VisibleStack};
 use crate::forma::state::{Listed, find_row};
 use crate::{ControlError, DriftFound, Principal, access};
 use formwork_core_model::{ProjectId, RowId, RowStatus};
@@ -93,9 +93,9 @@ impl Overview {
     async fn neighbourhood(
         &self,
         address: &str,
-        stack: &Visible,
+        stack: &VisibleStack,
         rows: Vec<Listed>,
-        visible: &[Visible],
+        visible: &[VisibleStack],
     ) -> Result<Vec<Listed>, ControlError> {
         let centre = find_row(address, &rows)?.clone();
         let id = &centre.1.id;
@@ -108,7 +108,10 @@ impl Overview {
         while let Some(mut rows) = next.take() {
             rows.retain(|(_, row)| (missing.remove(&row.id) || row.references.contains(id)) && row.id != *id);
             near.append(&mut rows);
-            if let Some(other) = others.next().filter(|_| !missing.is_empty()) {
+            // Other stacks are read only while a neighbour is still missing.
+            if let Some(other) = others.next()
+                && !missing.is_empty()
+            {
                 next = Some(self.listed(other).await?);
             }
         }
@@ -118,7 +121,7 @@ impl Overview {
         Ok(near)
     }
 
-    async fn listed(&self, stack: &Visible) -> Result<Vec<Listed>, ControlError> {
+    async fn listed(&self, stack: &VisibleStack) -> Result<Vec<Listed>, ControlError> {
         Ok(self.live_rows(stack).await?.into_iter().map(|row| (stack.name.clone(), row)).collect())
     }
 }

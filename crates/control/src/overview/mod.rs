@@ -25,7 +25,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// How many of a stack's operations are searched for one that the caller may follow.
-const SEARCHED: usize = 100;
+const MAX_SEARCHED: usize = 100;
 
 /// A stack or a formation, as one caller sees it.
 #[derive(Clone, Debug)]
@@ -51,7 +51,7 @@ pub struct StackSummary {
 }
 
 /// A stack or a formation whose state the caller may read.
-struct Visible {
+struct VisibleStack {
     id: StackId,
     name: String,
     /// `None` for a formation.
@@ -59,7 +59,7 @@ struct Visible {
     may_plan: bool,
 }
 
-impl Visible {
+impl VisibleStack {
     fn is_called(&self, name: &str) -> bool {
         self.name == name || self.record.is_none() && self.id.as_str() == name
     }
@@ -106,15 +106,16 @@ impl Overview {
                 let rows = self.live_rows(&stack).await?;
                 let known = KnownDrift::load(&*self.reader, &stack.id).await?;
                 let drifted = || rows.iter().filter_map(|row| self.drift_of(row, &known)).count();
-                let expiry = stack.record.as_ref().filter(|it| !it.doc.policies_paused).and_then(|record| {
-                    expiry::end(&policies::effective(&record.doc.policies, &shared), record.created_at)
-                });
+                let expiry =
+                    stack.record.as_ref().filter(|record| !record.doc.policies_paused).and_then(|record| {
+                        expiry::end(&policies::effective(&record.doc.policies, &shared), record.created_at)
+                    });
                 summaries.push(StackSummary {
                     last_operation: self.last_operation(p, &project, &stack).await?,
                     resources: rows.len(),
                     types: rows.iter().map(|row| row.type_name.clone()).collect(),
                     drifted: stack.may_plan.then(drifted),
-                    expires_at: expiry.map(|it| it.at),
+                    expires_at: expiry.map(|expiry| expiry.at),
                     requires_approval: required.stacks.contains_key(&stack.name),
                     formation: stack.record.is_none().then_some(stack.id),
                     description: stack.record.and_then(|record| record.doc.description),
@@ -125,27 +126,27 @@ impl Overview {
         })
     }
 
-    /// By name; a stack comes before a formation of the same name.
-    async fn visible(&self, p: &Principal, project: &ProjectId) -> Result<Vec<Visible>, ControlError> {
+    /// The stacks and formations that the caller may read, by name. A stack comes before a formation of the same name.
+    async fn visible(&self, p: &Principal, project: &ProjectId) -> Result<Vec<VisibleStack>, ControlError> {
         let mut all = Vec::new();
         for record in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
             let id = record.id.clone();
             let name = record.doc.label.clone();
             let may_plan = access::may(p, &stack_request(PLAN, project, &name));
-            all.push(Visible { id, name, record: Some(record), may_plan });
+            all.push(VisibleStack { id, name, record: Some(record), may_plan });
         }
         for record in live_formations(&*self.reader, project).await? {
             if access::may(p, &record.question("formations:GetFormation")) {
                 let may_plan = access::may(p, &record.question("formations:PlanFormation"));
-                all.push(Visible { id: record.id, name: record.doc.name, record: None, may_plan });
+                all.push(VisibleStack { id: record.id, name: record.doc.name, record: None, may_plan });
             }
         }
         all.sort_by(|left, right| left.name.cmp(&right.name));
         Ok(all)
     }
 
-    /// By label and type.
-    async fn live_rows(&self, stack: &Visible) -> Result<Vec<Row>, ControlError> {
+    /// The live rows of a stack, sorted by label and type.
+    async fn live_rows(&self, stack: &VisibleStack) -> Result<Vec<Row>, ControlError> {
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(Row::is_live);
         rows.sort_unstable_by(|a, b| (&a.label, &a.type_name, &a.id).cmp(&(&b.label, &b.type_name, &b.id)));
@@ -153,7 +154,7 @@ impl Overview {
     }
 
     /// The findings of a stack's syncs; `None` unless the caller may plan it.
-    async fn known_drift(&self, stack: &Visible) -> Result<Option<KnownDrift>, ControlError> {
+    async fn known_drift(&self, stack: &VisibleStack) -> Result<Option<KnownDrift>, ControlError> {
         if !stack.may_plan {
             return Ok(None);
         }
@@ -179,14 +180,16 @@ impl Overview {
         &self,
         p: &Principal,
         project: &ProjectId,
-        stack: &Visible,
+        stack: &VisibleStack,
     ) -> Result<Option<CommandView>, ControlError> {
         let key = HistoryKey::of_stack(project, &stack.name);
         // The latest one is nearly always the answer.
-        for limit in [1, SEARCHED] {
+        for limit in [1, MAX_SEARCHED] {
             let entries = self.reader.history(&key, None, limit).await?;
             let mut records = entries.into_iter().filter_map(|entry| entry.operation.ok());
-            if let Some(record) = records.find(|it| it.stacks.contains(&stack.id) && follows(p, it)) {
+            if let Some(record) =
+                records.find(|record| record.stacks.contains(&stack.id) && follows(p, record))
+            {
                 return Ok(self.operations.listed(vec![record], 1).await?.commands.pop());
             }
         }

@@ -8,7 +8,7 @@ use formwork_store_core::Page;
 use futures_util::future::BoxFuture;
 
 /// A resource, with its drift if the caller may plan its stack.
-type Found = (StateEntry, Option<ResourceDrift>);
+type ResourceWithDrift = (StateEntry, Option<ResourceDrift>);
 
 /// Narrows a list of resources.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +27,9 @@ pub struct ResourceFilter {
 
 fn contains(row: &Row, lowercase: &str) -> bool {
     let id = row.current.as_ref().map_or("", |object| object.native_id.as_str());
-    [row.label.as_str(), row.type_name.as_str(), id].iter().any(|it| it.to_lowercase().contains(lowercase))
+    [row.label.as_str(), row.type_name.as_str(), id]
+        .iter()
+        .any(|text| text.to_lowercase().contains(lowercase))
 }
 
 impl Overview {
@@ -41,13 +43,13 @@ impl Overview {
         filter: &'a ResourceFilter,
         limit: usize,
         offset: usize,
-    ) -> BoxFuture<'a, Result<Page<Found>, ControlError>> {
+    ) -> BoxFuture<'a, Result<Page<ResourceWithDrift>, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, filter.project_id.as_ref())?;
             let search = filter.search.as_deref().map(str::to_lowercase);
             let mut stacks = self.visible(p, &project).await?;
-            stacks.retain(|it| filter.stack.as_deref().is_none_or(|name| it.is_called(name)));
-            stacks.retain(|it| it.may_plan || !filter.drifted);
+            stacks.retain(|stack| filter.stack.as_deref().is_none_or(|name| stack.is_called(name)));
+            stacks.retain(|stack| stack.may_plan || !filter.drifted);
             let mut page = Page { items: Vec::new(), total: 0 };
             for stack in stacks {
                 let known = self.known_drift(&stack).await?;

@@ -26,7 +26,7 @@ pub(super) enum Values {
     Fixed(&'static str),
 }
 
-const TRUTH: Values = Values::OneOf(&["true", "false"]);
+const BOOLEAN: Values = Values::OneOf(&["true", "false"]);
 
 const fn text(name: &'static str) -> Field {
     Field { name, values: Values::Text }
@@ -45,7 +45,7 @@ pub(crate) const RESOURCES: Vocabulary = Vocabulary {
         text("label"),
         text("target"),
         text("native_id"),
-        of("managed", TRUTH),
+        of("managed", BOOLEAN),
     ],
 };
 
@@ -71,7 +71,7 @@ pub(crate) const COMMANDS: Vocabulary = Vocabulary {
         of("command", Values::OneOf(&["apply", "destroy"])),
         of("status", Values::OneOf(&["NotStarted", "InProgress", "Success", "Failed", "Canceled"])),
         text("stack"),
-        of("managed", TRUTH),
+        of("managed", BOOLEAN),
     ],
 };
 
@@ -81,7 +81,7 @@ pub(crate) const TARGETS: Vocabulary = Vocabulary {
     fields: &[
         text("label"),
         text("namespace"),
-        of("discoverable", TRUTH),
+        of("discoverable", BOOLEAN),
         of("health", Values::OneOf(&["unknown", "reachable", "unreachable", "reap-pending", "reaped"])),
     ],
 };

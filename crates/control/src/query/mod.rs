@@ -94,6 +94,7 @@ impl Query {
         self.passes_by(field, &[value])
     }
 
+    /// Whether the values of one field match one of its wanted terms, if it has any, and none of its excluded ones.
     fn passes_by(&self, field: &str, values: &[&str]) -> bool {
         let matches = |term: &Term| values.iter().any(|value| term.pattern.matches(value));
         let of = |sign| self.terms.iter().filter(move |term| term.field == field && term.sign == sign);

@@ -227,7 +227,7 @@ impl Parser<'_> {
         if pattern.is_anything() {
             return Err(SyntaxError::new(at, "a `*` alone matches everything").hint("leave the term out"));
         }
-        if pattern.open() > MAX_WILDCARDS {
+        if pattern.wildcard_count() > MAX_WILDCARDS {
             return Err(SyntaxError::new(at, format!("a value can have at most {MAX_WILDCARDS} `*`")));
         }
         Ok(pattern)

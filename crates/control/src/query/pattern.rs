@@ -26,7 +26,7 @@ impl Pattern {
     }
 
     /// The number of wildcards.
-    pub(super) fn open(&self) -> usize {
+    pub(super) fn wildcard_count(&self) -> usize {
         self.parts.len().saturating_sub(1)
     }
 

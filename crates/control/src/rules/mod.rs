@@ -1,4 +1,6 @@
 //! Stores, lists and removes the rules that the server enforces, and tests a rule on past plans.
+//!
+//! A *rule* is a Pkl file that checks the changes of a plan, and warns of them or stops the plan.
 
 mod replay;
 
@@ -71,7 +73,8 @@ impl Rules {
         &'a self,
         p: &'a Principal,
         project: Option<&'a ProjectId>,
-        (name, source): (&'a str, String),
+        name: &'a str,
+        source: String,
     ) -> BoxFuture<'a, Result<(StoredRule, Vec<Diagnostic>), ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, project, STORE).await?;

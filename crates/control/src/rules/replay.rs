@@ -66,7 +66,8 @@ impl Rules {
         &'a self,
         p: &'a Principal,
         project: Option<&'a ProjectId>,
-        (name, source): (&'a str, &'a str),
+        name: &'a str,
+        source: &'a str,
         limit: usize,
     ) -> BoxFuture<'a, Result<Replay, ControlError>> {
         Box::pin(async move {
@@ -97,10 +98,9 @@ impl Rules {
                         Some(mut plan) => {
                             // A rule can quote any value in its message.
                             self.secrets.conceal_plan(&mut scan, &record, &mut plan).await?;
-                            replay.add(
-                                &record,
-                                self.pipeline.rules.replay_rule((name, &*rule), &known, &plan).await,
-                            );
+                            let (changes, diagnostics) =
+                                self.pipeline.rules.replay_rule((name, &*rule), &known, &plan).await;
+                            replay.add(&record, changes, diagnostics);
                         }
                         None => replay.skipped += 1,
                     }
@@ -112,16 +112,21 @@ impl Rules {
 }
 
 impl Replay {
-    fn add(&mut self, record: &OperationRecord, (changes, mut diagnostics): (usize, Vec<Diagnostic>)) {
+    /// Counts one operation. `changes` is the number of its changes that the rule selected.
+    fn add(&mut self, record: &OperationRecord, changes: usize, mut diagnostics: Vec<Diagnostic>) {
         self.operations += 1;
         self.changes += changes;
         if diagnostics.is_empty() {
             return;
         }
-        let is_stopped = diagnostics.iter().any(|it| it.severity == Severity::Error);
-        *(if is_stopped { &mut self.stopped } else { &mut self.warned }) += 1;
+        let is_stopped = diagnostics.iter().any(|diagnostic| diagnostic.severity == Severity::Error);
+        if is_stopped {
+            self.stopped += 1;
+        } else {
+            self.warned += 1;
+        }
         if self.found.len() < MAX_LISTED {
-            diagnostics.retain(|it| !is_stopped || it.severity == Severity::Error);
+            diagnostics.retain(|diagnostic| !is_stopped || diagnostic.severity == Severity::Error);
             diagnostics.truncate(MAX_DIAGNOSTICS);
             self.found.push(ReplayedOperation {
                 id: record.id.clone(),

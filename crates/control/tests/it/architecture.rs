@@ -76,7 +76,8 @@ fn root_names(text: &str) -> impl Iterator<Item = &str> {
 /// The module behind each name at the crate's root: a module itself, or an item that `lib.rs` re-exports from one.
 fn modules_by_root_name(sources: &[Source]) -> BTreeMap<&str, &str> {
     let lib = sources.iter().find(|source| source.module() == "lib").expect("lib.rs");
-    let mut modules: BTreeMap<_, _> = sources.iter().map(|it| (it.module(), it.module())).collect();
+    let mut modules: BTreeMap<_, _> =
+        sources.iter().map(|source| (source.module(), source.module())).collect();
     for export in after(&lib.text, " use ") {
         let mut names = words(export.split(';').next().unwrap_or_default());
         let module = names.next().unwrap_or_default();

@@ -110,7 +110,7 @@ async fn targets_without_scopes_are_one_place_if_they_are_configured_alike() {
     let unlike = world(at("first", "one", "box")).await;
     unlike.apply(at("second", "two", "item")).await.unwrap();
     let warnings = destroy(&unlike, "stack:box").await.unwrap();
-    assert!(warnings.iter().any(|it| it.contains("lead to the same place")), "{warnings:?}");
+    assert!(warnings.iter().any(|warning| warning.contains("lead to the same place")), "{warnings:?}");
 }
 
 #[tokio::test(start_paused = true)]

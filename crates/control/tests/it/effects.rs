@@ -95,8 +95,8 @@ impl World {
         let log = self.control.audit_log().entries(&self.admin, None, 100, 0).await.unwrap().items;
         log.into_iter()
             .rev()
-            .filter(|it| it.actor == actor)
-            .map(|it| (it.action, it.subject, it.allowed))
+            .filter(|entry| entry.actor == actor)
+            .map(|entry| (entry.action, entry.subject, entry.allowed))
             .collect()
     }
 }
@@ -170,12 +170,12 @@ async fn an_action_grants_the_rest_and_a_read_of_a_secret_is_audited() {
         world.developer(&[allow("stacks:ListStacks", "stack:prod"), allow("stack-secrets:*", "stack:prod")]);
     world.apply_for(&reader, referring("b-dev", "prod", "Opaque")).await.unwrap();
     let read = ("stack-secrets:ReadStackSecrets".to_owned(), "prod".to_owned(), true);
-    assert_eq!(world.audited("dev").await.iter().filter(|it| **it == read).count(), 1);
+    assert_eq!(world.audited("dev").await.iter().filter(|entry| **entry == read).count(), 1);
 
     let keeper = world.developer(&[allow("stack-policies:*", "stack-policy:life")]);
     let request = world.request(with(site("c-dev"), "/Policies", json!([ttl(86_400, "abort")])));
     let settings = world.control.formae().plan(&keeper, &request).await.unwrap().settings;
-    let effects: Vec<_> = settings.into_iter().filter_map(|it| it.effect).collect();
+    let effects: Vec<_> = settings.into_iter().filter_map(|setting| setting.effect).collect();
     assert_eq!(effects, ["destroys each stack that uses it 1 day after its creation; used by prod"]);
 }
 
@@ -201,11 +201,11 @@ async fn a_secret_output_is_revealed_only_to_those_who_may_read_its_secrets() {
     let state = world.control.state();
 
     let listed = state.outputs(&lister, None).await.unwrap();
-    let own = listed.iter().find(|it| it.stack == "a-dev").unwrap();
+    let own = listed.iter().find(|outputs| outputs.stack == "a-dev").unwrap();
     assert!(own.values.is_empty() && own.secret == ["literal", "borrowed"], "{own:?}");
     assert_eq!(state.secret_output(&lister, None, "a-dev", "literal").await.unwrap().expose(), "hush");
     let read = ("stack-secrets:ReadStackSecrets".to_owned(), "a-dev".to_owned(), true);
-    assert_eq!(world.audited("dev").await.iter().filter(|it| **it == read).count(), 1);
+    assert_eq!(world.audited("dev").await.iter().filter(|entry| **entry == read).count(), 1);
     let refused = state.secret_output(&lister, None, "a-dev", "borrowed").await;
     assert_eq!(missing(refused), ["stack-secrets:ReadStackSecrets stack:prod"]);
 
@@ -244,7 +244,7 @@ async fn a_policy_that_allows_everything_but_one_stack_does_not_open_its_target(
     assert_eq!(missing(world.apply_for(&most, at_prod()).await), ["targets:UseTarget target:prod"]);
     world.apply_for(&most, site("a-dev")).await.unwrap();
     let listed = world.control.inventory().targets(&most, &InventoryQuery::default()).await.unwrap();
-    assert_eq!(listed.into_iter().map(|it| it.label).collect::<Vec<_>>(), ["a-dev"]);
+    assert_eq!(listed.into_iter().map(|target| target.label).collect::<Vec<_>>(), ["a-dev"]);
 }
 
 #[tokio::test(start_paused = true)]

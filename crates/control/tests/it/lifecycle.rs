@@ -34,18 +34,19 @@ fn ignoring(value: &str, uses: &str) -> Json {
 impl World {
     /// The labels of the resources that got a call, in order.
     fn called(&self, operation: Operation) -> String {
-        let calls = self.provider.received().into_iter().filter(|it| it.operation == operation);
-        calls.map(|it| it.label).collect::<Vec<_>>().join(" ")
+        let calls = self.provider.received().into_iter().filter(|call| call.operation == operation);
+        calls.map(|call| call.label).collect::<Vec<_>>().join(" ")
     }
 
     /// The value and the `uses` of `a0` at the provider.
     fn first(&self) -> String {
-        let object = self.provider.objects().into_values().find(|it| it["name"] == "a0").unwrap();
+        let object = self.provider.objects().into_values().find(|object| object["name"] == "a0").unwrap();
         format!("{} {}", object["value"].as_str().unwrap(), object["uses"].as_str().unwrap())
     }
 
     fn set_first(&self, value: &str) {
-        self.cloud().objects.values_mut().find(|it| it["name"] == "a0").unwrap()["value"] = value.into();
+        self.cloud().objects.values_mut().find(|object| object["name"] == "a0").unwrap()["value"] =
+            value.into();
     }
 
     async fn is_settled(&self, forma: Json) -> bool {

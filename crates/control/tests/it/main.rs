@@ -86,7 +86,10 @@ impl World {
     async fn listed(&self, query: &str) -> Vec<String> {
         let asked = InventoryQuery { project_id: None, query: Some(query.to_owned()) };
         let found = self.control.inventory().resources(&self.admin, &asked).await.unwrap();
-        found.into_iter().map(|it| format!("{}={}", it.label, it.native_id.unwrap())).collect()
+        found
+            .into_iter()
+            .map(|resource| format!("{}={}", resource.label, resource.native_id.unwrap()))
+            .collect()
     }
 
     async fn discover(&self) {

@@ -12,7 +12,7 @@ const HINT: &str = "did you mean the stack `production`?";
 async fn hint(world: &World, p: &Principal, forma: Json) -> Option<String> {
     let error = world.apply_for(p, forma).await.unwrap_err();
     assert_eq!(
-        error.diagnostics.first().map(|it| it.code),
+        error.diagnostics.first().map(|diagnostic| diagnostic.code),
         Some(DiagnosticCode::UnknownReference),
         "{error:?}"
     );

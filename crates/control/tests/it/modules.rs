@@ -226,7 +226,7 @@ impl Server {
             served: vec![(runner.clone(), types.names())],
             ..PluginTypes::default()
         };
-        let providers = providers.iter().map(|it| (*it).to_owned()).collect();
+        let providers = providers.iter().map(|provider| (*provider).to_owned()).collect();
         let host = Some(HostAccess { providers, ..HostAccess::default() });
         let outside = OutsideTypes { plugins, host, ..OutsideTypes::default() };
         let (control, admin, project) = open_over("things", store, clock, outside).await;

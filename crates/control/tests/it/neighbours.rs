@@ -60,7 +60,7 @@ impl World {
 
     async fn expired(&self) -> Vec<String> {
         let actions = self.control.stack_policies().check_ttl(&self.admin, None).await.unwrap();
-        actions.into_iter().map(|it| it.stack).collect()
+        actions.into_iter().map(|action| action.stack).collect()
     }
 }
 
@@ -97,7 +97,10 @@ async fn an_object_that_a_closed_stack_may_have_is_not_deleted_whatever_its_reco
     let refused = world.destroy_for(&world.developer(&[]), "a-dev").await.unwrap_err();
     let said = format!("{refused:?}");
     assert!(said.contains("a stack that you may not list") && !said.contains("prod"), "{said}");
-    assert_eq!([Operation::Read, Operation::Delete].map(|it| world.provider.calls(it)), [reads, 0]);
+    assert_eq!(
+        [Operation::Read, Operation::Delete].map(|operation| world.provider.calls(operation)),
+        [reads, 0]
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -221,7 +224,7 @@ async fn the_outputs_of_a_closed_stack_follow_a_rename_and_a_move_without_blocki
         let secret = world.control.state().secret_output(&world.admin, None, "prod", "secret").await;
         assert_eq!(secret.unwrap().expose(), &json!("a-dev0"));
         let all = world.control.state().outputs(&world.admin, None).await.unwrap();
-        all.into_iter().find(|it| it.stack == "prod").unwrap().values.get("name").cloned()
+        all.into_iter().find(|outputs| outputs.stack == "prod").unwrap().values.get("name").cloned()
     };
     let dev = world.developer(&[]);
     let renamed =

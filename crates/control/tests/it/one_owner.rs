@@ -39,13 +39,13 @@ impl World {
         let events = operations.events(&self.admin, &operation, 0, 100).await.unwrap();
         let words = |event: Event| event.note.or(event.failure.map(|failure| failure.message));
         let told: Vec<String> =
-            events.into_iter().filter(|it| it.subject.is_some()).filter_map(words).collect();
+            events.into_iter().filter(|event| event.subject.is_some()).filter_map(words).collect();
         (operations.record(&self.admin, &operation).await.unwrap().status, told.join("\n"))
     }
 
     async fn owners_in_state(&self) -> Vec<String> {
         let entries = self.control.state().entries(&self.admin, None, None).await.unwrap();
-        entries.iter().map(|it| format!("{}/{}@{}", it.stack, it.label, it.target)).collect()
+        entries.iter().map(|entry| format!("{}/{}@{}", entry.stack, entry.label, entry.target)).collect()
     }
 
     fn deletes(&self) -> usize {
@@ -88,7 +88,7 @@ async fn the_plan_after_a_failed_apply_says_that_the_old_resource_is_only_forgot
     assert_eq!(world.run_and_tell(world.request(edited.clone())).await.0, OperationStatus::Failed);
 
     let planned = world.control.formae().plan(&world.admin, &world.request(edited.clone())).await.unwrap();
-    let warnings: Vec<&str> = planned.warnings.iter().map(|it| it.message.as_str()).collect();
+    let warnings: Vec<&str> = planned.warnings.iter().map(|warning| warning.message.as_str()).collect();
     assert_eq!(warnings, ["`old` is only forgotten, and not deleted: `new` has the same object"]);
     world.apply(edited).await.unwrap();
     assert_eq!((world.deletes(), world.provider.names()), (0, vec!["x".to_owned(), "y".to_owned()]));

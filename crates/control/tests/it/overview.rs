@@ -41,7 +41,7 @@ async fn the_last_sync_is_shown_without_a_call_to_those_who_may_plan() {
     let sizes = async |p| {
         let stacks = overview.stacks(p, None).await.unwrap().into_iter();
         stacks
-            .map(|it| json!([it.name, it.resources, it.drifted, it.last_operation.is_some()]))
+            .map(|stack| json!([stack.name, stack.resources, stack.drifted, stack.last_operation.is_some()]))
             .collect::<Json>()
     };
     assert_eq!(sizes(&world.admin).await, json!([["db", 1, 0, true], ["web", 4, 2, true]]));
@@ -142,8 +142,11 @@ async fn drift_is_announced_once_and_without_values() {
     let announced = async || {
         world.sync().await;
         let deliveries = stored("webhook_delivery").await;
-        assert!(deliveries.iter().all(|it| !it.doc.to_string().contains("edited")));
-        deliveries.iter().map(|it| it.doc["system"]["body"]["data"]["summary"].clone()).collect::<Vec<_>>()
+        assert!(deliveries.iter().all(|delivery| !delivery.doc.to_string().contains("edited")));
+        deliveries
+            .iter()
+            .map(|delivery| delivery.doc["system"]["body"]["data"]["summary"].clone())
+            .collect::<Vec<_>>()
     };
     assert_eq!(announced().await.len(), 0);
     world.put("web1", "edited");

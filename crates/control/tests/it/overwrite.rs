@@ -14,7 +14,8 @@ fn selecting(forma: &Json, selection: Json) -> Json {
 /// Adds a resource that refers to nothing.
 fn add(forma: &mut Json, label: &str, properties: Json) {
     let mut resource = forma["Resources"][0].clone();
-    (resource["Label"], resource["Properties"]) = (label.into(), properties);
+    resource["Label"] = label.into();
+    resource["Properties"] = properties;
     forma["Resources"].as_array_mut().unwrap().push(resource);
 }
 
@@ -28,12 +29,14 @@ impl World {
     /// The objects, as `name=value`.
     fn values(&self) -> String {
         let cloud = self.cloud();
-        let all = cloud.objects.iter().map(|(id, it)| format!("{id}={}", it["value"].as_str().unwrap()));
+        let all =
+            cloud.objects.iter().map(|(id, object)| format!("{id}={}", object["value"].as_str().unwrap()));
         all.collect::<Vec<_>>().join(" ")
     }
 
     fn edit(&self, name: &str, value: &str) {
-        self.cloud().objects.values_mut().find(|it| it["name"] == name).unwrap()["value"] = value.into();
+        self.cloud().objects.values_mut().find(|object| object["name"] == name).unwrap()["value"] =
+            value.into();
     }
 
     async fn refusal(&self, forma: Json) -> ControlError {

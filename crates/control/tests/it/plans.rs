@@ -10,7 +10,11 @@ use serde_json::json;
 
 /// Reviews a change by its new `value`.
 fn review(request: &ReviewRequest) -> Option<Review> {
-    let new = request.desired_properties.as_ref().map(|it| it.expose()["value"].clone()).unwrap_or_default();
+    let new = request
+        .desired_properties
+        .as_ref()
+        .map(|desired| desired.expose()["value"].clone())
+        .unwrap_or_default();
     let old = &request.prior_properties["value"];
     match new.as_str() {
         Some("rejected") => {

@@ -26,7 +26,8 @@ fn from_file(file: &str) -> RequestOptions {
 
 fn with_variables(world: &World, document: Json, variables: &[(&str, &str)]) -> ApplyForma {
     let mut forma = wire::from_json(document, &world.project).unwrap();
-    let given: BTreeMap<_, _> = variables.iter().map(|(name, it)| ((*name).into(), (*it).into())).collect();
+    let given: BTreeMap<_, _> =
+        variables.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
     forma.inputs = Some(SourceInputs::of(&forma, &given));
     let options = from_file("main.pkl");
     ApplyForma { options, ..World::reconciling(forma) }
@@ -42,19 +43,24 @@ async fn left_behind(world: &World, request: ApplyForma) -> Vec<String> {
 }
 
 fn messages(warnings: &[Diagnostic], code: ErrorCode) -> Vec<String> {
-    warnings.iter().filter(|it| it.precise_code == Some(code)).map(|it| it.message.clone()).collect()
+    warnings
+        .iter()
+        .filter(|warning| warning.precise_code == Some(code))
+        .map(|warning| warning.message.clone())
+        .collect()
 }
 
 async fn stacks(world: &World) -> Vec<String> {
     let found = world.control.inventory().stacks(&world.admin, &InventoryQuery::default()).await.unwrap();
-    found.iter().map(|it| format!("{}:{}", it.label, it.resources)).collect()
+    found.iter().map(|stack| format!("{}:{}", stack.label, stack.resources)).collect()
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_alias_moves_a_stack_with_its_settings_and_does_not_extend_its_ttl() {
     let ttl = json!([{ "Type": "ttl", "TTLSeconds": 60, "OnDependents": "abort" }]);
     let mut old = in_stack("old", None, 3);
-    (old["Stacks"][0]["Policies"], old["Stacks"][0]["Description"]) = (ttl.clone(), json!("kept"));
+    old["Stacks"][0]["Policies"] = ttl.clone();
+    old["Stacks"][0]["Description"] = json!("kept");
     let world = World::with(Cloud::default(), old).await;
     let mut other = forma("b", 1);
     other["Outputs"] = json!({ "name": {
@@ -66,11 +72,17 @@ async fn an_alias_moves_a_stack_with_its_settings_and_does_not_extend_its_ttl() 
     let mut new = in_stack("new", Some("old"), 2);
     new["Stacks"][0]["Policies"] = ttl;
     let planned = world.control.formae().plan(&world.admin, &world.request(new.clone())).await.unwrap();
-    let mut actions: Vec<_> = planned.changes.iter().map(|it| (&*it.logical_id, it.action)).collect();
+    let mut actions: Vec<_> =
+        planned.changes.iter().map(|change| (&*change.logical_id, change.action)).collect();
     actions.sort_unstable();
     assert_eq!(actions, [("a0", "update"), ("a1", "update"), ("a2", "delete")]);
     assert_eq!(
-        planned.settings.iter().map(|it| &*it.kind).filter(|it| *it != "output").collect::<Vec<_>>(),
+        planned
+            .settings
+            .iter()
+            .map(|setting| &*setting.kind)
+            .filter(|kind| *kind != "output")
+            .collect::<Vec<_>>(),
         ["label"]
     );
     world.apply(new.clone()).await.unwrap();
@@ -86,7 +98,7 @@ async fn an_alias_moves_a_stack_with_its_settings_and_does_not_extend_its_ttl() 
         !world.control.formae().plan(&world.admin, &world.request(new)).await.unwrap().changes_anything()
     );
     let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap();
-    assert_eq!(expired.iter().map(|it| &*it.stack).collect::<Vec<_>>(), ["new"]);
+    assert_eq!(expired.iter().map(|action| &*action.stack).collect::<Vec<_>>(), ["new"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -47,7 +47,7 @@ async fn paused(world: &World) -> Vec<Json> {
         .await
         .unwrap()
         .iter()
-        .map(|it| it.details["name"].clone())
+        .map(|work| work.details["name"].clone())
         .collect()
 }
 
@@ -88,7 +88,7 @@ async fn restored_policies_act_only_after_an_admin_has_resumed_them() {
     renamed["Stacks"][0]["Alias"] = json!("trial");
     renamed["Resources"][0]["Stack"] = json!("kept");
     let planned = world.control.formae().plan(admin, &world.request(renamed.clone())).await.unwrap();
-    assert!(planned.warnings.iter().any(|it| it.message.contains("`kept` are paused")));
+    assert!(planned.warnings.iter().any(|warning| warning.message.contains("`kept` are paused")));
     world.apply(renamed).await.unwrap();
     assert_eq!((paused(&world).await, acted(&world).await), (vec![json!("app"), json!("kept")], vec![]));
 

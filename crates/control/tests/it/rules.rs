@@ -142,7 +142,7 @@ async fn a_replay_counts_only_the_operations_whose_plans_the_caller_may_see() {
     }
     let replay = async |p: &Principal, limit| {
         let found = world.control.rules().replay(p, None, ("private", "public"), limit).await?;
-        let stacks = found.found.into_iter().flat_map(|it| it.stacks).collect::<Vec<_>>();
+        let stacks = found.found.into_iter().flat_map(|operation| operation.stacks).collect::<Vec<_>>();
         Ok::<_, ControlError>((found.stopped, found.operations, found.more, stacks.join(" ")))
     };
     assert_eq!(replay(&world.admin, 9).await.unwrap(), (2, 4, false, "prod a-dev".to_owned()));

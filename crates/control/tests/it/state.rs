@@ -51,12 +51,12 @@ impl World {
 
     async fn addresses(&self) -> Vec<String> {
         let entries = self.control.state().entries(&self.admin, None, None).await.unwrap();
-        entries.iter().map(|it| format!("{}/{}", it.stack, it.label)).collect()
+        entries.iter().map(|entry| format!("{}/{}", entry.stack, entry.label)).collect()
     }
 
     async fn outputs(&self) -> Json {
         let stacks = self.control.state().outputs(&self.admin, None).await.unwrap();
-        stacks.into_iter().map(|it| (it.stack, json!(it.values))).collect()
+        stacks.into_iter().map(|outputs| (outputs.stack, json!(outputs.values))).collect()
     }
 
     /// The project `one` owns the stack `a`. The project `two` owns `b`, whose resource refers to `a1`.
@@ -83,7 +83,8 @@ async fn a_moved_resource_keeps_its_object_safeguard_referrers_and_outputs() {
     assert_eq!(world.cloud().calls, 0);
 
     declared["Stacks"] = json!([{ "Label": "a" }, { "Label": "b" }]);
-    (declared["Resources"][0]["Stack"], declared["Resources"][0]["Label"]) = (json!("b"), json!("db"));
+    declared["Resources"][0]["Stack"] = json!("b");
+    declared["Resources"][0]["Label"] = json!("db");
     declared["Resources"][1]["Properties"]["uses"] = name_of("b", "db");
     declared["Outputs"]["first"] = name_of("b", "db");
     let planned = world.control.formae().plan(&world.admin, &world.request(declared)).await.unwrap();
@@ -97,7 +98,10 @@ async fn a_stack_that_loses_its_last_resource_is_removed_and_its_outputs_go_alon
     declared["Outputs"] = json!({ "first": name_of("a", "a0") });
     let world = World::with(Cloud::default(), declared).await;
     let settings = world.moved(moving("a0", "b/")).await.unwrap().planned.settings;
-    assert!(settings.iter().any(|it| it.kind == "policy" && it.after.is_none()), "{settings:?}");
+    assert!(
+        settings.iter().any(|setting| setting.kind == "policy" && setting.after.is_none()),
+        "{settings:?}"
+    );
     assert_eq!(world.outputs().await, json!({ "b": { "first": "a0" } }));
 }
 

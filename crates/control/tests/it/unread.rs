@@ -44,7 +44,8 @@ async fn one_unread_object_stops_a_plan_but_not_a_destroy() {
     let world = World::with(Cloud::default(), forma("a", 2)).await;
     world.deny_next_read("a1");
     let refused = world.apply(forma("a", 3)).await.unwrap_err();
-    let found: Vec<_> = refused.diagnostics.iter().map(|it| (it.code, it.message.as_str())).collect();
+    let found: Vec<_> =
+        refused.diagnostics.iter().map(|diagnostic| (diagnostic.code, diagnostic.message.as_str())).collect();
     let message = "`a1` on the target `here` could not be read: not yours";
     assert_eq!(found, [(DiagnosticCode::UnreadableResource, message)]);
     assert_eq!(world.provider.names(), ["a0", "a1"]);

@@ -96,7 +96,7 @@ impl LoadedRule for Forbid {
             properties.to_string().contains(&self.0)
         });
         let kind = || FindingKind::Problem("forbidden".to_owned());
-        found.map(|it| Finding { change: Some(it.index), path: None, kind: kind() }).collect()
+        found.map(|change| Finding { change: Some(change.index), path: None, kind: kind() }).collect()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Extracts existing resources as a forma that declares them.
+//! Extracts existing resources: generates the code that declares them, as a forma (a Pkl file) or as a template.
 
 mod declared;
 mod files;
@@ -74,7 +74,7 @@ pub enum ExtractFormat {
 }
 
 impl ExtractForma {
-    fn demand_valid(&self) -> Result<(), ControlError> {
+    fn validate(&self) -> Result<(), ControlError> {
         if self.split != Split::None && self.format != ExtractFormat::Pkl {
             return Err(ControlError::validation("only a forma in Pkl can be split into several files"));
         }
@@ -166,38 +166,39 @@ impl Extractor {
         Box::pin(async move {
             let project = access::project_of(p, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
-            request.demand_valid()?;
-            let mut material = ExtractInput::default();
-            self.add_managed(p, &project, &query, &mut material).await?;
+            request.validate()?;
+            let mut input = ExtractInput::default();
+            self.add_managed(p, &project, &query, &mut input).await?;
             let sees_all = access::may(p, &stack_request("stacks:ListStacks", &project, "*"));
             let mut closed = BTreeSet::new();
             if sees_all {
                 closed = self.pipeline.authoriser.unlisted_targets(p, &project).await?;
                 let mut skipped = crate::selection::targets_of_others(&*self.reader, p, &project).await?;
                 skipped.extend(closed.iter().cloned());
-                self.add_found(&project, (&query, &skipped), &mut material).await?;
+                self.add_unmanaged(&project, &query, &skipped, &mut input).await?;
             }
-            if material.resources.is_empty() {
+            if input.resources.is_empty() {
                 return self.extract_formation(p, &project, &query, &request).await;
             }
             // The code is for the project that asks, if it has a lock file.
-            let stacks = material.stacks.iter().map(|stack| stack_id(&project, &stack.label)).collect();
+            let stacks = input.stacks.iter().map(|stack| stack_id(&project, &stack.label)).collect();
             self.pipeline.versions.adopt(stacks).await?;
-            self.declare_found(p, &project, &mut material).await?;
-            self.read_withheld_files(p, &project, &mut material).await?;
-            self.add_targets(&project, &mut material).await?;
+            self.declare_found(p, &project, &mut input).await?;
+            self.read_withheld_files(p, &project, &mut input).await?;
+            self.add_targets(&project, &mut input).await?;
             // The caller may not see the targets, but `configs` still selects their API versions.
-            material.targets.retain(|target| sees_all && !closed.contains(target.label.as_str()));
-            self.add_policies(&project, &mut material).await?;
-            self.write_extract(request, project, material).await
+            input.targets.retain(|target| sees_all && !closed.contains(target.label.as_str()));
+            self.add_policies(&project, &mut input).await?;
+            self.write_extract(request, project, input).await
         })
     }
 
+    /// Renders the collected input on a blocking thread, and adds the reports that were made while it was collected.
     async fn write_extract(
         &self,
         request: ExtractForma,
         project: ProjectId,
-        mut material: ExtractInput,
+        mut input: ExtractInput,
     ) -> Result<ExtractedForma, ControlError> {
         let output = Renderer {
             request,
@@ -206,9 +207,9 @@ impl Extractor {
             schemas: self.schemas.clone(),
             writer: self.writer()?,
         };
-        let reports = std::mem::take(&mut material.reports);
-        let with_texts = std::mem::take(&mut material.with_texts);
-        let mut written = blocking::spawn(move || output.of(material)).await??;
+        let reports = std::mem::take(&mut input.reports);
+        let with_texts = std::mem::take(&mut input.with_texts);
+        let mut written = blocking::spawn(move || output.of(input)).await??;
         for report in &mut written.forma.reports {
             if matches!(report.loss, Loss::Secret { flag: Some(_) })
                 && with_texts.contains(&(report.stack.clone(), report.label.clone()))
@@ -239,12 +240,12 @@ impl Extractor {
         p: &Principal,
         project: &ProjectId,
         query: &Query,
-        material: &mut ExtractInput,
+        input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let reaped = self.stacks.reaped(project).await?;
         for stack in self.stacks.visible_stacks(p, project, query, "stack").await? {
             let label: Arc<str> = stack.doc.label.as_str().into();
-            let before = material.resources.len();
+            let before = input.resources.len();
             let rows = self.reader.rows(&stack.id).await?;
             let mut known = by_id(&rows);
             for row in &rows {
@@ -252,25 +253,25 @@ impl Extractor {
                     let properties = self.stacks.properties_of(project, row, &mut known).await?;
                     let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
                     if texts_slot(row.declared_metadata()).is_some() {
-                        material.with_texts.insert((Some(label.to_string()), row.label.to_string()));
+                        input.with_texts.insert((Some(label.to_string()), row.label.to_string()));
                     }
                     match managed(&label, row, properties, lifecycle) {
                         Some(found) if reaped.hides(row) => {
-                            material.reports.push(found.report(
+                            input.reports.push(found.report(
                                 String::new(),
                                 Loss::Unreadable,
                                 ReapedTargets::REASON,
                             ));
                         }
-                        found => material.resources.extend(found),
+                        found => input.resources.extend(found),
                     }
                 }
             }
-            if material.resources.len() > before {
+            if input.resources.len() > before {
                 let (outputs, unavailable) =
                     self.stacks.declarable_outputs(p, project, stack.doc.outputs).await?;
-                material.reports.extend(unavailable.iter().map(|name| output_left_out(&label, name)));
-                material.stacks.push(FoundStack {
+                input.reports.extend(unavailable.iter().map(|name| output_left_out(&label, name)));
+                input.stacks.push(FoundStack {
                     safeguards: stack.doc.safeguards,
                     outputs,
                     label,
@@ -283,11 +284,12 @@ impl Extractor {
     }
 
     /// Adds the unmanaged resources that match a query and are not at one of the `closed` targets.
-    async fn add_found(
+    async fn add_unmanaged(
         &self,
         project: &ProjectId,
-        (query, closed): (&Query, &BTreeSet<String>),
-        material: &mut ExtractInput,
+        query: &Query,
+        closed: &BTreeSet<String>,
+        input: &mut ExtractInput,
     ) -> Result<(), ControlError> {
         let mut scopes = Scopes::new(&self.pipeline.locator, ScopeSource::Records);
         for doc in self.stacks.found_docs(project).await? {
@@ -302,7 +304,7 @@ impl Extractor {
                     )),
                     None => from_stored(&doc.properties),
                 };
-                material.resources.push(FoundResource {
+                input.resources.push(FoundResource {
                     label: doc.label.as_str().into(),
                     type_name: doc.type_name,
                     stack: None,
@@ -322,20 +324,20 @@ impl Extractor {
     }
 
     /// Adds the targets of the collected resources.
-    async fn add_targets(
-        &self,
-        project: &ProjectId,
-        material: &mut ExtractInput,
-    ) -> Result<(), ControlError> {
-        let used: BTreeSet<TargetName> = material.resources.iter().map(|it| it.target.clone()).collect();
+    async fn add_targets(&self, project: &ProjectId, input: &mut ExtractInput) -> Result<(), ControlError> {
+        let used: BTreeSet<TargetName> =
+            input.resources.iter().map(|resource| resource.target.clone()).collect();
         for row in self.reader.rows(&target_stack(project)).await? {
             let label = TargetName::from(row.label.as_str());
-            let Some(object) = row.current.as_ref().filter(|_| used.contains(&label)) else { continue };
+            let Some(object) = row.current.as_ref() else { continue };
+            if !used.contains(&label) {
+                continue;
+            }
             let at = |key| object.sent.at(&Path::of([key])).unwrap_or_default();
             let namespace: Arc<str> = text(&at("namespace")).into();
             let declared = self.stacks.properties_of(project, &row, &mut Rows::new()).await?;
-            material.configs.extend(of_row(&row));
-            material.targets.push(FoundTarget {
+            input.configs.extend(of_row(&row));
+            input.targets.push(FoundTarget {
                 label,
                 namespace,
                 config: declared.at(&Path::of(["config"])).unwrap_or_default(),
@@ -347,18 +349,14 @@ impl Extractor {
     }
 
     /// Adds the shared policies that the collected stacks refer to.
-    async fn add_policies(
-        &self,
-        project: &ProjectId,
-        material: &mut ExtractInput,
-    ) -> Result<(), ControlError> {
-        let references = material.stacks.iter().flat_map(|stack| stack.policies.iter().flatten());
+    async fn add_policies(&self, project: &ProjectId, input: &mut ExtractInput) -> Result<(), ControlError> {
+        let references = input.stacks.iter().flat_map(|stack| stack.policies.iter().flatten());
         let names = references.filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"));
         let names: BTreeSet<&str> = names.collect();
         if !names.is_empty() {
             let named = self.stacks.named_policies(project).await?;
             let shared = named.into_iter().filter(|(label, _)| names.contains(label.as_str()));
-            material.policies =
+            input.policies =
                 shared.map(|(label, config)| FoundPolicy { label: label.into(), config }).collect();
         }
         Ok(())

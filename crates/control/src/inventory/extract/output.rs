@@ -22,11 +22,13 @@ pub(super) struct Renderer {
 }
 
 impl Renderer {
-    pub(super) fn of(&self, mut material: ExtractInput) -> Result<ExtractedForma, ControlError> {
+    /// Renders the input in the requested format, for the API versions that its targets use.
+    pub(super) fn of(&self, mut input: ExtractInput) -> Result<ExtractedForma, ControlError> {
         let manifests = self.schemas.as_ref().map(|schemas| schemas.versions()).unwrap_or_default();
-        let is_extensible =
-            |namespace: &str| self.schemas.as_ref().is_some_and(|it| it.adding_command(namespace).is_some());
-        let configs = Dispatch::with_nearest_versions(&material.configs, &manifests, &is_extensible);
+        let is_extensible = |namespace: &str| {
+            self.schemas.as_ref().is_some_and(|schemas| schemas.adding_command(namespace).is_some())
+        };
+        let configs = Dispatch::with_nearest_versions(&input.configs, &manifests, &is_extensible);
         // The other formats import nothing. Their versions only say which properties can be set.
         let dispatch =
             if self.request.location == SchemaLocation::Remote && self.request.format == ExtractFormat::Pkl {
@@ -35,38 +37,38 @@ impl Renderer {
                 Dispatch::of(&configs, &manifests, self.request.location)
                     .map_err(|error| ControlError::validation(format!("{error}; {}", error.hint())))?
             };
-        for resource in &mut material.resources {
+        for resource in &mut input.resources {
             resource.version = dispatch.version(&resource.target).map(str::to_owned);
             self.hide_write_only(resource);
         }
-        let mut packages = self.read(&material, &dispatch, Schemas::shapes)?;
-        let has_platform = material.resources.iter().any(|it| !it.has_target());
-        let broken = |message: String| ControlError::new(WireCode::InternalError, message);
+        let mut packages = self.read(&input, &dispatch, Schemas::shapes)?;
+        let has_platform = input.resources.iter().any(|resource| !resource.has_target());
+        let internal_error = |message: String| ControlError::new(WireCode::InternalError, message);
         if has_platform {
-            packages.push(self.writer.platform_shapes().map_err(broken)?);
+            packages.push(self.writer.platform_shapes().map_err(internal_error)?);
         }
-        let parents = self.parents_of(&material);
-        self.writer.refer_to_parents(&mut material.resources, &parents, &packages, &self.project);
+        let parents = self.parents_of(&input);
+        self.writer.refer_to_parents(&mut input.resources, &parents, &packages, &self.project);
         if self.request.format == ExtractFormat::Pkl {
-            return self.pkl(&material, &packages);
+            return self.pkl(&input, &packages);
         }
-        let mut types = self.read(&material, &dispatch, Schemas::types)?;
+        let mut types = self.read(&input, &dispatch, Schemas::types)?;
         if has_platform {
-            types.extend(self.writer.platform_types().map_err(broken)?);
+            types.extend(self.writer.platform_types().map_err(internal_error)?);
         }
         let mut reports = Vec::new();
-        material.resources = self.writer.declarable(material.resources, &types, &mut reports);
+        input.resources = self.writer.declarable(input.resources, &types, &mut reports);
         let written = if self.request.format == ExtractFormat::Formation {
-            template::of(&material, &*self.catalog, &mut reports)
+            template::of(&input, &*self.catalog, &mut reports)
         } else {
-            let written = self.writer.document(&self.to_write(&material, &packages), &types, &mut reports);
-            reports.extend(deletions(&reports, &material.resources));
+            let written = self.writer.document(&self.writer_request(&input, &packages), &types, &mut reports);
+            reports.extend(deletions(&reports, &input.resources));
             written
         };
         one_file(&*self.writer, self.request.format, &written, reports)
     }
 
-    fn pkl(&self, material: &ExtractInput, shapes: &[PackageShapes]) -> Result<ExtractedForma, ControlError> {
+    fn pkl(&self, input: &ExtractInput, shapes: &[PackageShapes]) -> Result<ExtractedForma, ControlError> {
         let packages = PackageShapes::plugin_names(shapes);
         let mut published = BTreeMap::new();
         if let (Some(schemas), SchemaLocation::Remote) = (&self.schemas, self.request.location) {
@@ -74,7 +76,7 @@ impl Renderer {
                 published.insert(name.clone(), schemas.published(name).map_err(ControlError::validation)?);
             }
         }
-        let forma = self.writer.pkl(&self.to_write(material, shapes));
+        let forma = self.writer.pkl(&self.writer_request(input, shapes));
         Ok(ExtractedForma { forma, packages, published, provider_versions: BTreeMap::new() })
     }
 
@@ -100,18 +102,18 @@ impl Renderer {
         }
     }
 
-    fn to_write<'a>(
+    fn writer_request<'a>(
         &'a self,
-        material: &'a ExtractInput,
+        input: &'a ExtractInput,
         packages: &'a [PackageShapes],
     ) -> ExtractRequest<'a> {
         ExtractRequest {
             packages,
             formae: "@formae/",
-            stacks: &material.stacks,
-            targets: &material.targets,
-            policies: &material.policies,
-            resources: &material.resources,
+            stacks: &input.stacks,
+            targets: &input.targets,
+            policies: &input.policies,
+            resources: &input.resources,
             new_stack: &self.request.new_stack,
             secrets: self.request.secrets,
             split: self.request.split,
@@ -120,8 +122,8 @@ impl Renderer {
     }
 
     /// The parent of each collected type that has one.
-    fn parents_of(&self, material: &ExtractInput) -> Parents {
-        let types: BTreeSet<&TypeName> = material.resources.iter().map(|it| &it.type_name).collect();
+    fn parents_of(&self, input: &ExtractInput) -> Parents {
+        let types: BTreeSet<&TypeName> = input.resources.iter().map(|resource| &resource.type_name).collect();
         let mut open: Vec<TypeName> = types.into_iter().cloned().collect();
         let mut parents = Parents::new();
         // Ancestors too: a resource whose parent is not extracted refers to the next one up.
@@ -140,17 +142,18 @@ impl Renderer {
     /// Reads the schema packages of the selected resources, each narrowed to the API version in use.
     fn read<T>(
         &self,
-        material: &ExtractInput,
+        input: &ExtractInput,
         dispatch: &Dispatch,
         read: impl Fn(&(dyn Schemas + 'static), &str, &Narrowing) -> Result<Vec<T>, String>,
     ) -> Result<Vec<T>, ControlError> {
         let Some(schemas) = self.schemas.as_deref() else { return Ok(Vec::new()) };
-        let of_type = material.resources.iter().filter_map(|it| it.type_name.as_str().split_once("::"));
-        let of_target = material.targets.iter().map(|target| &*target.namespace);
+        let of_type =
+            input.resources.iter().filter_map(|resource| resource.type_name.as_str().split_once("::"));
+        let of_target = input.targets.iter().map(|target| &*target.namespace);
         let namespaces: BTreeSet<&str> = of_type.map(|(namespace, _)| namespace).chain(of_target).collect();
         let mut all = Vec::new();
         for namespace in namespaces {
-            let types = material.resources.iter().map(|it| it.type_name.as_str());
+            let types = input.resources.iter().map(|resource| resource.type_name.as_str());
             let narrowing = dispatch.narrowing(namespace).of_types(types);
             all.extend(read(schemas, namespace, &narrowing).map_err(ControlError::validation)?);
         }

@@ -51,24 +51,23 @@ pub(super) fn secret_parameter() -> Json {
 }
 
 /// The template of targets and resources.
-pub(super) fn of(material: &ExtractInput, catalog: &dyn Catalog, reports: &mut Vec<Report>) -> Json {
-    let (mut resources, homeless): (Vec<_>, Vec<_>) = material
-        .resources
-        .iter()
-        .partition(|it| !it.has_target() || material.targets.iter().any(|target| target.label == it.target));
+pub(super) fn of(input: &ExtractInput, catalog: &dyn Catalog, reports: &mut Vec<Report>) -> Json {
+    let (mut resources, without_target): (Vec<_>, Vec<_>) = input.resources.iter().partition(|resource| {
+        !resource.has_target() || input.targets.iter().any(|target| target.label == resource.target)
+    });
     let why = "a template declares its targets, and this one can't be read";
-    reports.extend(homeless.iter().map(|it| it.report(String::new(), Loss::LeftOut, why)));
+    reports.extend(without_target.iter().map(|resource| resource.report(String::new(), Loss::LeftOut, why)));
     let generators = resources
         .extract_if(.., |resource| formwork_core_model::generator::is_generator(&resource.type_name));
     let why = "only a forma can declare a generator";
     reports.extend(generators.map(|generator| generator.report(String::new(), Loss::LeftOut, why)));
-    resources.sort_by_key(|it| (key_of(it), &it.target));
-    let mut targets: Vec<FoundResource> = material.targets.iter().map(as_resource).collect();
+    resources.sort_by_key(|resource| (key_of(resource), &resource.target));
+    let mut targets: Vec<FoundResource> = input.targets.iter().map(as_resource).collect();
     targets.sort_by(|left, right| left.label.cmp(&right.label));
     // Targets keep their labels: an import is read at the project's target of the same name.
-    let mut names = Names::beside(targets.iter().map(|it| it.label.to_string()));
-    let mut all: Vec<_> = targets.iter().map(|it| (it.label.to_string(), it)).collect();
-    all.extend(resources.into_iter().map(|it| (names.free(it.label.as_str()), it)));
+    let mut names = Names::beside(targets.iter().map(|target| target.label.to_string()));
+    let mut all: Vec<_> = targets.iter().map(|target| (target.label.to_string(), target)).collect();
+    all.extend(resources.into_iter().map(|resource| (names.free(resource.label.as_str()), resource)));
     // A reference by a key that several resources share is ambiguous, so it resolves to none.
     let mut ids = HashMap::new();
     for (id, resource) in &all {
@@ -77,7 +76,8 @@ pub(super) fn of(material: &ExtractInput, catalog: &dyn Catalog, reports: &mut V
             .or_insert(Some((id.as_str(), *resource)));
     }
     let mut writer = TemplateWriter { catalog, ids, names, parameters: Map::new(), reports };
-    let resources: Map<_, _> = all.iter().map(|(id, it)| (id.clone(), writer.resource(it))).collect();
+    let resources: Map<_, _> =
+        all.iter().map(|(id, resource)| (id.clone(), writer.resource(resource))).collect();
     if writer.parameters.is_empty() {
         return json!({ "resources": resources });
     }
@@ -132,12 +132,14 @@ struct Declaration<'a> {
 }
 
 impl TemplateWriter<'_> {
+    /// The entry of one resource in the template.
     fn resource(&mut self, resource: &FoundResource) -> Json {
         let named =
             resource.lifecycle.depends_on.iter().filter_map(|on| self.id(&Ref::to(on.clone()), resource));
         let mut declaration = Declaration { resource, depends_on: named.collect() };
-        let members =
-            self.value(&resource.properties, &Path::root(), &mut declaration).and_then(|it| it.members());
+        let members = self
+            .value(&resource.properties, &Path::root(), &mut declaration)
+            .and_then(|value| value.members());
         let mut properties: Map<_, _> = members
             .into_iter()
             .flatten()
@@ -178,6 +180,8 @@ impl TemplateWriter<'_> {
         value
     }
 
+    /// Converts a secret or a reference to an expression. A reference that a template cannot express becomes the value
+    /// that it `gave`, or a parameter if that is unknown.
     fn leaf(&mut self, leaf: &ObservedLeaf, at: &Path, of: &mut Declaration<'_>) -> Option<Value> {
         let gave = match leaf {
             ObservedLeaf::Once(inner) => return self.value(inner, at, of),
@@ -220,7 +224,10 @@ impl TemplateWriter<'_> {
 
     /// A reference as a `ref_attr`, or as a `ref` if it resolved to the provider's id; `None` if neither fits.
     fn reference(&self, reference: &Ref, gave: Option<&Json>, from: &FoundResource) -> Option<Json> {
-        let (id, to) = self.find(reference, from).filter(|_| reference.json.is_none())?;
+        if reference.json.is_some() {
+            return None;
+        }
+        let (id, to) = self.find(reference, from)?;
         if let RefPath::Property(path) = &reference.path
             && let [Segment::Key(name)] = path.segments()
             && from.has_target()
@@ -248,7 +255,7 @@ fn to_template(value: Value) -> Json {
         Value::Leaf(expression) => expression,
         Value::Array(items) => items.into_iter().map(to_template).collect(),
         Value::Object(members) => {
-            members.into_iter().map(|(key, it)| (key.to_string(), to_template(it))).collect()
+            members.into_iter().map(|(key, member)| (key.to_string(), to_template(member))).collect()
         }
     }
 }

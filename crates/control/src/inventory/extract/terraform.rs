@@ -86,20 +86,21 @@ impl Extractor {
                 location: SchemaLocation::Local,
                 secrets: SecretsAs::Kept,
             };
-            options.demand_valid()?;
+            options.validate()?;
             self.pipeline.versions.adopt_to_apply([stack_id(&project, &request.stack)].into()).await?;
             self.pipeline
                 .versions
                 .demand_installed(request.objects.iter().map(|object| &object.type_name))?;
-            self.demand_importable(&project, &request).await?;
+            self.check_importable(&project, &request).await?;
             let imported = self.import_all(p, &project, &request).await?;
-            self.demand_unmanaged(p, &project, &request, &imported).await?;
-            let material = material(&project, request, imported);
-            self.write_extract(options, project, material).await
+            self.check_unmanaged(p, &project, &request, &imported).await?;
+            let input = extract_input(&project, request, imported);
+            self.write_extract(options, project, input).await
         })
     }
 
-    async fn demand_importable(
+    /// Checks the objects' number, labels, dependencies and types, and that the stack has no other resources.
+    async fn check_importable(
         &self,
         project: &ProjectId,
         request: &ExtractTerraform,
@@ -129,7 +130,7 @@ impl Extractor {
             };
             Some(format!("`{}`: {problem}", object.label.as_str().escape_debug()))
         });
-        demand_none(&problems.collect::<Vec<_>>())?;
+        check_no_problems(&problems.collect::<Vec<_>>())?;
         let rows = self.reader.rows(&stack_id(project, stack)).await?;
         match rows.iter().find(|row| row.is_live() && !names.contains(&(&row.type_name, &row.label))) {
             Some(other) => Err(ControlError::validation(format!(
@@ -163,7 +164,7 @@ impl Extractor {
             targets.push(new_target(project, target));
         }
         p.cover(self.pipeline.authoriser.new_target_effects(&targets[stored..])).await?;
-        let uses: Vec<_> = request.objects.iter().map(|it| (&it.target, &it.type_name)).collect();
+        let uses: Vec<_> = request.objects.iter().map(|object| (&object.target, &object.type_name)).collect();
         self.pipeline.host.demand_host_to_import(p, project, &targets, &uses).await?;
         let stack = stack_id(project, &request.stack);
         let id = |position: usize| RowId::from(position.to_string());
@@ -196,12 +197,12 @@ impl Extractor {
         let empty = has_any.into_iter().filter(|(_, has_any)| !has_any).map(|(target, _)| {
             format!("the target `{target}` has none of its objects: check its account, region or directory")
         });
-        demand_none(&problems.chain(empty).collect::<Vec<_>>())?;
+        check_no_problems(&problems.chain(empty).collect::<Vec<_>>())?;
         Ok(imported)
     }
 
     /// Rejects objects that a resource of another stack or label manages.
-    async fn demand_unmanaged(
+    async fn check_unmanaged(
         &self,
         p: &Clearance,
         project: &ProjectId,
@@ -220,7 +221,7 @@ impl Extractor {
                 problems.push(format!("`{}`: another resource manages it already", object.label));
             }
         }
-        demand_none(&problems)
+        check_no_problems(&problems)
     }
 }
 
@@ -230,27 +231,30 @@ fn new_target(project: &ProjectId, FoundTarget { label, namespace, config, .. }:
     target_stand_in(&target_stack(project), &label.as_str().into(), Stored::Plain(sent))
 }
 
-fn demand_none(problems: &[String]) -> Result<(), ControlError> {
+fn check_no_problems(problems: &[String]) -> Result<(), ControlError> {
     if problems.is_empty() {
         return Ok(());
     }
     let mut listed = problems[..problems.len().min(MAX_LISTED)].to_vec();
-    listed.extend((problems.len() > MAX_LISTED).then(|| format!("and {} more", problems.len() - MAX_LISTED)));
+    if problems.len() > MAX_LISTED {
+        listed.push(format!("and {} more", problems.len() - MAX_LISTED));
+    }
     Err(ControlError::validation(format!("Nothing was imported:\n  {}", listed.join("\n  "))))
 }
 
-fn material(
+/// Builds the input of the extract from the imported objects, with references between them.
+fn extract_input(
     project: &ProjectId,
     request: ExtractTerraform,
     imported: Vec<Option<ImportedObject>>,
 ) -> ExtractInput {
     let ExtractTerraform { stack, targets, objects, outputs, .. } = request;
     let stack: Arc<str> = stack.into();
-    let mut material = ExtractInput { targets, ..ExtractInput::default() };
+    let mut input = ExtractInput { targets, ..ExtractInput::default() };
     // Deleted objects are dropped, which shifts the positions that dependencies refer to.
     let mut count = 0..;
     let positions: Vec<Option<usize>> =
-        imported.iter().map(|it| it.as_ref().and_then(|_| count.next())).collect();
+        imported.iter().map(|found| found.as_ref().and_then(|_| count.next())).collect();
     let mut linkable = Vec::new();
     for (object, found) in objects.into_iter().zip(imported) {
         let resource = FoundResource {
@@ -269,15 +273,15 @@ fn material(
         };
         let report = |loss, message: &str| resource.report(String::new(), loss, message);
         let Some(ImportedObject { answer, .. }) = found else {
-            material.reports.push(report(Loss::Gone, "it no longer exists, so it is not imported"));
+            input.reports.push(report(Loss::Gone, "it no longer exists, so it is not imported"));
             continue;
         };
-        material.reports.extend(answer.warnings.iter().map(|warning| report(Loss::Differs, warning)));
+        input.reports.extend(answer.warnings.iter().map(|warning| report(Loss::Differs, warning)));
         linkable.push(to_link(object, answer, &positions));
-        material.resources.push(resource);
+        input.resources.push(resource);
     }
     let mut linker = Linker::new(&linkable, project, &stack);
-    for (resource, declaration) in material.resources.iter_mut().zip(linker.declarations()) {
+    for (resource, declaration) in input.resources.iter_mut().zip(linker.declarations()) {
         resource.properties = declaration;
     }
     for Unfollowed { object, path, source } in linker.unfollowed() {
@@ -285,17 +289,17 @@ fn material(
             "it may be made from a secret of `{source}`, but the code keeps its current value and will not follow that \
              secret. Replace the placeholder with a reference"
         );
-        material.reports.push(material.resources[*object].report(path.to_string(), Loss::Differs, message));
+        input.reports.push(input.resources[*object].report(path.to_string(), Loss::Differs, message));
     }
     let outputs = outputs.iter().filter(|(_, value)| !value.is_null());
     let outputs =
         outputs.map(|(name, value)| (name.as_str().into(), expression(&linker.output(name, value))));
-    material.stacks.push(FoundStack {
+    input.stacks.push(FoundStack {
         label: Arc::clone(&stack),
         outputs: outputs.collect(),
         ..FoundStack::default()
     });
-    material
+    input
 }
 
 /// `positions` has each object's position among those that still exist.

@@ -252,7 +252,7 @@ async fn a_forma_cannot_change_what_it_has_looked_up() {
         options: RequestOptions::default(),
     };
     let warnings = formae.destroy(&scene.admin, &destroy).await.unwrap().planned.warnings;
-    let messages: Vec<&str> = warnings.iter().map(|it| it.message.as_str()).collect();
+    let messages: Vec<&str> = warnings.iter().map(|warning| warning.message.as_str()).collect();
     assert_eq!(messages, ["The outputs of the stack `s` were looked up by `reader`"]);
 }
 

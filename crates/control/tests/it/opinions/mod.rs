@@ -85,8 +85,8 @@ impl Scene {
     async fn changes(&self, resources: &Json) -> Vec<String> {
         let changes = self.plan(resources).await.unwrap().changes.into_iter();
         changes
-            .filter(|it| it.action != "no-op")
-            .map(|it| format!("{} {}", it.action, it.logical_id))
+            .filter(|change| change.action != "no-op")
+            .map(|change| format!("{} {}", change.action, change.logical_id))
             .collect()
     }
 
@@ -98,7 +98,13 @@ impl Scene {
     async fn apply(&self, resources: &Json) -> Option<String> {
         let operation = self.start(resources).await?;
         self.control.operations().wait(&operation).await.unwrap();
-        self.control.operations().record(&self.admin, &operation).await.unwrap().failure.map(|it| it.message)
+        self.control
+            .operations()
+            .record(&self.admin, &operation)
+            .await
+            .unwrap()
+            .failure
+            .map(|failure| failure.message)
     }
 
     async fn destroy(&self) {
@@ -129,7 +135,7 @@ impl Scene {
     }
 
     fn object(&self, name: &str) -> Json {
-        self.provider.cloud().objects.values().find(|it| it["name"] == name).unwrap().clone()
+        self.provider.cloud().objects.values().find(|object| object["name"] == name).unwrap().clone()
     }
 
     async fn rows(&self) -> Vec<Row> {

@@ -180,7 +180,8 @@ impl ResourcePlugin for Provider {
             state["id"] = json!(format!("{}~{:08x}", state["name"].as_str().unwrap(), cloud.made));
         }
         state["token"] = json!(format!("generated-token-{}", cloud.made));
-        (state["version"], state["writes"]) = (json!(1), json!(1));
+        state["version"] = json!(1);
+        state["writes"] = json!(1);
         Ok(written(&mut cloud, Operation::Create, &state))
     }
 
@@ -266,7 +267,7 @@ impl ResourcePlugin for Provider {
         for name in FIELDS {
             let path = Path::of([name]);
             let before = prior.get(name).cloned();
-            let [was, is] = [&prior[name], &desired[name]].map(|it| it.to_string().to_lowercase());
+            let [was, is] = [&prior[name], &desired[name]].map(|value| value.to_string().to_lowercase());
             let change = match request.unknown_paths.contains(&path) {
                 true => PropertyChange::unknown(path.clone(), before),
                 false if prior[name] == desired[name] || name == "name" && was == is => continue,
