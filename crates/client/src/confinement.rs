@@ -26,7 +26,7 @@ pub struct Confinement {
     pub cancellation: Cancellation,
     /// Unsaved texts that are read in place of files, by absolute path.
     pub buffers: Arc<BTreeMap<PathBuf, Arc<str>>>,
-    /// Whether the result is only looked at. Then no schema is restored or fetched, no plugin starts, and RSA keys are
+    /// Whether the result is only a preview. Then no schema is restored or fetched, no plugin starts, and RSA keys are
     /// placeholders.
     pub is_preview: bool,
 }
@@ -50,10 +50,10 @@ impl fmt::Debug for Confinement {
     }
 }
 
-/// The words with which a refusal names its reason.
+/// The phrase by which an error message says that the confinement is its cause.
 pub(crate) const REFUSED: &str = "in a confined evaluation";
 
-/// The client of a confined evaluation.
+/// The package client of a confined evaluation, which refuses every download.
 pub(crate) struct NoNetwork;
 
 impl Client for NoNetwork {

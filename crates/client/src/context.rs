@@ -122,9 +122,9 @@ impl Context {
         [self.project().ok().flatten().map_or(&[][..], Project::var_files), given].concat()
     }
 
-    /// Whether evaluations are only looked at, and must neither write to a project nor ask a server.
+    /// Whether evaluations are previews, which must neither write to a project nor ask a server.
     pub(crate) fn is_preview(&self) -> bool {
-        self.confinement.as_ref().is_some_and(|it| it.is_preview)
+        self.confinement.as_ref().is_some_and(|confinement| confinement.is_preview)
     }
 
     pub(crate) fn notify(&self, notice: Notice<'_>) {

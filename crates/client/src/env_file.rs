@@ -98,12 +98,14 @@ impl EnvFile {
         written.match_indices('$').filter(|(at, _)| !written[..*at].ends_with('\\')).find_map(|(at, _)| {
             let after = &written[at + 1..];
             let braced = after.strip_prefix('{');
-            let name =
-                braced.unwrap_or(after).split(|it: char| !it.is_ascii_alphanumeric() && it != '_').next()?;
+            let name = braced
+                .unwrap_or(after)
+                .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
+                .next()?;
             if self.0.contains_key(name) {
                 return Some(format!("a reference to `{name}`"));
             }
-            braced.filter(|it| it.contains('}')).map(|_| "`${…}`".to_owned())
+            braced.filter(|rest| rest.contains('}')).map(|_| "`${…}`".to_owned())
         })
     }
 }
@@ -154,6 +156,7 @@ fn value_of(text: &str) -> Result<(String, usize), &'static str> {
     }
 }
 
+/// Reads a value in double quotes and decodes its escapes. Returns it with the number of bytes that it takes.
 fn double_quoted(text: &str) -> Result<(String, usize), &'static str> {
     let mut value = String::new();
     let mut letters = text.char_indices().skip(1);

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 #[derive(Clone, Default)]
 pub(crate) struct JobLogins(pub(crate) Arc<Mutex<BTreeMap<String, Issued>>>);
 
+/// A login's token, and the time at which a new one must be obtained.
 #[derive(Clone)]
 pub(crate) struct Issued {
     pub(crate) token: Secret<String>,

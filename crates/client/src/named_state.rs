@@ -32,7 +32,7 @@ impl NamedState {
             return Err("must be a URL without a user, a password or parameters".to_owned());
         }
         let is_plain = url.starts_with("http") && url.is_ascii() && !url.contains(QUOTES);
-        let url = url.parse().ok().filter(|_| is_plain);
+        let url = if is_plain { url.parse().ok() } else { None };
         let url = url.ok_or("must be a URL such as `https://formwork.example.com`")?;
         Ok(Self::Server(NamedServer(url)))
     }

@@ -1,4 +1,7 @@
-//! The evaluator of one forma.
+//! The evaluator of one forma: a Pkl file that declares stacks, targets and resources.
+//!
+//! A forma may make *lookups*, which read values from the server during the evaluation, and have *sources*, such as
+//! Helm charts, which an expander turns into resources.
 
 use crate::context::Context;
 use crate::error::{EvalError, LoadError, UsageError};
@@ -41,7 +44,7 @@ impl FormaHost {
     ) -> Result<Self, EvalError> {
         let read = |source| EvalError::Read { name: file.display().to_string(), source };
         let path = std::path::absolute(file).map_err(read)?;
-        if context.confinement.as_ref().and_then(|it| it.buffer(&path)).is_none() {
+        if context.confinement.as_ref().and_then(|confinement| confinement.buffer(&path)).is_none() {
             path.metadata().map_err(read)?;
         }
         let module = ModuleSource::file(&path).map_err(read)?;
@@ -53,7 +56,7 @@ impl FormaHost {
         let directory = project_dir.as_deref().or(path.parent()).unwrap_or(&path);
         let context = &confined::rooted(context, directory);
         let mut expander = context.sources.map(|new| new(context, directory, command));
-        if let Some(root) = context.confinement.as_ref().and_then(|it| it.root.clone()) {
+        if let Some(root) = context.confinement.as_ref().and_then(|confinement| confinement.root.clone()) {
             let directory = directory.to_owned();
             expander = expander.map(|expander| Arc::new(PlainSources { expander, directory, root }) as _);
         }
@@ -96,7 +99,7 @@ impl FormaHost {
         self.host.keep_trees();
         let (mut forma, warnings) = evaluated?;
         self.host.lookups.add_made(&mut forma);
-        self.demand_sound_lookups(&forma)?;
+        self.check_lookups(&forma)?;
         if let Some(sources) = &self.expander {
             sources.add_recorded(&mut forma);
         }
@@ -110,21 +113,21 @@ impl FormaHost {
     }
 
     /// Checks a forma against its project's own schema packages, and records their versions in it.
-    pub(super) fn judge_by_own_packages(&self, forma: &mut Forma) -> Result<(), LoadError> {
+    pub(super) fn check_against_own_packages(&self, forma: &mut Forma) -> Result<(), LoadError> {
         let imports = self
             .checked_file
             .as_deref()
             .map(|file| move || self.import_graph(file, "imports.keys").unwrap_or_default());
-        super::own_package::judge(
+        super::own_package::record_and_check(
             &self.host,
             forma,
-            imports.as_ref().map(|it| it as &dyn Fn() -> Vec<String>),
+            imports.as_ref().map(|list| list as &dyn Fn() -> Vec<String>),
         )
     }
 
     /// Rejects a lookup that bypasses the declaration of its target, and one in the forma's properties, which `--help`
     /// and the parser of flags evaluate without a server.
-    fn demand_sound_lookups(&self, forma: &Forma) -> Result<(), FormaError> {
+    fn check_lookups(&self, forma: &Forma) -> Result<(), FormaError> {
         if forma.lookups.is_empty() {
             return Ok(());
         }
@@ -237,8 +240,15 @@ impl FormaHost {
             FormaError::Evaluate(error) => {
                 let text = |uri: &str| {
                     let path = file_path(uri)?;
-                    let unsaved = self.host.context.confinement.as_ref().and_then(|it| it.buffer(&path));
-                    unsaved.map(|it| it.to_string()).or_else(|| formwork_diagnostics::text::read(path).ok())
+                    let unsaved = self
+                        .host
+                        .context
+                        .confinement
+                        .as_ref()
+                        .and_then(|confinement| confinement.buffer(&path));
+                    unsaved
+                        .map(|text| text.to_string())
+                        .or_else(|| formwork_diagnostics::text::read(path).ok())
                 };
                 let stopped = Invalid::stopped(&error, Self::base().as_deref(), text);
                 stopped.map_or_else(|| self.host.linked(*error).into(), LoadError::from)

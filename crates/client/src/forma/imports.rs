@@ -14,14 +14,14 @@ use std::path::{Path, PathBuf};
 /// The most imports that get a suggestion. Each lists the files of a package.
 const MAX_SUGGESTED: usize = 10;
 /// The common providers in the namespace `hashicorp`.
-const OF_HASHICORP: [&str; 12] = [
+const HASHICORP_PROVIDERS: [&str; 12] = [
     "archive", "aws", "azuread", "azurerm", "external", "google", "helm", "http", "null", "random", "time",
     "tls",
 ];
 
-/// The way out of a wrong import.
+/// The suggested fix for a wrong import.
 #[derive(Default)]
-struct Advice {
+struct ImportAdvice {
     /// The address that is meant.
     meant: Option<String>,
     /// A command to run, which is needed besides any change of the address.
@@ -95,6 +95,7 @@ fn import_of_package(diagnostic: &Diagnostic, map: &SourceMap) -> Option<(Place,
     Some((place, detail))
 }
 
+/// Rewrites the error for an unknown module, with the address that is probably meant and any command to run.
 fn explain(host: &Host, diagnostic: &mut Diagnostic) {
     let Some(DiagnosticDetail::UnknownModule { address, is_named_by_address }) = diagnostic.detail.clone()
     else {
@@ -117,7 +118,7 @@ fn explain(host: &Host, diagnostic: &mut Diagnostic) {
         }
     } else {
         let importer = diagnostic.place.as_ref().and_then(|place| std::path::absolute(&*place.file).ok());
-        Advice {
+        ImportAdvice {
             meant: importer.and_then(|importer| own_module(host, &normal(&importer), &address)),
             step: None,
         }
@@ -143,7 +144,8 @@ fn is_identifier(name: &str) -> bool {
         && name.chars().all(|letter| letter.is_alphanumeric() || letter == '_')
 }
 
-fn in_declared_package(packages: &ProjectPackages, package: &str, path: &str) -> Advice {
+/// The advice for a wrong path in a package that the project depends on.
+fn in_declared_package(packages: &ProjectPackages, package: &str, path: &str) -> ImportAdvice {
     let directory = packages.get(package).and_then(Option::as_deref);
     let meant = module_in(package, directory, path);
     let step = if meant.is_some() || directory.is_none() {
@@ -153,21 +155,22 @@ fn in_declared_package(packages: &ProjectPackages, package: &str, path: &str) ->
     } else {
         Some(format!("to see the types and their imports, run `formwork types {package}`"))
     };
-    Advice { meant, step }
+    ImportAdvice { meant, step }
 }
 
-fn in_unknown_package(host: &Host, packages: &ProjectPackages, package: &str, path: &str) -> Advice {
+/// The advice for a package that the project lacks: a similar dependency, an installed plugin, or a provider to add.
+fn in_unknown_package(host: &Host, packages: &ProjectPackages, package: &str, path: &str) -> ImportAdvice {
     if package == modules::PACKAGE {
-        return Advice::default();
+        return ImportAdvice::default();
     }
     let is_candidate = |name: &str| similar(package, [name]).is_some();
     let installed = plugins::schemas_where(&host.context, &is_candidate).unwrap_or_default();
     let declared = similar(package, packages.keys().map(String::as_str));
     let is_installed = installed.iter().any(|schema| schema.name == package);
-    if let (Some(name), false) = (declared, is_installed) {
-        let Advice { meant, step } = in_declared_package(packages, name, path);
+    if !is_installed && let Some(name) = declared {
+        let ImportAdvice { meant, step } = in_declared_package(packages, name, path);
         let step = if meant.is_some() { step } else { Some(format!("did you mean the package `{name}`?")) };
-        return Advice { meant, step };
+        return ImportAdvice { meant, step };
     }
     let name = similar(package, installed.iter().map(|schema| schema.name.as_str()));
     if let Some(schema) = installed.iter().find(|schema| Some(schema.name.as_str()) == name) {
@@ -178,10 +181,10 @@ fn in_unknown_package(host: &Host, packages: &ProjectPackages, package: &str, pa
         } else {
             module_in(name, Some(&schema.directory), path)
         };
-        return Advice { meant, step: Some(step) };
+        return ImportAdvice { meant, step: Some(step) };
     }
     let provider = package.strip_prefix("tf").unwrap_or(package);
-    let step = if OF_HASHICORP.contains(&provider) {
+    let step = if HASHICORP_PROVIDERS.contains(&provider) {
         format!(
             "add the provider with `formwork provider add hashicorp/{provider}`, and import from `@tf{provider}`"
         )
@@ -189,7 +192,7 @@ fn in_unknown_package(host: &Host, packages: &ProjectPackages, package: &str, pa
         "no plugin of that name is installed: see `formwork plugin list`, or run `formwork provider add NAMESPACE/NAME`"
             .to_owned()
     };
-    Advice { meant: None, step: Some(step) }
+    ImportAdvice { meant: None, step: Some(step) }
 }
 
 /// The package that a name stands for: itself, the provider of that name, or a similar one.

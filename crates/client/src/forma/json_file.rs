@@ -46,8 +46,9 @@ pub(super) fn read(path: &Path, properties: &[Assignment]) -> Result<Forma, Load
     let mut forma =
         wire::from_json(value, &ProjectId::from("")).map_err(|error| invalid(with_cause(&error)))?;
     let mut seen = HashSet::new();
-    let twice =
-        forma.resources.iter().find(|it| !seen.insert((&it.stack, &it.type_name, &it.label, &it.target)));
+    let twice = forma.resources.iter().find(|resource| {
+        !seen.insert((&resource.stack, &resource.type_name, &resource.label, &resource.target))
+    });
     if let Some(twice) = twice {
         return Err(invalid(format!("it declares the {} `{}` twice", twice.type_name, twice.label)));
     }

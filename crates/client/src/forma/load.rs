@@ -3,7 +3,7 @@
 use super::host::FormaHost;
 use super::json_file;
 use super::properties::{parameters, require_known, require_values};
-use super::var_errors::Sources;
+use super::var_errors::VariableSources;
 use super::var_files::Variables;
 use crate::context::{Context, Notice};
 use crate::error::{LoadError, UsageError};
@@ -64,11 +64,13 @@ pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, Load
 pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost, Evaluated), LoadError> {
     let FormaInput { file, var_files, properties, command, mode } = *input;
     let var_files = &context.var_files(var_files);
-    let has_collection =
-        properties.iter().filter_map(|it| it.value.as_ref()).any(|it| it.contains(['[', '{']));
+    let has_collection = properties
+        .iter()
+        .filter_map(|property| property.value.as_ref())
+        .any(|value| value.contains(['[', '{']));
     let needs_types = !var_files.is_empty() || has_collection || Variables::are_in_environment();
     let declared = if needs_types { parameters(context, file) } else { Vec::new() };
-    let names = declared.iter().map(|it| it.flag.clone()).collect();
+    let names = declared.iter().map(|parameter| parameter.flag.clone()).collect();
     let variables = Variables::from_environment(context, names)?.with_files(context, var_files)?;
     let all = variables.assignments(&declared, properties)?;
     let host = FormaHost::new(context, file, &all, command, mode)?;
@@ -77,7 +79,7 @@ pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost,
     variables.demand_none_withheld(properties, |name| host.asked_for(name))?;
     // A misspelt name may be why the evaluation failed.
     variables.warn_of_unused(context, "the forma has no such property", |name| host.asked_for(name));
-    let sources = Sources { host: &host, variables: &variables, flags: properties };
+    let sources = VariableSources { host: &host, variables: &variables, flags: properties };
     let evaluated = result.map_err(|error| sources.explain(error))?;
     Ok((host, evaluated))
 }
@@ -96,7 +98,7 @@ fn evaluate_with(host: &FormaHost, properties: &[Assignment]) -> Result<Evaluate
     for given in properties {
         require_known(host, &forma, given)?;
     }
-    host.judge_by_own_packages(&mut forma)?;
+    host.check_against_own_packages(&mut forma)?;
     let drawn = Arc::new(forma.drawable());
     if warnings.iter().next().is_some() {
         host.context().notify(Notice::Warnings { diagnostics: &warnings, map: &drawn });

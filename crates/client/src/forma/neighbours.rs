@@ -72,18 +72,21 @@ impl Neighbours {
         let directory = own_file.parent().unwrap_or(&own_file).canonicalize().map_err(read)?;
         let root = nearest_project(&directory).unwrap_or(directory);
         let editable: BTreeSet<PathBuf> = forma.source_map.files.iter().filter_map(real_path).collect();
-        let mut search = Search { host, forma, input, attempts: 0 };
+        let mut search = VariableSearch { host, forma, input, attempts: 0 };
         let mut imports = BTreeMap::new();
         let mut found = Vec::new();
         for stack in stacks {
             let is_ours = stack.source.project.is_none() || stack.source.project == project;
-            if !is_ours || forma.resources.iter().any(|it| *it.stack == *stack.label) {
+            if !is_ours || forma.resources.iter().any(|resource| *resource.stack == *stack.label) {
                 continue;
             }
             // The path comes from the server, so nothing outside the project is read.
             let file = stack.source.file.as_ref().map(|file| root.join(file)).filter(|file| file.is_file());
             let is_outside = |file: &PathBuf| {
-                !file.parent().and_then(|it| it.canonicalize().ok()).is_some_and(|it| it.starts_with(&root))
+                !file
+                    .parent()
+                    .and_then(|parent| parent.canonicalize().ok())
+                    .is_some_and(|parent| parent.starts_with(&root))
             };
             if file.as_ref().is_some_and(|file| is_outside(file) || super::is_json(file)) {
                 continue;
@@ -107,24 +110,33 @@ impl Neighbours {
 
     /// The stacks that are applied from any of these files.
     pub fn applied_from(&self, edited: &[SourceFile]) -> Vec<String> {
-        self.0.iter().filter(|it| it.uses(edited)).map(|it| it.label.clone()).collect()
+        self.0
+            .iter()
+            .filter(|neighbour| neighbour.uses(edited))
+            .map(|neighbour| neighbour.label.clone())
+            .collect()
     }
 
     /// The stacks whose declarations may change if these files replace their originals.
     pub fn changed_by(&self, edited: &[SourceFile]) -> Vec<String> {
-        let changed = self.0.iter().filter(|it| it.uses(edited) && it.is_unchanged(edited) != Some(true));
-        changed.map(|it| it.label.clone()).collect()
+        let changed = self
+            .0
+            .iter()
+            .filter(|neighbour| neighbour.uses(edited) && neighbour.is_unchanged(edited) != Some(true));
+        changed.map(|neighbour| neighbour.label.clone()).collect()
     }
 }
 
 impl Neighbour {
+    /// Whether the stack's forma imports one of these files. It counts as doing so if its imports are unknown.
     fn uses(&self, edited: &[SourceFile]) -> bool {
         edited.iter().filter_map(real_path).any(|path| {
             self.modules.as_ref().is_none_or(|modules| modules.iter().any(|(_, real)| *real == path))
         })
     }
 
-    /// `None` if that cannot be determined, or the edited source is invalid for this stack.
+    /// Whether the stack's declarations stay the same with the edits. `None` if that cannot be determined, or the edited
+    /// source is invalid for this stack.
     fn is_unchanged(&self, edited: &[SourceFile]) -> Option<bool> {
         let Replay { host, before } = self.replay.as_ref()?;
         let drafts = self.modules.as_ref()?.iter().filter_map(|(uri, real)| {
@@ -137,14 +149,14 @@ impl Neighbour {
 }
 
 /// The search for the variables of other stacks. It starts from those of the running command.
-struct Search<'a> {
+struct VariableSearch<'a> {
     host: &'a FormaHost,
     forma: &'a Forma,
     input: &'a FormaInput<'a>,
     attempts: usize,
 }
 
-impl Search<'_> {
+impl VariableSearch<'_> {
     /// Returns whether `file` can declare the stack at all, and an evaluator that declares all of its resources.
     /// Unless the stack `is_from` that file, it is evaluated only if the label suggests another environment.
     fn replay(&mut self, file: &Path, stack: &AppliedStack, is_from: bool) -> (bool, Option<Replay>) {
@@ -165,14 +177,15 @@ impl Search<'_> {
             let FormaInput { command, mode, .. } = *self.input;
             let Ok(host) = FormaHost::new(self.host.context(), file, &given, command, mode) else { continue };
             let Some(forma) = host.evaluate_drafts(Vec::new()) else { continue };
-            let own = forma.resources.iter().filter(|it| *it.stack == *stack.label);
-            let own: BTreeSet<_> = own.map(|it| (it.type_name.to_string(), it.label.to_string())).collect();
+            let own = forma.resources.iter().filter(|resource| *resource.stack == *stack.label);
+            let own: BTreeSet<_> =
+                own.map(|resource| (resource.type_name.to_string(), resource.label.to_string())).collect();
             is_declared |= !own.is_empty();
             if !own.is_empty()
                 && own.is_superset(&stack.resources)
                 && let Some(again) = host.evaluate_drafts(Vec::new())
             {
-                let before = [&forma, &again].map(|it| declarations(it, &stack.label));
+                let before = [&forma, &again].map(|evaluated| declarations(evaluated, &stack.label));
                 return (true, Some(Replay { host, before }));
             }
         }
@@ -196,14 +209,16 @@ impl Search<'_> {
         let mut guesses = Vec::new();
         for (name, old) in &current {
             for new in self.forma.stacks.iter().filter_map(|own| substitute(&own.label, old, label)) {
-                let files = var_files.iter().map(|it| it.to_string_lossy().replace(old.as_str(), new));
+                let files = var_files.iter().map(|path| path.to_string_lossy().replace(old.as_str(), new));
                 let files: Vec<PathBuf> = files.map(PathBuf::from).collect();
                 let mut values = given.clone();
                 if files != var_files
                     && let Ok(read) = Variables::new(names.clone()).with_files(self.host.context(), &files)
                     && let Ok(read) = read.assignments(&declared, &[])
                 {
-                    values.extend(read.into_iter().filter_map(|it| Some((it.name, it.value?))));
+                    values.extend(
+                        read.into_iter().filter_map(|assignment| Some((assignment.name, assignment.value?))),
+                    );
                 }
                 values.insert(name.clone(), new.to_owned());
                 guesses.push(values);
@@ -215,8 +230,12 @@ impl Search<'_> {
 
 /// The text that `other` has where `label` has `value`, if the rest is equal.
 fn substitute<'a>(label: &str, value: &str, other: &'a str) -> Option<&'a str> {
-    let mut places = label.match_indices(value).filter(|_| !value.is_empty());
-    places.find_map(|(at, _)| other.strip_prefix(&label[..at])?.strip_suffix(&label[at + value.len()..]))
+    if value.is_empty() {
+        return None;
+    }
+    label
+        .match_indices(value)
+        .find_map(|(at, _)| other.strip_prefix(&label[..at])?.strip_suffix(&label[at + value.len()..]))
 }
 
 fn real_path(file: &SourceFile) -> Option<PathBuf> {

@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 ///
 /// # Errors
 /// A target has a version that the package lacks, or a resource has a type or a field that its target's version lacks.
-pub(super) fn judge(
+pub(super) fn record_and_check(
     host: &Host,
     forma: &mut Forma,
     imports: Option<&dyn Fn() -> Vec<String>>,
@@ -30,7 +30,7 @@ pub(super) fn judge(
     for (plugin, schema) in added_versions::extensible(&host.context) {
         let Some(declared) = project.dependencies.get(plugin.name) else { continue };
         let is_ours = addresses::is_plugin_schema(declared);
-        let root = project.directory().filter(|_| is_ours);
+        let root = if is_ours { project.directory() } else { None };
         let added =
             root.and_then(|root| added_versions::versions(&root, plugin.name).ok()).unwrap_or_default();
         if is_ours && added.is_empty() {
@@ -39,13 +39,13 @@ pub(super) fn judge(
         // A package that cannot be located is not used by this forma.
         let Ok(root) = host.dependency(plugin.name) else { continue };
         let manifest = manifest(&host.evaluator, plugin.name).map_err(UsageError::Versions)?;
-        let known = manifest.as_ref().map(|it| it.versions.clone()).unwrap_or_default();
+        let known = manifest.as_ref().map(|manifest| manifest.versions.clone()).unwrap_or_default();
         if let Some((manifest, imports)) = manifest.zip(imports) {
             let package = OwnPackage {
                 evaluator: &host.evaluator,
                 namespace: plugin.namespace,
                 manifest,
-                used: forma.resources.iter().map(|it| it.type_name.as_str()).collect(),
+                used: forma.resources.iter().map(|resource| resource.type_name.as_str()).collect(),
                 built_in: is_ours.then_some((schema, added)),
                 imported: imports().iter().filter_map(|uri| in_tree(uri.strip_prefix(&root)?)).collect(),
                 location: SchemaPackage { directory: root, formae: "@formae/".to_owned() },
@@ -86,7 +86,7 @@ fn manifest(evaluator: &Evaluator, name: &str) -> Result<Option<SchemaManifest>,
 /// The version of a module in a tree, and its path there if that has nothing that is special in a pattern.
 fn in_tree(module: &str) -> Option<(String, String)> {
     let (version, path) = module.split_once('/').filter(|(version, _)| versions::is_version(version))?;
-    let is_plain = path.chars().all(|it| it.is_ascii_alphanumeric() || "/._-".contains(it));
+    let is_plain = path.chars().all(|letter| letter.is_ascii_alphanumeric() || "/._-".contains(letter));
     is_plain.then(|| (version.to_owned(), path.to_owned()))
 }
 
@@ -108,7 +108,7 @@ impl OwnPackage<'_> {
     /// The plugin's schema, if a version's tree comes from there. It describes types without evaluating them.
     fn built_in_schema(&self, version: &str) -> Option<&GeneratedSchema> {
         let (schema, added) = self.built_in.as_ref()?;
-        added.iter().all(|it| it != version).then_some(schema)
+        added.iter().all(|added_version| added_version != version).then_some(schema)
     }
 }
 
@@ -126,15 +126,20 @@ impl Schemas for OwnPackage<'_> {
         let version = narrowing.version().unwrap_or(&self.manifest.default);
         if let Some(schema) = self.built_in_schema(version) {
             let outlines = (schema.outlines)();
-            return Ok(outlines.iter().filter_map(|it| (schema.describe)(&it.type_name, version)).collect());
+            return Ok(outlines
+                .iter()
+                .filter_map(|outline| (schema.describe)(&outline.type_name, version))
+                .collect());
         }
         let outlines = self.built_in.as_ref().map(|(schema, _)| (schema.outlines)()).unwrap_or_default();
-        let of_types =
-            outlines.iter().filter(|it| self.used.contains(it.type_name.as_str())).map(|it| &it.module);
+        let of_types = outlines
+            .iter()
+            .filter(|outline| self.used.contains(outline.type_name.as_str()))
+            .map(|outline| &outline.module);
         let paths: BTreeSet<&String> = self.imported.iter().map(|(_, path)| path).chain(of_types).collect();
         let modules = Narrowing::to_modules(paths.into_iter().map(|path| format!("{version}/{path}")));
         let described = extract::describe_within(self.evaluator, &self.location, &modules);
-        described.map(|it| it.resources).map_err(|error| format!("{version}: {error}"))
+        described.map(|package| package.resources).map_err(|error| format!("{version}: {error}"))
     }
 
     fn published(&self, name: &str) -> Result<String, String> {

@@ -53,8 +53,8 @@ pub(super) fn described(properties: IndexMap<Arc<str>, Value>) -> Vec<Parameter>
 }
 
 /// The flag of a property that a forma declares.
-fn flag_of((name, property): (&Arc<str>, &Value)) -> String {
-    property["Flag"].as_str().map_or_else(|| name.to_string(), str::to_owned)
+fn flag_of(name: &str, property: &Value) -> String {
+    property["Flag"].as_str().unwrap_or(name).to_owned()
 }
 
 /// Rejects a property that has no value, which means `true`, unless it is a Boolean.
@@ -71,7 +71,8 @@ pub(super) fn require_values(context: &Context, file: &Path, given: &[Assignment
 
 /// Rejects a property that the forma neither declares nor has read, since it would change nothing.
 pub(super) fn require_known(host: &FormaHost, forma: &Forma, given: &Assignment) -> Result<(), UsageError> {
-    let known: Vec<String> = forma.properties.iter().map(flag_of).collect();
+    let known: Vec<String> =
+        forma.properties.iter().map(|(name, property)| flag_of(name, property)).collect();
     if known.contains(&given.name) || host.asked_for(&given.name) {
         return Ok(());
     }

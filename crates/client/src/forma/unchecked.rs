@@ -48,7 +48,7 @@ pub fn check(context: &Context, input: &FormaInput<'_>) -> Result<Checked, LoadE
                     other.message == diagnostic.message && other.place == diagnostic.place
                 };
                 let counts = is_certain(diagnostic, &map) || independent.iter().any(is_same);
-                found.push(if counts { diagnostic.clone() } else { doubted(diagnostic) });
+                found.push(if counts { diagnostic.clone() } else { as_unchecked_warning(diagnostic) });
             }
             (None, map)
         }
@@ -141,7 +141,7 @@ fn is_literal_read(code: &str) -> bool {
 }
 
 /// The warning in place of an error that a stand-in may have caused.
-fn doubted(diagnostic: &Diagnostic) -> Diagnostic {
+fn as_unchecked_warning(diagnostic: &Diagnostic) -> Diagnostic {
     let message = format!("Not checked, because a lookup may change it: {}", diagnostic.message);
     let mut warning = Diagnostic::warning(DiagnosticCode::EvaluationFailed, Path::root(), message);
     if diagnostic.is_refusal() {

@@ -1,7 +1,7 @@
 //! Replaces the errors that a missing or invalid variable causes with one error for that variable.
 
 use super::host::FormaHost;
-use super::var_files::{Given, PREFIX, Variables};
+use super::var_files::{GivenValue, PREFIX, Variables};
 use crate::error::{EvalError, LoadError};
 use crate::settings::Assignment;
 use formwork_core_model::{
@@ -11,13 +11,13 @@ use formwork_forma::variables::Finding;
 
 /// The sources of a failed evaluation's variables.
 #[derive(Clone, Copy)]
-pub(super) struct Sources<'a> {
+pub(super) struct VariableSources<'a> {
     pub(super) host: &'a FormaHost,
     pub(super) variables: &'a Variables<'a>,
     pub(super) flags: &'a [Assignment],
 }
 
-impl Sources<'_> {
+impl VariableSources<'_> {
     /// The error to report for a failed evaluation.
     pub(super) fn explain(self, error: LoadError) -> LoadError {
         let details: Vec<DiagnosticDetail> = match &error {
@@ -32,30 +32,36 @@ impl Sources<'_> {
             return self.with_origins(error);
         }
         let mut diagnostics = Diagnostics::default();
-        diagnostics
-            .extend(findings.iter().map(|it| if it.is_given { self.invalid(it) } else { self.lacking(it) }));
+        diagnostics.extend(
+            findings
+                .iter()
+                .map(|finding| if finding.is_given { self.invalid(finding) } else { self.missing(finding) }),
+        );
         LoadError::Invalid { diagnostics, map: Box::default() }
     }
 
     /// The variable that sets a property, unless a flag does.
-    fn given(&self, flag: &str) -> Option<&Given<'_>> {
-        let found = self.variables.iter().find(|(name, _)| *name == flag);
-        found.filter(|_| self.flags.iter().all(|it| it.name != flag)).map(|(_, given)| given)
+    fn given(&self, flag: &str) -> Option<&GivenValue<'_>> {
+        if self.flags.iter().any(|assignment| assignment.name == flag) {
+            return None;
+        }
+        self.variables.iter().find(|(name, _)| *name == flag).map(|(_, given)| given)
     }
 
+    /// The error for a variable whose value is invalid, located in its file if it has one.
     fn invalid(self, finding: &Finding) -> Diagnostic {
         let Finding { flag, mistake, .. } = finding;
         let within = mistake.path();
         let given = self.given(flag);
         // A value from a file or the environment may be a secret that is not marked as one.
-        let found = mistake.found.as_ref().filter(|_| given.is_none());
-        let found = found.map(|it| format!(", but its value is `{it}`")).unwrap_or_default();
+        let found = if given.is_none() { mistake.found.as_ref() } else { None };
+        let found = found.map(|value| format!(", but its value is `{value}`")).unwrap_or_default();
         let mut error = error(finding, &found).at(given.and_then(|given| given.place(&within)));
         if let (Some(known), Some(Segment::Key(key))) = (&mistake.known, within.segments().last()) {
             let near = Suggest::default().hint(key, known.iter().map(String::as_str));
             error =
                 error.hint(near.unwrap_or_else(|| format!("its properties are `{}`", known.join("`, `"))));
-        } else if within.is_root() && mistake.is_unparsed && given.is_none_or(|it| it.is_text) {
+        } else if within.is_root() && mistake.is_unparsed && given.is_none_or(|given| given.is_text) {
             let is_list = ["List", "Set"].iter().any(|kind| finding.type_name.starts_with(kind));
             let example = if is_list { r#"["a", "b"]"# } else { r#"{"key": "value"}"# };
             error = error.hint(format!(
@@ -69,7 +75,8 @@ impl Sources<'_> {
         }
     }
 
-    fn lacking(self, finding: &Finding) -> Diagnostic {
+    /// The error for a variable without a value. It notes the values that were set under unknown names.
+    fn missing(self, finding: &Finding) -> Diagnostic {
         let flag = &finding.flag;
         let variable = format!("{PREFIX}{}", flag.replace('-', "_"));
         // Other users of the machine can see a flag.
@@ -81,8 +88,8 @@ impl Sources<'_> {
         let flags = self
             .flags
             .iter()
-            .filter(|it| it.value.is_some())
-            .map(|it| (it.name.as_str(), "with `-p`".to_owned()));
+            .filter(|assignment| assignment.value.is_some())
+            .map(|assignment| (assignment.name.as_str(), "with `-p`".to_owned()));
         let others = self.variables.iter().filter(|(name, _)| is_like(name, flag));
         let others = others.map(|(name, given)| (name, format!("in `{}`", source(given))));
         let unknown = flags.chain(others).filter(|(name, _)| !self.host.asked_for(name));
@@ -106,8 +113,10 @@ impl Sources<'_> {
                 _ => None,
             };
             let mut hinted = Diagnostics::default();
-            hinted
-                .extend(diagnostics.iter().map(|it| hint(it).into_iter().fold(it.clone(), Diagnostic::hint)));
+            hinted.extend(diagnostics.iter().map(|diagnostic| match hint(diagnostic) {
+                Some(text) => diagnostic.clone().hint(text),
+                None => diagnostic.clone(),
+            }));
             *diagnostics = hinted;
         }
         error
@@ -123,11 +132,11 @@ fn causes(mut findings: Vec<Finding>, details: &[DiagnosticDetail]) -> Vec<Findi
             _ => false,
         })
     };
-    if findings.iter().any(|it| it.is_given) {
+    if findings.iter().any(|finding| finding.is_given) {
         // The defaults that are computed from an invalid value fail too.
-        findings.retain(|it| it.is_given);
+        findings.retain(|finding| finding.is_given);
     } else {
-        findings.retain(|it| it.undefined.as_ref().is_none_or(is_read));
+        findings.retain(|finding| finding.undefined.as_ref().is_none_or(is_read));
     }
     findings
 }
@@ -143,11 +152,11 @@ fn error(Finding { flag, mistake, is_given, .. }: &Finding, end: &str) -> Diagno
     Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message).detail(detail)
 }
 
-fn source(given: &Given<'_>) -> String {
+fn source(given: &GivenValue<'_>) -> String {
     given.file.map_or_else(|| given.key.clone(), |file| file.display().to_string())
 }
 
-fn origin(given: &Given<'_>) -> String {
+fn origin(given: &GivenValue<'_>) -> String {
     format!("the value is set in `{}`", source(given))
 }
 

@@ -20,13 +20,13 @@ pub(super) const PREFIX: &str = "FORMWORK_VAR_";
 pub struct Variables<'a> {
     /// The names that the forma or the template declares.
     declared: Vec<String>,
-    found: IndexMap<String, Given<'a>>,
+    found: IndexMap<String, GivenValue<'a>>,
     /// The environment variables that a confinement hides and no file overrides, by the names that they would set.
     withheld: IndexMap<String, String>,
 }
 
 /// A variable's value, and where it is from.
-pub(super) struct Given<'a> {
+pub(super) struct GivenValue<'a> {
     /// `None` for the environment.
     pub(super) file: Option<&'a Path>,
     /// The variable's name as its source spells it.
@@ -37,7 +37,7 @@ pub(super) struct Given<'a> {
     pub(super) is_text: bool,
 }
 
-impl Given<'_> {
+impl GivenValue<'_> {
     /// The position of a part of the value in its file.
     pub(super) fn place(&self, within: &ValuePath) -> Option<Place> {
         self.lines.place(self.file?, &self.key, within)
@@ -64,12 +64,14 @@ impl Given<'_> {
     /// The text that `@formae` reads for a property; `None` if the property is a scalar and the value is not.
     fn text_for(&self, parameter: Option<&Parameter>) -> Option<String> {
         // Some programs write every number with a point.
-        let whole = self.value[NUMBER].as_f64().filter(|it| it.fract() == 0.0 && it.abs() < 9e15);
-        if let Some(whole) = whole.filter(|_| parameter.is_some_and(|it| it.type_name == "Int")) {
+        let whole = self.value[NUMBER].as_f64().filter(|number| number.fract() == 0.0 && number.abs() < 9e15);
+        if let Some(whole) = whole
+            && parameter.is_some_and(|parameter| parameter.type_name == "Int")
+        {
             return Some(whole.to_string());
         }
-        match (parameter.filter(|it| !it.is_scalar()), &self.value) {
-            (None, _) => self.scalar(parameter.is_some_and(|it| it.type_name == "String")),
+        match (parameter.filter(|parameter| !parameter.is_scalar()), &self.value) {
+            (None, _) => self.scalar(parameter.is_some_and(|parameter| parameter.type_name == "String")),
             (Some(_), Value::String(text)) if self.is_text => Some(as_data(text)),
             (Some(_), value) => Some(value.to_string()),
         }
@@ -89,7 +91,7 @@ impl<'a> Variables<'a> {
     /// A file cannot be read, sets a name twice, or sets a declared name to a list or an object.
     pub fn read(context: &Context, paths: &'a [PathBuf], declared: Vec<String>) -> Result<Self, LoadError> {
         let variables = Self::from_environment(context, declared)?.with_files(context, paths)?;
-        variables.demand_scalars(|name| variables.is_declared(name))?;
+        variables.check_scalars(|name| variables.is_declared(name))?;
         Ok(variables)
     }
 
@@ -107,8 +109,9 @@ impl<'a> Variables<'a> {
     pub(super) fn from_environment(context: &Context, declared: Vec<String>) -> Result<Self, UsageError> {
         let mut variables = Self::new(declared);
         let readable = crate::pkl::confined::variables(context);
-        for key in
-            environment::texts().into_keys().filter(|it| !readable.contains_key(it) && !context.is_preview())
+        for key in environment::texts()
+            .into_keys()
+            .filter(|key| !readable.contains_key(key) && !context.is_preview())
         {
             let Some(own) = key.strip_prefix(PREFIX) else { continue };
             let name = declared_name(own, &variables.declared).unwrap_or(own).to_owned();
@@ -117,7 +120,7 @@ impl<'a> Variables<'a> {
         for (key, text) in readable {
             let Some(own) = key.strip_prefix(PREFIX) else { continue };
             let name = declared_name(own, &variables.declared).unwrap_or(own).to_owned();
-            let given = Given {
+            let given = GivenValue {
                 file: None,
                 key: key.clone(),
                 lines: Lines::Unknown,
@@ -147,8 +150,10 @@ impl<'a> Variables<'a> {
                     // `null` unsets a value from an earlier source.
                     self.found.shift_remove(&name);
                 } else {
-                    self.found
-                        .insert(name, Given { file: Some(path), key, lines: lines.clone(), value, is_text });
+                    self.found.insert(
+                        name,
+                        GivenValue { file: Some(path), key, lines: lines.clone(), value, is_text },
+                    );
                 }
             }
         }
@@ -164,17 +169,19 @@ impl<'a> Variables<'a> {
         flags: &[Assignment],
         was_read: impl Fn(&str) -> bool,
     ) -> Result<(), LoadError> {
-        let is_used =
-            |name: &str| (self.is_declared(name) || was_read(name)) && flags.iter().all(|it| it.name != name);
+        let is_used = |name: &str| {
+            (self.is_declared(name) || was_read(name)) && flags.iter().all(|flag| flag.name != name)
+        };
         let lost = self.withheld.iter().find(|(name, _)| is_used(name));
         lost.map_or(Ok(()), |(_, key)| Err(UsageError::VariableWithheld { key: key.clone() }.into()))
     }
 
-    fn demand_scalars(&self, is_scalar: impl Fn(&str) -> bool) -> Result<(), FileError> {
+    /// Fails if a variable for which `is_scalar` holds is a list or an object.
+    fn check_scalars(&self, is_scalar: impl Fn(&str) -> bool) -> Result<(), FileError> {
         let wrong = self.found.iter().find(|(name, given)| is_scalar(name) && given.scalar(false).is_none());
         let Some((_, given)) = wrong else { return Ok(()) };
         let line =
-            given.place(&ValuePath::root()).map(|it| format!("line {}: ", it.line)).unwrap_or_default();
+            given.place(&ValuePath::root()).map(|place| format!("line {}: ", place.line)).unwrap_or_default();
         let problem = format!("{line}`{}` must be a string, a number or a Boolean", given.key);
         Err(FileError::invalid(given.file.unwrap_or(Path::new("")), problem))
     }
@@ -185,23 +192,22 @@ impl<'a> Variables<'a> {
         declared: &[Parameter],
         flags: &[Assignment],
     ) -> Result<Vec<Assignment>, FileError> {
-        let parameter = |name: &str| declared.iter().find(|it| it.flag == name);
-        let is_overridden = |name: &str| flags.iter().any(|it| it.name == name);
-        self.demand_scalars(|name| {
-            !is_overridden(name) && parameter(name).is_some_and(Parameter::is_scalar)
-        })?;
+        let parameter = |name: &str| declared.iter().find(|parameter| parameter.flag == name);
+        let is_overridden = |name: &str| flags.iter().any(|flag| flag.name == name);
+        self.check_scalars(|name| !is_overridden(name) && parameter(name).is_some_and(Parameter::is_scalar))?;
         let own = self.found.iter().filter(|(name, _)| !is_overridden(name)).filter_map(|(name, given)| {
             Some(Assignment { name: name.clone(), value: Some(given.text_for(parameter(name))?) })
         });
-        let flags = flags.iter().map(|flag| match parameter(&flag.name).filter(|it| !it.is_scalar()) {
-            Some(_) => Assignment { name: flag.name.clone(), value: flag.value.as_deref().map(as_data) },
-            None => flag.clone(),
-        });
+        let flags =
+            flags.iter().map(|flag| match parameter(&flag.name).filter(|parameter| !parameter.is_scalar()) {
+                Some(_) => Assignment { name: flag.name.clone(), value: flag.value.as_deref().map(as_data) },
+                None => flag.clone(),
+            });
         Ok(own.chain(flags).collect())
     }
 
     /// Each variable with its name.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &Given<'a>)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &GivenValue<'a>)> {
         self.found.iter().map(|(name, given)| (name.as_str(), given))
     }
 

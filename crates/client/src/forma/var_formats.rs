@@ -47,9 +47,9 @@ impl Lines {
     pub(super) fn place(&self, file: &Path, key: &str, within: &ValuePath) -> Option<Place> {
         let (line, column) = match self {
             Self::Unknown => return None,
-            Self::Parsed(source) => {
-                source.key_place(&ValuePath::of([key]).join(within)).map(|it| (it.line, it.column))?
-            }
+            Self::Parsed(source) => source
+                .key_place(&ValuePath::of([key]).join(within))
+                .map(|place| (place.line, place.column))?,
             Self::Text(text) => {
                 let sets = |line: &str| {
                     let rest = line.trim_start().trim_start_matches("export ").trim_start().strip_prefix(key);
@@ -173,7 +173,7 @@ fn yaml_problem(error: &Diagnostic) -> String {
             let unquoted = message.split(", found `").next().unwrap_or_default();
             let unquoted = if unquoted.contains('`') { unquoted.split(": `").next() } else { Some(unquoted) };
             let unquoted =
-                unquoted.filter(|it| it.split('`').skip(1).step_by(2).all(|quoted| quoted.len() <= 2));
+                unquoted.filter(|text| text.split('`').skip(1).step_by(2).all(|quoted| quoted.len() <= 2));
             unquoted
                 .unwrap_or("syntax error")
                 .replace("This is not", "it is not")
@@ -186,6 +186,7 @@ fn yaml_problem(error: &Diagnostic) -> String {
     }
 }
 
+/// Replaces each number that is not a plainly written integer with an object that also has its spelling in `text`.
 fn keep_spellings(value: &mut Value, node: &SourceNode, text: &str) {
     let within = |segment: Segment, part: &mut Value| {
         if let Some(node) = node.child(&segment) {
@@ -194,16 +195,21 @@ fn keep_spellings(value: &mut Value, node: &SourceNode, text: &str) {
     };
     match value {
         Value::Array(items) => {
-            items.iter_mut().enumerate().for_each(|(at, it)| within(Segment::Index(at), it));
+            for (at, item) in items.iter_mut().enumerate() {
+                within(Segment::Index(at), item);
+            }
         }
         Value::Object(members) => {
-            members.iter_mut().for_each(|(key, it)| within(Segment::Key(key.as_str().into()), it));
+            for (key, member) in members {
+                within(Segment::Key(key.as_str().into()), member);
+            }
         }
         Value::Number(number) => {
             let written = text.get(node.span.start as usize..node.span.end as usize);
             // An alias has the position of its own name.
-            let written = written
-                .filter(|it| it.starts_with(|first: char| first.is_ascii_digit() || "+-.".contains(first)));
+            let written = written.filter(|text| {
+                text.starts_with(|first: char| first.is_ascii_digit() || "+-.".contains(first))
+            });
             let canonical = number.to_string();
             if !number.is_i64() || written.is_some_and(|written| written != canonical) {
                 *value = json!({ NUMBER: number, SPELLING: written.unwrap_or(&canonical) });
@@ -250,10 +256,11 @@ fn pkl_problem(path: &Path, error: &pkl_core::DetailedError) -> String {
         _ => "it cannot be evaluated",
     };
     let is_own = |place: &&pkl_core::SourcePlace| {
-        pkl_core::reader::file_path(&place.uri).is_some_and(|it| it.file_name() == path.file_name())
+        pkl_core::reader::file_path(&place.uri).is_some_and(|file| file.file_name() == path.file_name())
     };
     let place = error.trace.iter().map(|frame| &frame.place).find(is_own);
-    let place = place.map(|it| format!("line {}, column {}: ", it.line, it.column)).unwrap_or_default();
+    let place =
+        place.map(|place| format!("line {}, column {}: ", place.line, place.column)).unwrap_or_default();
     format!("{place}{problem} (`formwork pkl eval {}` shows the whole error)", path.display())
 }
 

@@ -22,8 +22,8 @@ use tokio::runtime::Handle;
 /// The default answers none: a forma with a lookup fails to evaluate.
 #[derive(Clone, Default)]
 pub struct Lookups {
-    source: Source,
-    state: Arc<Mutex<State>>,
+    source: AnswerSource,
+    state: Arc<Mutex<SharedAnswers>>,
     check: Option<LookupCheck>,
 }
 
@@ -31,7 +31,7 @@ pub struct Lookups {
 pub type LookupCheck = Arc<dyn Fn(&LookupRequest) -> Result<(), String> + Send + Sync>;
 
 #[derive(Clone, Default)]
-enum Source {
+enum AnswerSource {
     #[default]
     None,
     /// Stand-ins are used, to check the rest of the forma.
@@ -59,7 +59,7 @@ pub struct LookupOptions {
 }
 
 #[derive(Default)]
-struct State {
+struct SharedAnswers {
     answers: Vec<(LookupRequest, Lookup)>,
     /// The answers that stacks were last applied with, each with the label of its stack.
     recorded: Vec<(LookupRequest, Vec<(String, Lookup)>)>,
@@ -73,7 +73,7 @@ impl Lookups {
     /// Asks a server. The runtime must have worker threads, since the caller's thread waits for the evaluation.
     pub fn through(client: &Client, runtime: Handle, options: LookupOptions) -> Self {
         let server = Server { client: client.clone(), runtime, options };
-        Self { source: Source::Server(Arc::new(server)), ..Self::default() }
+        Self { source: AnswerSource::Server(Arc::new(server)), ..Self::default() }
     }
 
     /// Makes only the lookups that pass a check.
@@ -84,12 +84,12 @@ impl Lookups {
 
     /// Gives stand-ins for all values, so that the rest of a forma can be checked.
     pub(crate) fn standing_in() -> Self {
-        Self { source: Source::StandIns, ..Self::default() }
+        Self { source: AnswerSource::StandIns, ..Self::default() }
     }
 
     /// Lets every value that needs a lookup fail, without ending the evaluation.
     pub(crate) fn failing() -> Self {
-        Self { source: Source::Failing, ..Self::default() }
+        Self { source: AnswerSource::Failing, ..Self::default() }
     }
 
     /// The lookups that were met and not performed, as messages name them.
@@ -101,28 +101,31 @@ impl Lookups {
     /// the forma must be evaluated again.
     pub fn narrow_to(&self, forma: &Forma) -> bool {
         let declared = forma.stacks.iter().map(|stack| stack.label.to_string());
-        let own = Some(declared.chain(forma.resources.iter().map(|it| it.stack.to_string())).collect());
+        let own =
+            Some(declared.chain(forma.resources.iter().map(|resource| resource.stack.to_string())).collect());
         let mut state = self.state();
         let before = std::mem::replace(&mut state.stacks, own);
         let differs = |all: &[_]| agreed(all, before.as_ref()) != agreed(all, state.stacks.as_ref());
         state.recorded.iter().any(|(_, all)| differs(all))
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, SharedAnswers> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn is_as_applied(&self) -> bool {
-        matches!(&self.source, Source::Server(server) if server.options.as_applied)
+        matches!(&self.source, AnswerSource::Server(server) if server.options.as_applied)
     }
 
+    /// Answers a lookup from the recorded answers if the options prefer them, else from the cache or the server.
     fn answer(&self, server: &Server, question: &LookupRequest) -> Result<Lookup, ClientError> {
         let mut state = self.state();
         if server.options.as_applied {
             if state.recorded.iter().all(|(known, _)| known != question) {
                 let all = server.ask(question, true)?.recorded.into_iter();
-                let all =
-                    all.map(|it| Ok((it.stack, read(it.lookup)?))).collect::<Result<_, ClientError>>()?;
+                let all = all
+                    .map(|record| Ok((record.stack, read(record.lookup)?)))
+                    .collect::<Result<_, ClientError>>()?;
                 state.recorded.push((question.clone(), all));
             }
             let all = state.recorded.iter().find(|(known, _)| known == question);
@@ -162,7 +165,7 @@ fn agreed<'a>(all: &'a [(String, Lookup)], stacks: Option<&BTreeSet<String>>) ->
 
 /// An answer without values is an error, since a forma would take it for an empty one.
 fn read(lookup: formwork_api::Lookup) -> Result<Lookup, ClientError> {
-    let kind = LookupKind::parse(&lookup.kind).filter(|_| lookup.values.is_object());
+    let kind = if lookup.values.is_object() { LookupKind::parse(&lookup.kind) } else { None };
     let kind = kind.ok_or(TransportError::Unexpected { status: 200, source: None })?;
     let formwork_api::Lookup { name, target, arguments, values, references, .. } = lookup;
     Ok(Lookup { kind, name, target, arguments, values, references })

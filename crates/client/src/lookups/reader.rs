@@ -1,6 +1,6 @@
 //! The resource reader through which one evaluator makes its lookups.
 
-use super::{Lookups, Source};
+use super::{AnswerSource, Lookups};
 use crate::error::LoadError;
 use formwork_api::{ClientError, Detail, KnownRefusal, LookupRequest};
 use formwork_core_model::{
@@ -27,18 +27,18 @@ pub(crate) struct LookupReader {
 #[derive(Default)]
 struct Log {
     made: Vec<(LookupRequest, Lookup)>,
-    failure: Option<Failure>,
+    failure: Option<LookupFailure>,
     /// The lookups of the evaluation that the running one repeats.
     repeated: Option<Vec<(LookupRequest, Lookup)>>,
 }
 
-enum Failure {
+enum LookupFailure {
     /// Errors that are shown at the lookup's line.
     Invalid(Vec<Diagnostic>),
     Request(ClientError),
 }
 
-impl Failure {
+impl LookupFailure {
     fn new(subject: &str, why: &str, hint: &str) -> Self {
         Self::Invalid(vec![Self::diagnostic(subject, why, hint)])
     }
@@ -119,7 +119,7 @@ impl LookupReader {
     pub(crate) fn misdirected(&self, forma: &Forma) -> Option<Diagnostic> {
         self.log().made.iter().find_map(|(question, lookup)| {
             let label = question.target.as_ref()?.as_str()?;
-            let target = forma.targets.iter().find(|it| it.label.as_str() == label)?;
+            let target = forma.targets.iter().find(|target| target.label.as_str() == label)?;
             let message =
                 format!("Cannot look up {lookup} at the stored target `{label}`: the forma declares it");
             let error = Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
@@ -146,8 +146,8 @@ impl LookupReader {
         let failure = self.log().failure.take();
         let mut found = match failure {
             None => return error,
-            Some(Failure::Request(error)) => return LoadError::Lookup(error),
-            Some(Failure::Invalid(found)) => found,
+            Some(LookupFailure::Request(error)) => return LoadError::Lookup(error),
+            Some(LookupFailure::Invalid(found)) => found,
         };
         for error in &mut found {
             error.message = masked(&error.message);
@@ -155,34 +155,41 @@ impl LookupReader {
         }
         let (place, map) = match error {
             LoadError::Invalid { diagnostics, map } => {
-                (diagnostics.errors().find_map(|it| it.place.clone()), map)
+                (diagnostics.errors().find_map(|error| error.place.clone()), map)
             }
             _ => (None, Box::default()),
         };
         let without_forma = "`formwork destroy --query stack:NAME` destroys a stack without its forma";
         let note = self.lookups.is_as_applied().then_some(without_forma);
         let mut diagnostics = Diagnostics::default();
-        diagnostics.extend(
-            found.into_iter().map(|it| note.into_iter().fold(it.at(place.clone()), Diagnostic::note)),
-        );
+        diagnostics.extend(found.into_iter().map(|error| {
+            let error = error.at(place.clone());
+            match note {
+                Some(note) => error.note(note),
+                None => error,
+            }
+        }));
         LoadError::Invalid { diagnostics, map }
     }
 
     /// The values of a lookup; null if stand-ins are to be used, and `false` if its uses are to fail.
-    fn values(&self, encoded: &str) -> Result<Json, Failure> {
+    fn values(&self, encoded: &str) -> Result<Json, LookupFailure> {
         let question = percent_decode_strict(encoded).and_then(|text| serde_json::from_str(&text).ok());
-        let question = question.and_then(|it: LookupRequest| Some((LookupKind::parse(&it.kind)?, it)));
+        let question =
+            question.and_then(|request: LookupRequest| Some((LookupKind::parse(&request.kind)?, request)));
         let Some((kind, question)) = question else {
-            return Err(Failure::new("this", "the question is malformed", "use `@formae/lookup.pkl`"));
+            return Err(LookupFailure::new("this", "the question is malformed", "use `@formae/lookup.pkl`"));
         };
         let subject = kind.subject(&question.name);
-        let Source::Server(server) = &self.lookups.source else {
+        let AnswerSource::Server(server) = &self.lookups.source else {
             let unanswered = &mut self.lookups.state().unanswered;
-            unanswered.extend((unanswered.len() < Lookup::MAX_COUNT).then(|| subject.clone()));
+            if unanswered.len() < Lookup::MAX_COUNT {
+                unanswered.insert(subject.clone());
+            }
             return match self.lookups.source {
-                Source::StandIns => Ok(Json::Null),
-                Source::Failing => Ok(Json::Bool(false)),
-                _ => Err(Failure::new(
+                AnswerSource::StandIns => Ok(Json::Null),
+                AnswerSource::Failing => Ok(Json::Bool(false)),
+                _ => Err(LookupFailure::new(
                     &subject,
                     "this command performs no lookups",
                     "use `formwork eval` or `plan`",
@@ -190,26 +197,29 @@ impl LookupReader {
             };
         };
         if let Some(Err(reason)) = self.lookups.check.as_ref().map(|check| check(&question)) {
-            let error = Failure::diagnostic(&subject, &reason, "do without this lookup");
-            return Err(Failure::Invalid(vec![error.detail(DiagnosticDetail::DisallowedLookup)]));
+            let error = LookupFailure::diagnostic(&subject, &reason, "do without this lookup");
+            return Err(LookupFailure::Invalid(vec![error.detail(DiagnosticDetail::DisallowedLookup)]));
         }
         let mut log = self.log();
         let lookup = match &log.repeated {
             Some(earlier) => repeated(earlier, &question).ok_or_else(|| {
-                Failure::new(
+                LookupFailure::new(
                     &subject,
                     "its arguments differ between two evaluations",
                     "use a reference (`.res`)",
                 )
             })?,
-            None => self.lookups.answer(server, &question).map_err(|it| Failure::of_request(&subject, it))?,
+            None => self
+                .lookups
+                .answer(server, &question)
+                .map_err(|error| LookupFailure::of_request(&subject, error))?,
         };
         let values = lookup.values.clone();
         if log.made.iter().all(|(known, _)| *known != question) {
             log.made.push((question, lookup));
             let made: Vec<Lookup> = log.made.iter().map(|(_, lookup)| lookup.clone()).collect();
             if let Some(excess) = Lookup::excess(&made) {
-                return Err(Failure::new(
+                return Err(LookupFailure::new(
                     &subject,
                     &excess,
                     "use references (`.res`) where no loop or condition needs the value",
@@ -222,7 +232,7 @@ impl LookupReader {
 
 /// The earlier answer to a question, even if its target had another configuration.
 fn repeated(earlier: &[(LookupRequest, Lookup)], question: &LookupRequest) -> Option<Lookup> {
-    let label = question.target.as_ref().and_then(|it| it.as_str().or(it["Label"].as_str()));
+    let label = question.target.as_ref().and_then(|target| target.as_str().or(target["Label"].as_str()));
     let is_like = |(known, lookup): &&(LookupRequest, Lookup)| {
         (&known.kind, &known.name, &known.arguments) == (&question.kind, &question.name, &question.arguments)
             && lookup.target.as_deref() == label
@@ -248,10 +258,11 @@ impl ResourceReader for LookupReader {
             Err(failure) => failure,
         };
         let (message, hint) = match &failure {
-            Failure::Invalid(found) => {
-                found.first().map(|it| (format!("{}.", it.message), it.hint.clone())).unwrap_or_default()
-            }
-            Failure::Request(error) => (format!("A lookup failed: {error}"), None),
+            LookupFailure::Invalid(found) => found
+                .first()
+                .map(|error| (format!("{}.", error.message), error.hint.clone()))
+                .unwrap_or_default(),
+            LookupFailure::Request(error) => (format!("A lookup failed: {error}"), None),
         };
         let mut log = self.log();
         // The caller of a repeated evaluation reports its outcome.

@@ -1,6 +1,8 @@
-//! The questions that the sources of one forma ask about their targets.
+//! Answers the questions that the sources of a forma ask about their targets, such as a cluster's capabilities.
+//!
+//! A *source* is a part of a forma, such as a Helm chart, that an expander turns into resources.
 
-use super::{Lookups, Server, Source};
+use super::{AnswerSource, Lookups, Server};
 use formwork_api::view::decode;
 use formwork_api::{FormaResource, HttpMethod, LookupRequest};
 use formwork_core_model::{Json, Secret};
@@ -27,14 +29,14 @@ struct Log {
     /// The resources that each query selects.
     stored: BTreeMap<String, Option<Vec<FormaResource>>>,
     /// The lookups of the running evaluation.
-    recorded: BTreeMap<String, Record>,
+    recorded: BTreeMap<String, CapabilityUse>,
     /// Whether the running evaluation has stand-ins for secrets, which must not be sent anywhere.
     is_repeating: bool,
 }
 
 /// The use that the sources of one evaluation have made of a target's capabilities.
 #[derive(Default)]
-struct Record {
+struct CapabilityUse {
     type_name: String,
     /// The values that each source has seen, by its label.
     seen: BTreeMap<String, Json>,
@@ -43,7 +45,7 @@ struct Record {
     relied_on: BTreeMap<String, BTreeMap<String, String>>,
 }
 
-impl Record {
+impl CapabilityUse {
     /// The values for all stacks of the forma. Without an answer, each source has seen those of its own stack's last apply.
     /// The fullest stay, and are only a guess for a source that has seen others.
     fn values(&self) -> Json {
@@ -73,8 +75,8 @@ impl InformedSources {
 
     fn server(&self) -> Option<&Server> {
         match &self.lookups.source {
-            Source::Server(server) => Some(server),
-            Source::None | Source::StandIns | Source::Failing => None,
+            AnswerSource::Server(server) => Some(server),
+            AnswerSource::None | AnswerSource::StandIns | AnswerSource::Failing => None,
         }
     }
 
@@ -258,7 +260,7 @@ mod tests {
     fn the_lack_of_an_answer_in_one_stack_does_not_replace_the_answer_of_another() {
         for (old, new) in [("a", "b"), ("b", "a")] {
             let seen = [(old.to_owned(), json!({ "version": "1" })), (new.to_owned(), json!({}))];
-            let record = Record { seen: seen.into(), ..Record::default() };
+            let record = CapabilityUse { seen: seen.into(), ..CapabilityUse::default() };
             assert_eq!(record.values(), json!({ "version": "1", Lookup::GUESSING_SOURCES: [new] }));
         }
     }

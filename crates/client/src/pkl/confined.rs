@@ -33,7 +33,7 @@ impl Confinement {
     pub(super) fn files(&self, root: &Path, project: Option<&Project>) -> Arc<dyn FileView> {
         let mut dependencies = Vec::new();
         project.inspect(|project| collect_local(project, &mut dependencies));
-        Arc::new(Files {
+        Arc::new(ConfinedFiles {
             confinement: self.clone(),
             root: real(root),
             dependencies,
@@ -49,7 +49,7 @@ impl Confinement {
             if !["env", library::SCHEME].contains(&reader.scheme()) {
                 return reader;
             }
-            Box::new(Guarded { reader, withheld: withheld.clone(), confinement: self.clone() })
+            Box::new(GuardedReader { reader, withheld: withheld.clone(), confinement: self.clone() })
         })
     }
 }
@@ -73,8 +73,8 @@ pub(crate) fn rooted(context: &Context, directory: &Path) -> Context {
 }
 
 /// Rejects a project's lockfile that is a link to a device or out of the root. It is not read through the evaluator.
-pub(super) fn demand_plain_lockfile(context: &Context, project: &Path) -> Result<(), EvalError> {
-    let root = context.confinement.as_ref().and_then(|it| it.root.as_deref());
+pub(super) fn check_lockfile(context: &Context, project: &Path) -> Result<(), EvalError> {
+    let root = context.confinement.as_ref().and_then(|confinement| confinement.root.as_deref());
     let file = project.join(LOCKFILE);
     if root.is_none_or(|root| !file.exists() || file.is_file() && is_inside(&file, root)) {
         return Ok(());
@@ -107,7 +107,9 @@ fn is_inside(path: &Path, root: &Path) -> bool {
         if seen.insert(path.clone()) {
             let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
             open.extend(
-                entries.filter(|it| !it.file_type().is_ok_and(|kind| kind.is_file())).map(|it| it.path()),
+                entries
+                    .filter(|entry| !entry.file_type().is_ok_and(|kind| kind.is_file()))
+                    .map(|entry| entry.path()),
             );
         }
     }
@@ -124,8 +126,9 @@ pub(super) struct SearchPath {
 impl SearchPath {
     fn reader_of(&self, uri: &str) -> Result<&ModulePath, ReadError> {
         let path = percent_decode(uri.strip_prefix("modulepath:").unwrap_or(uri).trim_start_matches('/'));
-        let stays =
-            Path::new(&path).components().all(|it| matches!(it, Component::Normal(_) | Component::CurDir));
+        let stays = Path::new(&path)
+            .components()
+            .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
         if stays || !self.is_confined { Ok(&self.reader) } else { Err(ReadError::OutsideRoot) }
     }
 }
@@ -154,49 +157,54 @@ impl ResourceReader for SearchPath {
     }
 }
 
+/// Collects the directories of a project's local dependencies, and of theirs.
 fn collect_local(project: &Project, directories: &mut Vec<PathBuf>) {
     for declared in project.dependencies.values() {
         if let Declared::Local(local) = declared {
             // A project can claim any directory as its own.
-            let directory = local.directory().filter(|it| it.join(PROJECT_FILE).is_file());
+            let directory = local.directory().filter(|directory| directory.join(PROJECT_FILE).is_file());
             directories.extend(directory.as_deref().map(real));
             collect_local(local, directories);
         }
     }
 }
 
+/// The files that a confined evaluation may read, with unsaved texts in place of stored ones.
 #[derive(Debug)]
-struct Files {
+struct ConfinedFiles {
     confinement: Confinement,
     root: PathBuf,
     dependencies: Vec<PathBuf>,
     has_project: bool,
 }
 
-impl FileView for Files {
+impl FileView for ConfinedFiles {
     fn permits(&self, path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         // Local dependencies are known only once their definitions are read, which often share a base and a version.
         let is_definition = name.contains(PROJECT_FILE) || name == "VERSION";
-        let is_code = path.is_dir() || path.extension().is_some_and(|it| it == "pkl");
+        let is_code = path.is_dir() || path.extension().is_some_and(|extension| extension == "pkl");
         path.starts_with(&self.root)
             || is_definition && !self.has_project && !path.is_dir()
-            || (is_code || is_definition) && self.dependencies.iter().any(|it| path.starts_with(it))
+            || (is_code || is_definition)
+                && self.dependencies.iter().any(|directory| path.starts_with(directory))
     }
 
     fn text(&self, path: &Path) -> Option<Arc<str>> {
-        self.confinement.buffer(path).filter(|_| self.permits(&real(path)))
+        let text = self.confinement.buffer(path)?;
+        self.permits(&real(path)).then_some(text)
     }
 }
 
-struct Guarded {
+/// Wraps the reader of `env:` or of the built-in functions, to enforce a confinement.
+struct GuardedReader {
     reader: Box<dyn ResourceReader>,
     /// The variables that are set, and may not be read. Reading one fails: `read?` would silently take its default.
     withheld: BTreeSet<String>,
     confinement: Confinement,
 }
 
-impl ResourceReader for Guarded {
+impl ResourceReader for GuardedReader {
     fn scheme(&self) -> &str {
         self.reader.scheme()
     }
@@ -216,7 +224,7 @@ impl ResourceReader for Guarded {
             };
         }
         // A function may take long, and the evaluator looks at its limits only after many calls.
-        let is_late = pkl_core::host::deadline().is_some_and(|it| std::time::Instant::now() > it);
+        let is_late = pkl_core::host::deadline().is_some_and(|deadline| std::time::Instant::now() > deadline);
         if is_late || self.confinement.cancellation.is_cancelled() {
             return Err(ReadError::Detailed {
                 code: ErrorCode::LimitExceeded,
@@ -245,21 +253,30 @@ fn refusal(uri: &str, message: String) -> ReadError {
 
 /// Adds readers that refuse, in place of the external ones.
 pub(super) fn add_refusing(builder: EvaluatorBuilder, settings: &Effective) -> EvaluatorBuilder {
-    let builder =
-        settings.module_readers.keys().cloned().map(Refusing).fold(builder, EvaluatorBuilder::module_reader);
-    settings.resource_readers.keys().cloned().map(Refusing).fold(builder, EvaluatorBuilder::resource_reader)
+    let builder = settings
+        .module_readers
+        .keys()
+        .cloned()
+        .map(RefusingReader)
+        .fold(builder, EvaluatorBuilder::module_reader);
+    settings
+        .resource_readers
+        .keys()
+        .cloned()
+        .map(RefusingReader)
+        .fold(builder, EvaluatorBuilder::resource_reader)
 }
 
-/// The reader of a scheme.
-struct Refusing(String);
+/// Takes the place of the external reader of a scheme, and refuses every read.
+struct RefusingReader(String);
 
-impl Refusing {
+impl RefusingReader {
     fn refuse<T>(&self, uri: &str) -> Result<T, ReadError> {
         Err(refusal(uri, format!("The external reader of `{}:` is not run {REFUSED}.", self.0)))
     }
 }
 
-impl ModuleReader for Refusing {
+impl ModuleReader for RefusingReader {
     fn scheme(&self) -> &str {
         &self.0
     }
@@ -273,7 +290,7 @@ impl ModuleReader for Refusing {
     }
 }
 
-impl ResourceReader for Refusing {
+impl ResourceReader for RefusingReader {
     fn scheme(&self) -> &str {
         &self.0
     }

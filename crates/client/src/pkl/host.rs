@@ -95,7 +95,7 @@ impl Host {
             return Self::without_project(context, options, format);
         };
         let context = &confined::rooted(context, &root);
-        confined::demand_plain_lockfile(context, &root)?;
+        confined::check_lockfile(context, &root)?;
         // `PklProject` is itself a Pkl module, so loading it takes an evaluator without a project.
         let outer = Self::bare(context, options, None, None)?;
         let mut loaded = outer.load_project(&root)?;
@@ -166,6 +166,7 @@ impl Host {
         Self::with(context, options, directory, &settings, user_settings, None, format, trees)
     }
 
+    /// Builds the evaluator with its readers, allowlists and limits, narrowed by the context's confinement.
     #[expect(clippy::too_many_arguments, reason = "its two callers differ in nearly all of them")]
     fn with(
         context: &Context,
@@ -178,7 +179,10 @@ impl Host {
         trees: Option<TreeCache>,
     ) -> Result<Self, EvalError> {
         let context = &confined::rooted(context, &directory);
-        let confined = context.confinement.as_ref().and_then(|it| Some((it, it.root.as_deref()?)));
+        let confined = context
+            .confinement
+            .as_ref()
+            .and_then(|confinement| Some((confinement, confinement.root.as_deref()?)));
         let settings = &mut settings.clone();
         if let Some((_, root)) = confined {
             super::Confinement::restrict(settings, root);
@@ -274,7 +278,8 @@ impl Host {
     /// Caches the syntax trees of schemas and packages for later commands.
     pub fn keep_trees(&self) {
         if let Some(trees) = &self.trees {
-            let installed: Vec<&Path> = self.stand_ins.iter().map(|it| it.directory.as_path()).collect();
+            let installed: Vec<&Path> =
+                self.stand_ins.iter().map(|schema| schema.directory.as_path()).collect();
             trees.keep(&self.evaluator, &self.dependencies, &installed);
         }
     }
@@ -325,7 +330,7 @@ impl Host {
 
 /// The cache of syntax trees for commands in a directory, unless caching is off.
 fn tree_cache(options: &EvalOptions, directory: &Path) -> Option<TreeCache> {
-    TreeCache::of(directory).filter(|_| !options.no_cache)
+    if options.no_cache { None } else { TreeCache::of(directory) }
 }
 
 /// The absolute directory that relative paths start from.

@@ -77,7 +77,8 @@ fn is_shared(uri: &str, installed: &[&Path]) -> bool {
     let Some(path) = file_path(uri) else {
         return ["formae:", "package:", "projectpackage:"].iter().any(|scheme| uri.starts_with(scheme));
     };
-    path.iter().any(|name| name == schemas::DIRECTORY) || installed.iter().any(|it| path.starts_with(it))
+    path.iter().any(|name| name == schemas::DIRECTORY)
+        || installed.iter().any(|directory| path.starts_with(directory))
 }
 
 /// Removes the cache files of earlier releases and of directories that are not in use, and temporary files left by

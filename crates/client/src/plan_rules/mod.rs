@@ -1,4 +1,4 @@
-//! Evaluates rules: modules that amend `@formae/rule.pkl`.
+//! Evaluates rules: Pkl modules that amend `@formae/rule.pkl`, and check the changes of a plan.
 
 mod mentions;
 mod sandbox;
@@ -59,7 +59,7 @@ impl RuleEngine for PklRules {
         };
         let evaluator = sandbox::evaluator(source, limits, Arc::new(trace));
         let tree =
-            evaluator.evaluate_expression(&sandbox::entry(), "settings").map_err(|it| describe(&it))?;
+            evaluator.evaluate_expression(&sandbox::entry(), "settings").map_err(|error| describe(&error))?;
         let checks: Checks = from_tree(&tree).map_err(|error| error.to_string())?;
         if !checks.checks_changes && !checks.checks_plan {
             return Err("A rule must set `check` or `checkPlan`.".to_owned());
@@ -135,7 +135,8 @@ fn run(
     argument: Handle,
     change: Option<usize>,
 ) -> Result<Vec<Finding>, Error> {
-    let result = session.call_method(session.module(), method, &[argument]).and_then(|it| session.export(it));
+    let result =
+        session.call_method(session.module(), method, &[argument]).and_then(|value| session.export(value));
     let finding = |problem: Problem| Finding {
         change: problem.change.or(change),
         path: problem.path.as_deref().map(shortened),

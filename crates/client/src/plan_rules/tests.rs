@@ -16,7 +16,7 @@ fn judge(engine: &PklRules, source: &str, changes: &[RuleChange]) -> Vec<Finding
 }
 
 fn kinds(source: &str, changes: &[RuleChange]) -> Vec<FindingKind> {
-    judge(&PklRules::default(), source, changes).into_iter().map(|it| it.kind).collect()
+    judge(&PklRules::default(), source, changes).into_iter().map(|finding| finding.kind).collect()
 }
 
 fn problem(message: &str) -> FindingKind {
@@ -44,7 +44,10 @@ fn a_hidden_value_stops_the_check_that_reads_it_and_no_other() {
         let at = || "after.a.0".to_owned();
         let expected = [(0, FindingKind::Unknown(at())), (1, FindingKind::Secret(at())), (2, problem("no"))];
         assert_eq!(
-            found.into_iter().map(|it| (it.change.expect("a change"), it.kind)).collect::<Vec<_>>(),
+            found
+                .into_iter()
+                .map(|finding| (finding.change.expect("a change"), finding.kind))
+                .collect::<Vec<_>>(),
             expected,
             "{read}"
         );

@@ -28,7 +28,9 @@ pub fn file(root: &Path, plugin: &str, version: &str) -> PathBuf {
 pub(crate) fn extensible(context: &Context) -> Vec<(BuiltInPlugin, GeneratedSchema)> {
     let Ok(data_dir) = DataDir::locate(&Environment::from_process()) else { return Vec::new() };
     let plugins = (context.built_in)(&data_dir).plugins.into_iter();
-    plugins.filter_map(|it| Some((it, it.generated.filter(|schema| schema.added_tree.is_some())?))).collect()
+    plugins
+        .filter_map(|plugin| Some((plugin, plugin.generated.filter(|schema| schema.added_tree.is_some())?)))
+        .collect()
 }
 
 /// The versions that the project in `root` adds to a plugin.
@@ -56,7 +58,10 @@ pub fn trees(context: &Context, root: &Path, names: &BTreeSet<String>) -> Result
         return Ok(trees);
     }
     for (plugin, schema) in extensible(context) {
-        let Some(generate) = schema.added_tree.filter(|_| names.contains(plugin.name)) else { continue };
+        let Some(generate) = schema.added_tree else { continue };
+        if !names.contains(plugin.name) {
+            continue;
+        }
         let copy = Path::new(plugin.name);
         for version in versions(root, plugin.name)? {
             let path = file(root, plugin.name, &version);

@@ -73,9 +73,9 @@ pub fn name_of(directory: &Path) -> Result<String, FileError> {
 
 /// Like [`name_of`], for a directory that may not exist yet.
 pub fn name_of_new(directory: &Path) -> Result<String, FileError> {
-    match directory.file_name().filter(|_| !directory.exists()) {
-        Some(name) => Ok(plain_name(&name.to_string_lossy())),
-        None => name_of(directory),
+    match directory.file_name() {
+        Some(name) if !directory.exists() => Ok(plain_name(&name.to_string_lossy())),
+        _ => name_of(directory),
     }
 }
 

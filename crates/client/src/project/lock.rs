@@ -35,7 +35,8 @@ pub struct LockedPlugin {
 impl LockedPlugin {
     /// Whether an installed plugin is the locked one.
     pub fn admits(&self, version: &str, provenance: Option<&Provenance>) -> bool {
-        let has_package = |locked: &LockedProvider| provenance.is_some_and(|it| it.is_in(&locked.hashes));
+        let has_package =
+            |locked: &LockedProvider| provenance.is_some_and(|installed| installed.is_in(&locked.hashes));
         self.version == version && self.provider.as_ref().is_none_or(has_package)
     }
 }
@@ -46,8 +47,11 @@ impl Lock {
     pub fn of<'a>(schemas: impl Iterator<Item = &'a InstalledSchema>, old: &Self) -> Self {
         let entry = |schema: &InstalledSchema| {
             let provenance = schema.index.as_ref().and_then(Provenance::of);
-            let kept = old.entry(&schema.name).filter(|it| it.admits(&schema.version, provenance.as_ref()));
-            let provider = kept.and_then(|it| it.provider.clone()).or(provenance.map(|it| it.provider));
+            let kept =
+                old.entry(&schema.name).filter(|locked| locked.admits(&schema.version, provenance.as_ref()));
+            let provider = kept
+                .and_then(|locked| locked.provider.clone())
+                .or(provenance.map(|installed| installed.provider));
             (schema.name.clone(), LockedPlugin { version: schema.version.clone(), provider })
         };
         let plugins = schemas.filter(|schema| !old.is_module_package(&schema.name));
@@ -114,7 +118,8 @@ impl Lock {
         };
         serde_json::from_str(&text).map(Some).map_err(|source| {
             let mistake = formwork_diagnostics::json_mistake(&text, source.line(), source.column());
-            SchemaError::InvalidLock { path, mistake: mistake.filter(|_| source.is_syntax()), source }
+            let mistake = if source.is_syntax() { mistake } else { None };
+            SchemaError::InvalidLock { path, mistake, source }
         })
     }
 

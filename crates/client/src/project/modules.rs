@@ -82,8 +82,13 @@ impl LockedModule {
     /// Whether it is local, and its files have changed or are gone.
     pub fn is_edited(&self, root: &Path) -> bool {
         self.local.as_ref().is_some_and(|files| {
-            let parts = files.directories.iter().map(|it| Package::read(&root.join(it), Links::Anywhere));
-            !parts.collect::<Result<Vec<_>, _>>().is_ok_and(|it| Package::checksum_of(&it) == files.checksum)
+            let parts = files
+                .directories
+                .iter()
+                .map(|directory| Package::read(&root.join(directory), Links::Anywhere));
+            !parts
+                .collect::<Result<Vec<_>, _>>()
+                .is_ok_and(|packages| Package::checksum_of(&packages) == files.checksum)
         })
     }
 

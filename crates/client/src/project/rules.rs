@@ -19,9 +19,10 @@ pub fn of_command(
     project: Option<&Project>,
     file: Option<&Path>,
 ) -> Result<BTreeMap<String, String>, FileError> {
-    let nearest = |directory: PathBuf| directory.ancestors().find(|it| is_project(it)).map(Path::to_owned);
+    let nearest =
+        |directory: PathBuf| directory.ancestors().find(|ancestor| is_project(ancestor)).map(Path::to_owned);
     let of_file = || nearest(file?.canonicalize().ok()?.parent()?.to_owned());
-    let root = project.and_then(|it| it.path().parent()).map(Path::to_owned);
+    let root = project.and_then(|project| project.path().parent()).map(Path::to_owned);
     let root = root.or_else(of_file).or_else(|| nearest(std::env::current_dir().ok()?));
     root.map_or_else(|| Ok(BTreeMap::new()), |root| in_folder(&root.join(FOLDER)))
 }

@@ -146,14 +146,16 @@ pub fn select<'a>(
         let provenance = schema.and_then(|schema| Provenance::of(schema.index.as_ref()?));
         let name = name.clone();
         let lock = root.join(lock::FILE);
-        let source = entry.and_then(|it| it.provider.as_ref()).map(|it| it.source.clone());
+        let source = entry.and_then(|entry| entry.provider.as_ref()).map(|provider| provider.source.clone());
         match (schema, entry) {
-            (Some(schema), _) if entry.is_none_or(|it| it.admits(&schema.version, provenance.as_ref())) => {
+            (Some(schema), _)
+                if entry.is_none_or(|entry| entry.admits(&schema.version, provenance.as_ref())) =>
+            {
                 Ok(schema)
             }
             (schema, Some(entry)) => {
                 let locked = entry.version.clone();
-                let installed = schema.map(|it| it.version.clone());
+                let installed = schema.map(|schema| schema.version.clone());
                 Err(match (source, installed) {
                     (Some(provider), installed) => {
                         SchemaError::ProviderMismatch { lock, provider, locked, installed }
@@ -205,7 +207,7 @@ pub fn copy(root: &Path, schemas: &[&InstalledSchema], added: Trees) -> Result<(
     let mut files = Files::from([(PathBuf::from(".gitignore"), GITIGNORE.into())]);
     files.extend(package::files().map(|(path, text)| (Path::new(FORMAE).join(path), text.into())));
     let (current, stale): (Vec<&InstalledSchema>, Vec<_>) =
-        schemas.iter().partition(|it| is_current(root, it));
+        schemas.iter().partition(|schema| is_current(root, schema));
     for schema in &stale {
         files.extend(files_of(schema)?);
     }

@@ -37,7 +37,11 @@ impl Project {
         let mut found = named.as_deref().map(Self::nearest).transpose()?.flatten();
         if found.is_none() && !named.is_some_and(|directory| directory.ancestors().any(is_project)) {
             // A directory that was deleted is in no project.
-            found = std::env::current_dir().ok().map(|it| Self::nearest(&it)).transpose()?.flatten();
+            found = std::env::current_dir()
+                .ok()
+                .map(|directory| Self::nearest(&directory))
+                .transpose()?
+                .flatten();
         }
         match (found, environment) {
             (found, None) => Ok(found),
@@ -174,13 +178,13 @@ impl Project {
 
     /// Every server and database that it names, for any environment.
     pub(crate) fn states(&self) -> impl Iterator<Item = &NamedState> {
-        self.file.state.iter().chain(self.file.environments.values().filter_map(|it| it.state.as_ref()))
+        self.file.state.iter().chain(self.file.environments.values().filter_map(|entry| entry.state.as_ref()))
     }
 }
 
 /// The real path of a directory, or of the nearest one that exists above a file or a new directory.
 fn directory_of(path: &Path) -> Option<PathBuf> {
-    std::path::absolute(path).ok()?.ancestors().find(|it| it.is_dir())?.canonicalize().ok()
+    std::path::absolute(path).ok()?.ancestors().find(|ancestor| ancestor.is_dir())?.canonicalize().ok()
 }
 
 #[cfg(test)]

@@ -184,7 +184,8 @@ mod tests {
         let text = r#"{"//": "a comment", "project": "a", "server": "https://dev/",
             "environments": {"dev": {}, "prod": {"varFiles": ["./a.yaml"], "database": "postgres://db/d"}}}"#;
         let file = ProjectFile::parse(text).expect("valid");
-        let states = file.environments.values().map(|it| it.state.as_ref().expect("a state").to_string());
+        let states =
+            file.environments.values().map(|entry| entry.state.as_ref().expect("a state").to_string());
         assert_eq!(
             states.collect::<Vec<_>>(),
             ["the server `https://dev`", "the database `postgres://db/d`"]

@@ -66,8 +66,8 @@ async fn discover(control: &Control, interval: Duration, tick: Duration) {
         match control.discovery().discover_due(&mut timers, millis(interval)).await {
             Ok(Some(all)) => {
                 tracing::info!(found = all.found.len(), "discovered");
-                for (at, it) in all.left_out {
-                    tracing::warn!(at, kind = %it.type_name, reason = it.failure.message, "cannot discover a type");
+                for (at, skipped) in all.left_out {
+                    tracing::warn!(at, kind = %skipped.type_name, reason = skipped.failure.message, "cannot discover a type");
                 }
             }
             Ok(None) => {}

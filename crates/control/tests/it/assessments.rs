@@ -180,7 +180,7 @@ impl Scene {
             control.reviews().require(admin, None, stack, Requirement::default()).await.unwrap();
         }
         if case.has_stored_rule {
-            control.rules().store(admin, None, ("stored", "public".to_owned())).await.unwrap();
+            control.rules().store(admin, None, "stored", "public".to_owned()).await.unwrap();
         }
         if case.has_drift {
             world.cloud().objects.get_mut(&NativeId::new("web1")).unwrap()["value"] = "by hand".into();

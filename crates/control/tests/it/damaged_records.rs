@@ -107,7 +107,7 @@ async fn damaged_approval_requirements_or_rules_refuse_an_apply() {
         world.apply(site("prod")).await.unwrap();
         world.apply(site("other")).await.unwrap();
         control.reviews().require(admin, None, "other", Requirement::default()).await.unwrap();
-        control.rules().store(admin, None, ("rule", "never".to_owned())).await.unwrap();
+        control.rules().store(admin, None, "rule", "never".to_owned()).await.unwrap();
         let id = bench.damage(type_name, pointer).await;
         assert_names(world.apply(changed(site("prod"))).await, &id);
         assert_eq!(world.cloud().objects["prod0"]["value"], "declared");

@@ -112,7 +112,7 @@ async fn an_emergency_lifts_no_rule_and_no_requirement() {
     let (world, _) = guarded().await;
     let formae = world.control.formae();
     let ada = responder(&world, "*");
-    world.control.rules().store(&world.admin, None, ("stored", "public".to_owned())).await.unwrap();
+    world.control.rules().store(&world.admin, None, "stored", "public".to_owned()).await.unwrap();
     let error = formae.apply(&ada, urgent(&world, hotfix("public"))).await.unwrap_err();
     assert_eq!(error.code, WireCode::ValidationFailed, "{error}");
     assert!(audited(&world).await.is_empty());

@@ -361,7 +361,7 @@ async fn an_object_that_does_not_return_keeps_what_it_may_use() {
         .world
         .control
         .rules()
-        .store(&ruled.world.admin, None, ("rule", "forbidden".to_owned()))
+        .store(&ruled.world.admin, None, "rule", "forbidden".to_owned())
         .await
         .unwrap();
     assert_eq!(ruled.fail(after).await, "claim=Kept other=Restored web=NotRestored");

@@ -25,7 +25,7 @@ fn code<T: std::fmt::Debug>(result: Result<T, ControlError>) -> Option<ErrorCode
 
 impl World {
     async fn store_rule(&self, name: &str, source: &str) {
-        self.control.rules().store(&self.admin, None, (name, source.to_owned())).await.unwrap();
+        self.control.rules().store(&self.admin, None, name, source.to_owned()).await.unwrap();
     }
 }
 
@@ -126,10 +126,7 @@ async fn a_rule_that_no_longer_loads_stops_plans_until_an_admin_removes_it() {
     let user = world.developer(&[allow("rules:*", "rule:*")]);
     assert_eq!(rules.list(&user, None).await.unwrap().len(), 1);
     assert_eq!(rules.remove(&user, None, "old").await.unwrap_err().code, WireCode::Forbidden);
-    assert_eq!(
-        rules.store(&user, None, ("old", "x".to_owned())).await.unwrap_err().code,
-        WireCode::Forbidden
-    );
+    assert_eq!(rules.store(&user, None, "old", "x".to_owned()).await.unwrap_err().code, WireCode::Forbidden);
     rules.remove(&world.admin, None, "old").await.unwrap();
     world.apply(valued("a", "new")).await.unwrap();
 }
@@ -141,7 +138,7 @@ async fn a_replay_counts_only_the_operations_whose_plans_the_caller_may_see() {
         world.apply(valued(stack, value)).await.unwrap();
     }
     let replay = async |p: &Principal, limit| {
-        let found = world.control.rules().replay(p, None, ("private", "public"), limit).await?;
+        let found = world.control.rules().replay(p, None, "private", "public", limit).await?;
         let stacks = found.found.into_iter().flat_map(|operation| operation.stacks).collect::<Vec<_>>();
         Ok::<_, ControlError>((found.stopped, found.operations, found.more, stacks.join(" ")))
     };
@@ -160,7 +157,7 @@ async fn rules_belong_to_their_project_and_are_deleted_with_it() {
     let rules = world.control.rules();
     let admin = &world.admin;
     let other = world.control.projects().create(admin, "other").await.unwrap().id;
-    let store = async |name| rules.store(admin, Some(&other), (name, "public".to_owned())).await;
+    let store = async |name| rules.store(admin, Some(&other), name, "public".to_owned()).await;
     assert_eq!(store("a b").await.unwrap_err().code, WireCode::ValidationFailed);
     store("private").await.unwrap();
     world.apply(valued("a", "public")).await.unwrap();

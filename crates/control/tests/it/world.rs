@@ -189,7 +189,7 @@ impl World {
         cloud: Cloud,
         is_readable: bool,
     ) -> Self {
-        Self::on_host(name, store, clock, (cloud, is_readable), None).await
+        Self::on_host(name, store, clock, cloud, is_readable, None).await
     }
 
     /// With a `host`, callers who are not admins may configure only what it lists.
@@ -197,7 +197,8 @@ impl World {
         name: &str,
         store: Arc<dyn Store>,
         clock: Arc<dyn Clock>,
-        (cloud, is_readable): (Cloud, bool),
+        cloud: Cloud,
+        is_readable: bool,
         host: Option<formwork_control::HostAccess>,
     ) -> Self {
         let labels = LabelConfig { default_query: "$.value".to_owned(), ..LabelConfig::default() };
