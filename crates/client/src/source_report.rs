@@ -30,7 +30,7 @@ fn directory_of(file: Option<&Path>) -> &Path {
 
 /// `None` outside a repository, and without git.
 fn git_status(directory: &Path) -> Option<String> {
-    directory.canonicalize().ok()?.ancestors().find(|it| it.join(".git").exists())?;
+    directory.canonicalize().ok()?.ancestors().find(|ancestor| ancestor.join(".git").exists())?;
     let mut git = Command::new("git");
     // A repository's configuration can name a program as its monitor.
     git.args(["--no-optional-locks", "-c", "core.fsmonitor=false", "status", "--porcelain=v2", "--branch"]);

@@ -13,11 +13,11 @@ use std::path::Path;
 const PREFIX: &str = "sk_";
 /// Hexadecimal digits after the prefix.
 const DIGITS: usize = 64;
-/// The most a token file is read for.
+/// The most bytes that are read from a token file.
 const READ_LIMIT: u64 = 256;
 
 impl DataDir {
-    /// The admin token; made at random, with mode 0600, where there is none. Processes that start
+    /// The admin token. If there is none, a random one is created with mode 0600. Processes that start
     /// together agree on one: the file appears under its name only when it is complete, and never
     /// replaces another. The directory must have been [prepared](Self::prepare).
     ///

@@ -4,7 +4,7 @@ use crate::{ConfigError, Environment, Profiles, name};
 use formwork_secret::Secret;
 use std::path::PathBuf;
 
-/// What a person asked for on the command line.
+/// The connection options of the command line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ConnectionRequest<'a> {
     /// `--profile`.
@@ -21,25 +21,28 @@ pub enum Connection {
     },
     /// A server elsewhere.
     Remote {
-        /// Where it is.
+        /// Its URL.
         base_url: String,
-        /// The token to send; `None`: the server will refuse what needs one.
+        /// The token to send. Without one, the server refuses requests that need authentication.
         token: Option<Secret<String>>,
-        /// The file of the certificate authorities to trust; `None`: the system's.
+        /// The file of the certificate authorities to trust; `None` for the system's.
         ca_cert: Option<PathBuf>,
     },
 }
 
 impl Connection {
-    /// Resolves a connection: both URL and token from the environment; else the profile that the
-    /// command line, then the environment, then the name `default` names, its URL replaced by that
-    /// of the environment where there is one; else the URL of the environment alone, without a
-    /// token. `FORMWORK_…` variables win over their `SOAT_…` twins, each on its own.
+    /// Resolves a connection from the first of these that applies:
     ///
-    /// If nothing is configured, the command uses the agent of its own data directory.
+    /// 1. The environment, if it has both a URL and a token.
+    /// 2. The profile that the command line or the environment names, or else `default`. A URL in the environment
+    ///    replaces the profile's.
+    /// 3. The URL in the environment, without a token.
+    /// 4. The agent of the command's own data directory.
+    ///
+    /// Each `FORMWORK_…` variable overrides its `SOAT_…` alias.
     ///
     /// # Errors
-    /// [`ConfigError::ProfileNotFound`] when a profile was asked for by name and is nowhere,
+    /// [`ConfigError::ProfileNotFound`] when a profile was asked for by name and no file has it,
     /// [`ConfigError::ProfileWithoutUrl`], [`ConfigError::IdTokenWithoutUrl`], [`ConfigError::NotText`].
     pub fn resolve(
         request: ConnectionRequest<'_>,
@@ -67,7 +70,7 @@ impl Connection {
             }
             (None, Some(name), None) => Err(ConfigError::ProfileNotFound {
                 name: name.to_owned(),
-                files: profiles.looked_into().to_vec(),
+                files: profiles.searched_files().to_vec(),
             }),
             (None, _, Some(url)) => Ok(Self::Remote { base_url: url.to_owned(), token, ca_cert }),
             // The job would otherwise run against a new, empty state on its runner.

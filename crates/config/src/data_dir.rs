@@ -1,4 +1,4 @@
-//! The data directory: where it is, what is in it, and that nobody else can get at it.
+//! The data directory, which holds a machine's database, keys and plugins: its location, its files and its permissions.
 
 use crate::{ConfigError, Environment, SharedDatabase, name};
 use std::fs::{self, DirBuilder};
@@ -76,42 +76,42 @@ impl DataDir {
         self.path.join("admin.token")
     }
 
-    /// The ledger, where no other is configured.
+    /// The SQLite database, which is used unless another is configured.
     pub fn database(&self) -> PathBuf {
         self.path.join("formwork.db")
     }
 
-    /// The file that shows that the directory was used with a PostgreSQL ledger.
+    /// The file that shows that the directory was used with a PostgreSQL database.
     pub fn postgres_marker(&self) -> PathBuf {
         self.path.join("postgres.marker")
     }
 
-    /// The plugins of the user, where `FORMWORK_PLUGIN_DIR` names no other directory.
+    /// The user's plugins, unless `FORMWORK_PLUGIN_DIR` names another directory.
     pub fn plugins(&self) -> PathBuf {
         self.root.join("plugins")
     }
 
-    /// What the schemas of plugins say.
+    /// The cache of evaluated plugin schemas.
     pub fn plugin_cache(&self) -> PathBuf {
         self.root.join("plugin-cache")
     }
 
-    /// What the agent of this directory holds.
+    /// The lock file that this directory's agent (its long-running server) holds.
     pub fn agent_lock(&self) -> PathBuf {
         self.path.join("agent.lock")
     }
 
-    /// Where the agent of this directory listens.
+    /// The Unix socket on which this directory's agent listens.
     pub fn agent_socket(&self) -> PathBuf {
         self.path.join("agent.sock")
     }
 
-    /// Whether the directory is there. A read-only command on none creates nothing.
+    /// Whether the directory exists. A read-only command does not create it.
     pub fn exists(&self) -> bool {
         self.path.is_dir()
     }
 
-    /// Makes the directory with mode 0700 where it is missing, and checks one that is there.
+    /// Creates the directory with mode 0700 if it is missing, and otherwise checks its permissions.
     ///
     /// # Errors
     /// [`ConfigError::NotADirectory`], [`ConfigError::OpenDirectory`] when group or others could

@@ -1,10 +1,10 @@
-//! Which database holds the ledger.
+//! The choice of the database that stores the state.
 
 use crate::{ConfigError, DataDir};
 use formwork_secret::Secret;
 use std::path::PathBuf;
 
-/// Where the ledger lives.
+/// The database that stores the state.
 #[derive(Clone, Debug)]
 pub enum Database {
     /// A SQLite file.
@@ -44,7 +44,7 @@ fn is_connection_string(text: &str) -> bool {
     let has_login = text.split_once(':').is_some_and(|(_, rest)| rest.contains('@'));
     let mut before_equals = text.rsplit('=').skip(1).map(|before| before.trim_end().to_ascii_lowercase());
     let has_setting = before_equals
-        .any(|before| ["host", "dbname", "password", "pwd"].iter().any(|it| before.ends_with(it)));
+        .any(|before| ["host", "dbname", "password", "pwd"].iter().any(|keyword| before.ends_with(keyword)));
     text.contains("://") || has_login || has_setting
 }
 

@@ -1,4 +1,4 @@
-//! The random id of a data directory. It tells a directory whose admin token was replaced from a new directory.
+//! The random id of a data directory. It distinguishes a directory whose admin token was replaced from a new directory.
 
 use crate::{ConfigError, DataDir};
 use formwork_files::{Flush, Mode};

@@ -1,4 +1,4 @@
-//! The environment as a value, so that everything made from it can be tested.
+//! The environment as a value, so that the code which reads it can be tested.
 
 use crate::{ConfigError, name};
 use formwork_secret::Secret;
@@ -46,8 +46,7 @@ impl Environment {
         self.get(name).map(PathBuf::from)
     }
 
-    /// The value of a variable that a file names, to be kept secret; `None` if it is unset, or not
-    /// UTF-8 and so nothing that anybody could have meant.
+    /// The value of a variable, as a secret; `None` if it is unset or is not UTF-8.
     pub fn secret(&self, name: &str) -> Option<Secret<String>> {
         self.get(name).and_then(|value| value.to_str()).map(|value| Secret::new(value.to_owned()))
     }
@@ -62,10 +61,10 @@ impl Environment {
         self.get(name).is_some()
     }
 
-    /// Whether a variable says yes.
+    /// Whether a variable is `1` or `true`.
     ///
     /// # Errors
-    /// [`ConfigError::InvalidVariable`] when it is neither a yes nor a no.
+    /// [`ConfigError::InvalidVariable`] for any value other than those, `0` and `false`.
     pub fn flag(&self, name: &'static str) -> Result<bool, ConfigError> {
         match self.text(name)? {
             Some("1" | "true") => Ok(true),

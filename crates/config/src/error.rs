@@ -1,4 +1,4 @@
-//! What can be wrong with a configuration, as data, with what to do about it.
+//! The errors in a configuration, and the hints for fixing them.
 
 use std::io;
 use std::path::PathBuf;
@@ -19,18 +19,18 @@ pub enum ConfigError {
         name: &'static str,
         /// Its value; never that of a secret variable.
         value: String,
-        /// What it must be.
+        /// A description of the valid values.
         expected: &'static str,
     },
     /// One of two variables that go together is missing.
     #[error("`{set}` is set, but `{unset}` is not: set both or neither")]
     Incomplete {
-        /// The one that is there.
+        /// The variable that is set.
         set: &'static str,
-        /// The one that is not.
+        /// The variable that is missing.
         unset: &'static str,
     },
-    /// A secret is too short to be one.
+    /// A secret is too short.
     #[error("`{name}` must have at least {least} bytes")]
     TooShort {
         /// The variable.
@@ -41,7 +41,7 @@ pub enum ConfigError {
     /// `FORMWORK_DATABASE_URL` names a database that Formwork cannot use.
     #[error("`FORMWORK_DATABASE_URL` begins with `{scheme}:`, which is not a supported database")]
     UnknownDatabase {
-        /// What stands before the colon.
+        /// The text before the colon.
         scheme: String,
     },
     /// `FORMWORK_DATABASE_URL` is neither a connection string nor a plausible path.
@@ -87,10 +87,10 @@ pub enum ConfigError {
         action: &'static str,
         /// The file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// A plugin is to have a variable that is Formwork's own.
+    /// A plugin's settings pass it one of Formwork's own variables.
     #[error("`{path}`: the variable `{variable}` cannot be passed to the plugin `{plugin}`")]
     PrivateVariable {
         /// The file.
@@ -100,7 +100,7 @@ pub enum ConfigError {
         /// The variable.
         variable: String,
     },
-    /// The settings of a plugin have a key that they do not have.
+    /// A plugin's settings have an unknown key.
     #[error("`{path}`: the plugin `{plugin}` has no setting `{key}`")]
     UnknownPluginKey {
         /// The file.
@@ -112,14 +112,14 @@ pub enum ConfigError {
         /// The key that was probably meant.
         nearest: Option<&'static str>,
     },
-    /// A setting of a plugin is not what it must be.
+    /// A plugin's setting is invalid.
     #[error("`{}`: {place} is invalid: {reason}", path.display())]
     InvalidPluginSetting {
         /// The file.
         path: PathBuf,
         /// The setting.
         place: String,
-        /// What is wrong.
+        /// The cause.
         reason: serde_json::Error,
     },
     /// A file of profiles or plugins is not JSON.
@@ -127,24 +127,24 @@ pub enum ConfigError {
     MalformedProfiles {
         /// The file.
         path: PathBuf,
-        /// Where, from 1.
+        /// The line, counted from 1.
         line: usize,
-        /// Where, from 1.
+        /// The column, counted from 1.
         column: usize,
         /// The cause, if it is a common one.
         mistake: Option<&'static str>,
     },
-    /// A file of profiles or plugins has another shape.
+    /// A file of profiles or plugins has the wrong structure.
     #[error("`{path}`: {place} must be {expected}")]
     InvalidProfiles {
         /// The file.
         path: PathBuf,
-        /// Which part of it.
+        /// The part of the file.
         place: String,
-        /// What it must be.
+        /// A description of the valid values.
         expected: &'static str,
     },
-    /// A profile has a key that profiles do not have.
+    /// A profile has an unknown key.
     #[error("`{path}`: the profile `{profile}` has no setting `{key}`")]
     UnknownProfileKey {
         /// The file.
@@ -161,7 +161,7 @@ pub enum ConfigError {
     ProfileNotFound {
         /// Its name.
         name: String,
-        /// The files that were looked into.
+        /// The files that were searched.
         files: Vec<PathBuf>,
     },
     /// A CI job has a token for a server, and nothing names that server.
@@ -176,7 +176,7 @@ pub enum ConfigError {
 }
 
 impl ConfigError {
-    /// What the person who sees the error can do, to print after `hint:`.
+    /// The next step for the user, to print after `hint:`.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::MalformedProfiles { mistake, .. } => mistake.map(str::to_owned),

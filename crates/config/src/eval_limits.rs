@@ -51,7 +51,8 @@ impl EvalLimits {
     /// A description of the valid values.
     pub fn parse_memory(text: &str) -> Result<u64, &'static str> {
         let text = text.trim().to_ascii_lowercase();
-        let (count, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit()).ok_or(MEMORY_SYNTAX)?);
+        let (count, unit) =
+            text.split_at(text.find(|letter: char| !letter.is_ascii_digit()).ok_or(MEMORY_SYNTAX)?);
         let unit: u64 = match unit.trim_start() {
             "m" | "mb" | "mi" | "mib" => 1 << 20,
             "g" | "gb" | "gi" | "gib" => 1 << 30,

@@ -88,7 +88,7 @@ impl Settings {
         paths.extend(self.tls_key.iter().chain(&self.resource_types).cloned());
         paths.extend(environment.path(name::PLUGIN_DIR));
         paths.extend(
-            environment.path(name::PLUGIN_CONFIG).or_else(|| crate::plugins::usual_file(environment)),
+            environment.path(name::PLUGIN_CONFIG).or_else(|| crate::plugins::default_file(environment)),
         );
         paths.extend(Profiles::files(environment));
         paths.extend(crate::ConfirmedDatabases::file(environment));

@@ -1,15 +1,15 @@
-//! How often an agent does what it does by itself.
+//! Parses the intervals of a server's background work: syncing managed objects and discovering unmanaged ones.
 
 use crate::{ConfigError, name};
 use formwork_rules::parse_duration;
 use std::time::Duration;
 
-/// How often objects are looked at.
+/// How often objects are read to detect drift.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncIntervals {
-    /// Those of types without an interval of their own; `None`: never.
+    /// The interval for types that match no pattern; `None` means never.
     pub others: Option<Duration>,
-    /// Those of some types: a type, or what types begin with and `*`. The first that fits counts.
+    /// The intervals by pattern: a type name, or a prefix followed by `*`. The first match applies.
     pub by_type: Vec<(String, Option<Duration>)>,
 }
 
@@ -46,7 +46,7 @@ impl SyncIntervals {
     }
 }
 
-/// How often is looked for what nobody declares; `None`: never.
+/// Parses the interval of discovery; `None` means never.
 pub(crate) fn discovery(text: &str) -> Result<Option<Duration>, ConfigError> {
     interval(text.trim()).ok_or_else(|| ConfigError::InvalidVariable {
         name: name::DISCOVERY_INTERVAL,
@@ -55,7 +55,7 @@ pub(crate) fn discovery(text: &str) -> Result<Option<Duration>, ConfigError> {
     })
 }
 
-/// `off`, or a duration from a second to a year.
+/// Parses `off` as `Some(None)`, or a duration from a second to a year. Returns `None` for any other text.
 #[expect(clippy::option_option, reason = "outside: whether it could be read; inside: whether it is on")]
 pub(crate) fn interval(text: &str) -> Option<Option<Duration>> {
     if text.eq_ignore_ascii_case("off") {

@@ -28,10 +28,13 @@ impl Otlp {
         let is_off = environment.text(name::OTEL_SDK_DISABLED)?.is_some_and(|value| is(value, "true"))
             || environment
                 .text(name::OTEL_TRACES_EXPORTER)?
-                .is_some_and(|list| !list.split(',').any(|it| is(it, "otlp")));
+                .is_some_and(|list| !list.split(',').any(|exporter| is(exporter, "otlp")));
         let whole = environment.text(name::OTLP_TRACES_ENDPOINT)?;
         let base = environment.text(name::OTLP_ENDPOINT)?;
-        let Some(url) = whole.or(base).filter(|_| !is_off) else { return Ok(None) };
+        if is_off {
+            return Ok(None);
+        }
+        let Some(url) = whole.or(base) else { return Ok(None) };
         // Each has a twin for traces alone, which takes precedence.
         let setting = |of_traces: &'static str, general: &'static str| {
             let name = if environment.is_set(of_traces) { of_traces } else { general };
@@ -44,7 +47,8 @@ impl Otlp {
         };
         let protocol = setting("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", name::OTLP_PROTOCOL)?;
         // An OTLP/HTTP collector accepts both encodings, so `http/json` gets Protobuf too.
-        let is_known = |value: &str| ["http/protobuf", "http/json", "grpc"].iter().any(|it| is(value, it));
+        let is_known =
+            |value: &str| ["http/protobuf", "http/json", "grpc"].iter().any(|known| is(value, known));
         if let Some(other) = protocol.filter(|(_, value)| !is_known(value)) {
             return Err(invalid(other, "`http/protobuf`, `http/json` or `grpc`"));
         }

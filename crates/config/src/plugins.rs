@@ -1,4 +1,4 @@
-//! Plugins: where they are, and what the operator says of each.
+//! The directories of plugins, and the operator's settings for each in `plugins.json`.
 //!
 //! The file is `{"<name>": {"enabled": …, "environment": ["VARIABLE", …], "rateLimit": …, …}}`. A plugin's process has
 //! the variables that are named for it, and a few that every program needs; never one of Formwork's own.
@@ -14,8 +14,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The variables that every plugin's process has, where the process has them that starts it.
-const USUAL: [&str; 4] = ["PATH", "HOME", "TMPDIR", "LANG"];
+/// The variables that every plugin inherits from this process, if they are set.
+const INHERITED_VARIABLES: [&str; 4] = ["PATH", "HOME", "TMPDIR", "LANG"];
 
 /// The settings of a plugin, as the file spells them.
 const KEYS: [&str; 11] = [
@@ -33,41 +33,41 @@ const KEYS: [&str; 11] = [
 ];
 
 /// The largest `settings` object, in bytes of JSON: it must fit into one environment variable.
-const LARGEST_SETTINGS: usize = 64 * 1024;
+const MAX_SETTINGS_BYTES: usize = 64 * 1024;
 
-/// Where plugins are, and what the operator says of them.
+/// The locations of plugins, and the operator's settings for them.
 #[derive(Clone, Debug)]
 pub struct PluginSettings {
-    /// Where plugins are installed; what the first directory has of a name wins.
+    /// The directories of installed plugins. If several have a plugin of the same name, the first wins.
     pub directories: Vec<PathBuf>,
-    /// Where what their schemas say is kept.
+    /// The cache of their evaluated schemas.
     pub cache: PathBuf,
-    /// Where the directories of their sockets are made.
+    /// The directory in which the directories of their sockets are created.
     pub sockets: PathBuf,
-    /// What each process finds in its environment.
+    /// The environment variables that every plugin gets.
     pub environment: BTreeMap<String, Secret<String>>,
     /// The variables from which a provider's plugin selects its own: all but Formwork's.
     pub offered: BTreeMap<String, Secret<String>>,
     /// Those of Formwork's variables that a provider's plugin gets if it lists them by name: a CI job's bearer token.
     pub offered_by_name: BTreeMap<String, Secret<String>>,
-    /// What is said of single plugins, by their names.
+    /// The settings of individual plugins, by name.
     pub plugins: BTreeMap<String, PluginEntry>,
 }
 
-/// What the operator says of one plugin.
+/// The operator's settings for one plugin.
 #[derive(Clone, Debug, Default)]
 pub struct PluginEntry {
     /// Whether it is turned off.
     pub disabled: bool,
-    /// What its process finds in its environment besides, from that of the process that starts it.
+    /// The additional variables that its process inherits from this one.
     pub environment: BTreeMap<String, Secret<String>>,
     /// The most calls per second to its namespace; 0 is no limit.
     pub rate_limit: Option<u32>,
-    /// What discovery passes over, beside what the plugin's own filters say.
+    /// Filters for the objects that discovery skips, in addition to the plugin's own.
     pub discovery_filters: Vec<MatchFilter>,
     /// The only types that are discovered; all, if there are none.
     pub types_to_discover: Vec<String>,
-    /// Queries for labels that win over the plugin's.
+    /// Queries for labels, which override the plugin's.
     pub label_config: LabelConfig,
     /// The plugin's own settings, as the text of a JSON object.
     pub settings: Option<Secret<String>>,
@@ -86,7 +86,7 @@ impl PluginSettings {
     /// as `<root>/bin/…` has its system's plugins in `<root>/lib/formwork/plugins`.
     ///
     /// # Errors
-    /// The file can't be read, or says what it may not.
+    /// The file can't be read, or has an invalid setting.
     pub fn read(
         environment: &Environment,
         data_dir: &DataDir,
@@ -95,10 +95,12 @@ impl PluginSettings {
         let user = environment.path(name::PLUGIN_DIR).unwrap_or_else(|| data_dir.plugins());
         let binaries = executable.and_then(Path::parent).filter(|parent| parent.ends_with("bin"));
         let system = binaries.and_then(Path::parent).map(|root| root.join("lib/formwork/plugins"));
-        let usual = USUAL.into_iter().filter_map(|name| Some((name.to_owned(), environment.secret(name)?)));
+        let usual = INHERITED_VARIABLES
+            .into_iter()
+            .filter_map(|name| Some((name.to_owned(), environment.secret(name)?)));
         let offered = environment.names().filter(|name| !is_private_variable(name));
         let job_token =
-            environment.secret(name::ACTIONS_TOKEN).map(|it| (name::ACTIONS_TOKEN.to_owned(), it));
+            environment.secret(name::ACTIONS_TOKEN).map(|token| (name::ACTIONS_TOKEN.to_owned(), token));
         let sockets = environment.path("TMPDIR").unwrap_or_else(|| PathBuf::from("/tmp"));
         let mut settings = Self {
             directories: std::iter::once(user).chain(system).collect(),
@@ -111,7 +113,7 @@ impl PluginSettings {
         };
         let named = environment.path(name::PLUGIN_CONFIG);
         let is_named = named.is_some();
-        let Some(path) = named.or_else(|| usual_file(environment)) else { return Ok(settings) };
+        let Some(path) = named.or_else(|| default_file(environment)) else { return Ok(settings) };
         match formwork_diagnostics::text::read(&path) {
             Ok(text) => settings.plugins = parse(&path, &text, environment)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound && !is_named => {}
@@ -121,7 +123,7 @@ impl PluginSettings {
     }
 }
 
-pub(crate) fn usual_file(environment: &Environment) -> Option<PathBuf> {
+pub(crate) fn default_file(environment: &Environment) -> Option<PathBuf> {
     let config = environment.path(name::XDG_CONFIG_HOME).filter(|path| path.is_absolute());
     let config = config.or_else(|| Some(environment.path(name::HOME)?.join(".config")))?;
     Some(config.join("formwork/plugins.json"))
@@ -168,7 +170,7 @@ fn parse_entry(
             }
             "settings" => {
                 let text = value.is_object().then(|| value.to_string());
-                let text = text.filter(|text| text.len() <= LARGEST_SETTINGS);
+                let text = text.filter(|text| text.len() <= MAX_SETTINGS_BYTES);
                 let text = text.ok_or_else(|| invalid(path, place(), "an object of at most 64 KiB"))?;
                 parsed.settings = Some(Secret::new(text));
             }
@@ -229,7 +231,7 @@ fn matching(pattern: &str, environment: &Environment) -> Vec<(String, Secret<Str
     passed.filter_map(|name| Some((name.to_owned(), environment.secret(name)?))).collect()
 }
 
-/// Whether a variable is Formwork's own, and so none of a plugin's business.
+/// Whether a variable is Formwork's own, and so is never passed to a plugin.
 pub fn is_private_variable(variable: &str) -> bool {
     let secret = VARIABLES.iter().any(|known| known.secret && known.name == variable);
     secret || variable.starts_with("FORMWORK_") || variable.is_empty() || variable.contains('=')
@@ -273,7 +275,9 @@ mod tests {
     fn a_prefix_stands_for_every_variable_but_formworks_own() {
         let passed = |pattern: &str| {
             let read = settings(&format!(r#"{{"cloud": {{"environment": ["{pattern}"]}}}}"#));
-            read.map(|it| it.plugins["cloud"].environment.keys().cloned().collect::<Vec<_>>().join(" "))
+            read.map(|settings| {
+                settings.plugins["cloud"].environment.keys().cloned().collect::<Vec<_>>().join(" ")
+            })
         };
         assert_eq!(passed("CLOUD_*").expect("valid"), "CLOUD_TOKEN");
         assert_eq!(passed("*").expect("valid"), "CLOUD_TOKEN HOME PATH");
@@ -285,7 +289,8 @@ mod tests {
     fn a_plugins_calls_have_limits() {
         let text = r#"{"cloud": {"callTimeout": 300, "pollTimeout": 7200, "maxAttempts": 2}}"#;
         let cloud = &settings(text).expect("valid").plugins["cloud"];
-        let seconds = [cloud.call_timeout, cloud.poll_timeout].map(|it| it.map(|it| it.as_secs()));
+        let seconds = [cloud.call_timeout, cloud.poll_timeout]
+            .map(|timeout| timeout.map(|duration| duration.as_secs()));
         assert_eq!((seconds, cloud.max_attempts), ([Some(300), Some(7_200)], Some(2)));
         for entry in [r#""callTimeout": 0"#, r#""pollTimeout": "2h""#, r#""maxAttempts": 101"#] {
             assert!(settings(&format!(r#"{{"cloud": {{{entry}}}}}"#)).is_err(), "{entry}");
@@ -300,7 +305,7 @@ mod tests {
         assert_eq!(cloud.settings.as_ref().map(|text| text.expose().as_str()), Some(r#"{"zone":"canary"}"#));
         assert_eq!(cloud.stop_timeout, Some(Duration::from_secs(12)));
         assert!(!format!("{read:?}").contains("canary"));
-        let large = format!(r#""settings": {{"text": "{}"}}"#, "x".repeat(LARGEST_SETTINGS));
+        let large = format!(r#""settings": {{"text": "{}"}}"#, "x".repeat(MAX_SETTINGS_BYTES));
         for (entry, expected) in [
             (r#""settings": []"#, "`settings` of the plugin `cloud` must be an object of at most 64 KiB"),
             (large.as_str(), "at most 64 KiB"),

@@ -17,9 +17,9 @@ const LOGIN_PREFIX: &str = "fwl_";
 /// A server with the token for it.
 #[derive(Clone, Debug, Default)]
 pub struct Profile {
-    /// Where the server is.
+    /// The server's URL.
     pub base_url: Option<String>,
-    /// What to send it.
+    /// The bearer token to send.
     pub token: Option<Secret<String>>,
     /// The file of the certificate authorities to trust for it.
     pub ca_cert: Option<PathBuf>,
@@ -50,7 +50,7 @@ pub struct Profiles {
 }
 
 impl Profiles {
-    /// The files that hold profiles, first the one that wins.
+    /// The files that hold profiles, in order of precedence.
     pub fn files(environment: &Environment) -> Vec<PathBuf> {
         let home = environment.path(name::HOME);
         let config = environment
@@ -65,7 +65,7 @@ impl Profiles {
     /// Reads the profile files that exist.
     ///
     /// # Errors
-    /// [`ConfigError::Io`] when a file is there but cannot be read; those of
+    /// [`ConfigError::Io`] when a file exists but cannot be read; those of
     /// [`add`](Self::add).
     pub fn read(environment: &Environment) -> Result<Self, ConfigError> {
         let mut profiles = Self::default();
@@ -108,8 +108,8 @@ impl Profiles {
         self.by_name.iter().map(|(name, profile)| (name.as_str(), profile))
     }
 
-    /// The files that were looked into.
-    pub fn looked_into(&self) -> &[PathBuf] {
+    /// The files that were searched.
+    pub fn searched_files(&self) -> &[PathBuf] {
         &self.files
     }
 }
@@ -176,8 +176,14 @@ mod tests {
         let mut profiles = parsed(r#"{"default": {"baseUrl": "http://first"}}"#).expect("valid");
         let second = r#"{"default": {"baseUrl": "http://second"}, "other": {"baseUrl": "http://third"}}"#;
         profiles.add(Path::new("/d.json"), second).expect("valid");
-        assert_eq!(profiles.get("default").and_then(|it| it.base_url.as_deref()), Some("http://first"));
-        assert_eq!(profiles.get("other").and_then(|it| it.base_url.as_deref()), Some("http://third"));
+        assert_eq!(
+            profiles.get("default").and_then(|profile| profile.base_url.as_deref()),
+            Some("http://first")
+        );
+        assert_eq!(
+            profiles.get("other").and_then(|profile| profile.base_url.as_deref()),
+            Some("http://third")
+        );
     }
 
     #[test]
@@ -218,7 +224,7 @@ mod tests {
         let environment = Environment::from_iter([("HOME", home.path())]);
         let profiles = Profiles::read(&environment).expect("nothing there is fine");
         assert_eq!(
-            profiles.looked_into(),
+            profiles.searched_files(),
             [home.path().join(".config/formwork/config.json"), home.path().join(".soat/config.json")]
         );
         std::fs::create_dir(home.path().join(".soat")).expect("made");

@@ -1,4 +1,4 @@
-//! What a process is told by its environment, all in one value.
+//! The settings that a process reads from its environment variables.
 
 use crate::{AllowedOnHost, ConfigError, DataDir, Database, Environment, SyncIntervals, intervals, name};
 use formwork_secret::Secret;
@@ -8,8 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// How often is looked for what nobody declares where nothing is said.
-const DISCOVERY: Duration = Duration::from_secs(600);
+/// The default interval between scans for unmanaged objects.
+const DEFAULT_DISCOVERY_INTERVAL: Duration = Duration::from_secs(600);
 /// How often an agent checks whether background work is due.
 const TICK: Duration = Duration::from_secs(2);
 /// The variable with which tests shorten [`TICK`], in milliseconds. It is not for users, so the reference omits it.
@@ -20,9 +20,9 @@ const TEST_TICK: &str = "FORMWORK_TEST_TICK_MS";
 pub struct Settings {
     /// Its data directory.
     pub data_dir: DataDir,
-    /// Its ledger.
+    /// The database that stores its state.
     pub database: Database,
-    /// The instance key in hexadecimal, where it does not come from the file.
+    /// The instance key in hexadecimal, if a variable overrides the key file.
     pub instance_key: Option<Secret<String>>,
     /// Where it listens besides its Unix socket.
     pub listen: Option<SocketAddr>,
@@ -32,11 +32,11 @@ pub struct Settings {
     pub tls_key: Option<PathBuf>,
     /// The URL at which browsers and CI jobs reach it. The process that serves checks it.
     pub public_url: Option<String>,
-    /// The proxies that are believed who their clients are.
+    /// The proxies that are trusted to report their clients' addresses.
     pub trusted_proxies: Vec<IpNet>,
-    /// The name and password of the admin to make where there are no users.
+    /// The name and password of the admin to create if there are no users.
     pub first_admin: Option<(String, Secret<String>)>,
-    /// What logins are signed with, where it is not drawn from the instance key.
+    /// The key that signs logins, in place of one derived from the instance key.
     pub jwt_secret: Option<Secret<String>>,
     /// Whether it accepts passwords.
     pub password_login: bool,
@@ -44,9 +44,9 @@ pub struct Settings {
     pub resource_types: Option<PathBuf>,
     /// The parts of this machine that callers who are not admins may name in a target.
     pub allowed_on_host: AllowedOnHost,
-    /// How often it looks at objects, as an agent.
+    /// How often it reads objects to detect drift, as a server.
     pub sync: SyncIntervals,
-    /// How often it looks for what nobody declares, as an agent; `None`: never.
+    /// How often it scans for unmanaged objects, as a server; `None` means never.
     pub discovery: Option<Duration>,
     /// How often it checks whether background work is due, as an agent.
     pub tick: Duration,
@@ -61,16 +61,16 @@ pub struct Settings {
 pub enum LogLevel {
     /// Nothing.
     Off,
-    /// What went wrong.
+    /// Errors.
     Error,
-    /// And what may go wrong.
+    /// Also warnings.
     #[default]
     Warn,
-    /// And what happens.
+    /// Also notable events.
     Info,
-    /// And how.
+    /// Also details for debugging.
     Debug,
-    /// And everything else.
+    /// Everything.
     Trace,
 }
 
@@ -122,7 +122,7 @@ impl Settings {
                 .map_or(Ok(SyncIntervals::default()), SyncIntervals::parse)?,
             discovery: environment
                 .text(name::DISCOVERY_INTERVAL)?
-                .map_or(Ok(Some(DISCOVERY)), intervals::discovery)?,
+                .map_or(Ok(Some(DEFAULT_DISCOVERY_INTERVAL)), intervals::discovery)?,
             tick: environment.text(TEST_TICK)?.map_or(Ok(TICK), parse_tick)?,
             log: environment.text(name::LOG)?.map_or(Ok(LogLevel::default()), parse_log)?,
             color: !environment.is_set(name::NO_COLOR),
@@ -163,7 +163,7 @@ fn first_admin(environment: &Environment) -> Result<Option<(String, Secret<Strin
     }
 }
 
-/// One that trusts every address is refused: then anybody could be anybody.
+/// Reads the trusted proxies. A network of all addresses is refused, since any client could then forge its address.
 fn trusted_proxies(environment: &Environment) -> Result<Vec<IpNet>, ConfigError> {
     let Some(text) = environment.text(name::TRUSTED_PROXIES)? else { return Ok(Vec::new()) };
     let network = |part: &str| {
@@ -180,12 +180,12 @@ fn trusted_proxies(environment: &Environment) -> Result<Vec<IpNet>, ConfigError>
 }
 
 /// The fewest bytes of a key for HMAC-SHA-256 (RFC 7518 §3.2).
-const LEAST_KEY: usize = 32;
+const MIN_KEY_BYTES: usize = 32;
 
 fn jwt_secret(environment: &Environment) -> Result<Option<Secret<String>>, ConfigError> {
     match environment.text(name::JWT_SECRET)? {
-        Some(secret) if secret.len() < LEAST_KEY => {
-            Err(ConfigError::TooShort { name: name::JWT_SECRET, least: LEAST_KEY })
+        Some(secret) if secret.len() < MIN_KEY_BYTES => {
+            Err(ConfigError::TooShort { name: name::JWT_SECRET, least: MIN_KEY_BYTES })
         }
         secret => Ok(secret.map(|secret| Secret::new(secret.to_owned()))),
     }

@@ -1,13 +1,13 @@
-//! The table of every variable and file, with what a person should know of each.
+//! The table of every variable and file, with its default and its documentation.
 
 /// An environment variable that Formwork reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Variable {
     /// Its name.
     pub name: &'static str,
-    /// What holds where it is unset or empty.
+    /// The default, which applies if it is unset or empty.
     pub default: &'static str,
-    /// What it is for.
+    /// Its description on the reference page.
     pub doc: &'static str,
     /// Whether its value must not be shown.
     pub secret: bool,
@@ -16,11 +16,11 @@ pub struct Variable {
 /// A file that Formwork reads or writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileEntry {
-    /// Where it is.
+    /// Its path.
     pub path: &'static str,
-    /// Its permission bits, where Formwork makes it.
+    /// Its permission bits, if Formwork creates it.
     pub mode: Option<u32>,
-    /// What it is for.
+    /// Its description on the reference page.
     pub doc: &'static str,
 }
 

@@ -39,7 +39,7 @@ pub enum Destination {
 }
 
 /// The user's configuration.
-struct Choices {
+struct UserConfig {
     environment: Environment,
     profiles: Profiles,
     /// The profile that was asked for by name.
@@ -47,7 +47,7 @@ struct Choices {
     url: Option<String>,
 }
 
-impl Choices {
+impl UserConfig {
     fn read(context: &Context) -> Result<Self, SessionError> {
         let environment = Environment::from_process();
         let either = |first, second| -> Result<Option<String>, SessionError> {
@@ -78,7 +78,7 @@ impl Choices {
         let matching = self
             .profiles
             .iter()
-            .filter(|(_, it)| it.base_url.as_ref().is_some_and(|url| state.is_server(url)));
+            .filter(|(_, profile)| profile.base_url.as_ref().is_some_and(|url| state.is_server(url)));
         let names: Vec<&str> = matching.map(|(name, _)| name).collect();
         match names[..] {
             [] => Ok(None),
@@ -88,8 +88,9 @@ impl Choices {
         }
     }
 
+    /// Chooses the destination, in the order that the module's documentation gives.
     fn destination(&self, project: Option<&Project>) -> Result<Destination, SessionError> {
-        let project = project.filter(|it| self.profile.is_none() && it.states().next().is_some());
+        let project = project.filter(|project| self.profile.is_none() && project.states().next().is_some());
         let Some(project) = project else { return self.connect(self.profile.as_deref()) };
         if let Some(url) = &self.url {
             let named = project.states().find(|state| state.is_server(url));
@@ -123,7 +124,7 @@ impl Choices {
             }
         };
         // A login for another environment's server says nothing about this environment.
-        let default = self.profiles.get(DEFAULT_PROFILE).and_then(|it| it.base_url.as_deref());
+        let default = self.profiles.get(DEFAULT_PROFILE).and_then(|profile| profile.base_url.as_deref());
         match (default.map(|url| project.states().any(|state| state.is_server(url))), unconfirmed) {
             (None | Some(true), Some(error)) => Err(error.into()),
             (Some(true), None) => Ok(self.store(None)),
@@ -138,7 +139,7 @@ impl Destination {
     /// # Errors
     /// The configuration or the project's file cannot be used, or the user has not confirmed the project's address.
     pub fn of(context: &Context) -> Result<Self, SessionError> {
-        Choices::read(context)?.destination(context.project()?)
+        UserConfig::read(context)?.destination(context.project()?)
     }
 
     /// The settings for serving it; for a server, those of this machine.
@@ -184,7 +185,7 @@ impl Destination {
 /// # Errors
 /// The configuration cannot be used, or the project does not decide on one profile.
 pub fn profile(context: &Context) -> Result<Option<String>, SessionError> {
-    let choices = Choices::read(context)?;
+    let choices = UserConfig::read(context)?;
     if choices.profile.is_some() {
         return Ok(choices.profile);
     }
@@ -214,9 +215,9 @@ pub(super) fn names_database(context: &Context) -> Result<bool, SessionError> {
 }
 
 /// Whether the context's project names such a state. If no environment is selected, each one counts.
-pub(super) fn names(context: &Context, is_such: fn(&NamedState) -> bool) -> Result<bool, SessionError> {
+pub(super) fn names(context: &Context, is_match: fn(&NamedState) -> bool) -> Result<bool, SessionError> {
     Ok(context.project()?.is_some_and(|project| {
-        project.state().map_or_else(|_| project.states().any(is_such), |it| it.is_some_and(is_such))
+        project.state().map_or_else(|_| project.states().any(is_match), |state| state.is_some_and(is_match))
     }))
 }
 
@@ -235,9 +236,9 @@ mod tests {
         fs::write(home.path().join("formwork.json"), PROJECT).expect("written");
         let project = Project::select(Some(home.path()), Some(environment)).expect("valid");
         let variable =
-            |name| variables.iter().find(|(it, _)| *it == name).map(|(_, value)| (*value).to_owned());
+            |name| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned());
         let home_variable = [("HOME", home.path().to_str().expect("UTF-8"))];
-        let mut choices = Choices {
+        let mut choices = UserConfig {
             environment: variables.iter().chain(&home_variable).copied().collect(),
             profiles: Profiles::default(),
             profile: variable(name::PROFILE),

@@ -1,4 +1,7 @@
 //! The server in this process: for its own command alone, for the console, or as the data directory's agent.
+//!
+//! The *agent* is the long-running server of a data directory. It is unrelated to the deployed AI agents that
+//! [`Agents`] runs.
 
 use super::agents::Agents;
 use super::background::{purge, run_periodic_jobs};
@@ -103,7 +106,7 @@ impl Host {
     ) -> BoxFuture<'a, Result<Option<Self>, SessionError>> {
         Box::pin(async move {
             if super::destination::names_database(context)? {
-                stores::demand_state_in_override(settings).await?;
+                stores::check_override_has_state(settings).await?;
             }
             let Some(host) = Self::serve(context, settings, role, listen).await? else { return Ok(None) };
             host.recover().await?;
@@ -155,6 +158,8 @@ impl Host {
         opened.map(drop)
     }
 
+    /// Takes the data directory's lock, opens the plugins and the store, and listens unless the role is a command's.
+    /// Returns `None` if another process is in the way.
     async fn serve(
         context: &Context,
         settings: &Settings,
@@ -344,7 +349,7 @@ impl Host {
     }
 
     async fn run(self, settings: &Settings, stop: BoxFuture<'_, ()>) {
-        let owner = self.holder().filter(|_| is_shared(settings)).map(Holder::owner);
+        let owner = if is_shared(settings) { self.holder().map(Holder::owner) } else { None };
         let jobs = Jobs::new(&self.control, owner);
         let work = async {
             tokio::select! {
@@ -453,9 +458,10 @@ async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -
         control.users().turn_passwords_off();
     }
     // Only the agent creates the user. A command must not create anything that it was not asked for.
-    let Some((username, password)) = settings.first_admin.as_ref().filter(|_| resident) else {
+    if !resident {
         return Ok(());
-    };
+    }
+    let Some((username, password)) = &settings.first_admin else { return Ok(()) };
     match control.users().bootstrap(username, password.clone()).await {
         Err(error) if error.code != WireCode::BootstrapAlreadyCompleted => Err(error.into()),
         _ => Ok(()),

@@ -36,11 +36,11 @@ pub enum Involvement {
 pub(super) struct Resumer {
     context: Context,
     control: Arc<Control>,
-    memory: Mutex<Memory>,
+    memory: Mutex<ResumerState>,
 }
 
 #[derive(Default)]
-struct Memory {
+struct ResumerState {
     /// The operations that were left alone, and reported.
     left: BTreeSet<OperationId>,
     /// The names and ids of the stacks and formations whose destroy was resumed.
@@ -203,7 +203,7 @@ impl Resumer {
         self.memory().destroyed.contains(name)
     }
 
-    /// Returns `None` if another process was first.
+    /// Resumes an operation, or starts the restore of one that has ended. Returns `None` if another process was first.
     async fn take_over(
         &self,
         operation: &InterruptedOperation,
@@ -244,7 +244,8 @@ impl Resumer {
         Ok(Some(handle))
     }
 
-    /// A cancel is no exception: it repeats the creates that were in flight, and its rollback deletes.
+    /// Whether the operation is this command's own, or of its project and environment. A cancel is no exception: it
+    /// repeats the creates that were in flight, and its rollback deletes.
     fn may_take_over(&self, operation: &InterruptedOperation, involvement: Involvement) -> bool {
         let project = self.context.project().ok().flatten().map(Project::id);
         involvement == Involvement::Started
@@ -339,7 +340,7 @@ impl Resumer {
         Ok(finished)
     }
 
-    fn memory(&self) -> MutexGuard<'_, Memory> {
+    fn memory(&self) -> MutexGuard<'_, ResumerState> {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long before its expiry a login is replaced, so that it does not expire on the way to the server.
-const MARGIN: Duration = Duration::from_secs(60);
+const RENEWAL_MARGIN: Duration = Duration::from_secs(60);
 /// The longest that a login is used, whatever the server says.
 const MAX_LIFETIME: Duration = Duration::from_secs(3_600);
 /// The time limit of one request to GitHub's runner.
@@ -24,7 +24,7 @@ const RUNNER_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from
 const MAX_RESPONSE: usize = 64 << 10;
 
 /// Where the job's token comes from.
-enum Source {
+enum TokenSource {
     /// `FORMWORK_ID_TOKEN`.
     Variable(Secret<String>),
     /// GitHub's runner, which issues a new token for each request.
@@ -43,7 +43,7 @@ pub(super) struct JobLogin {
     server: Client,
     /// The server's URL, which is the audience of the job's token.
     audience: String,
-    source: Source,
+    source: TokenSource,
     issued: JobLogins,
 }
 
@@ -56,8 +56,8 @@ impl JobLogin {
         issued: &JobLogins,
     ) -> Option<Self> {
         let source = match environment.secret(name::ID_TOKEN) {
-            Some(token) => Source::Variable(Secret::new(token.expose().trim().to_owned())),
-            None => Source::Runner(Box::new(Runner {
+            Some(token) => TokenSource::Variable(Secret::new(token.expose().trim().to_owned())),
+            None => TokenSource::Runner(Box::new(Runner {
                 url: environment.secret(name::ACTIONS_TOKEN_URL)?,
                 bearer: environment.secret(name::ACTIONS_TOKEN)?,
                 proxies: crate::settings::proxies(environment).except_loopback(),
@@ -69,15 +69,15 @@ impl JobLogin {
 
     async fn exchange(&self) -> Result<Issued, ClientError> {
         let job_token = match &self.source {
-            Source::Variable(token) => token.clone(),
-            Source::Runner(runner) => runner.job_token(&self.audience).await?,
+            TokenSource::Variable(token) => token.clone(),
+            TokenSource::Runner(runner) => runner.job_token(&self.audience).await?,
         };
         let asked_at = Instant::now();
         let login = self.server.exchange_job_token(&job_token).await?;
         let lifetime = Duration::from_secs(login.expires_in).min(MAX_LIFETIME);
         Ok(Issued {
             token: Secret::new(login.access_token),
-            renew_at: asked_at + lifetime.saturating_sub(MARGIN),
+            renew_at: asked_at + lifetime.saturating_sub(RENEWAL_MARGIN),
         })
     }
 }
@@ -138,9 +138,9 @@ impl Runner {
             );
         }
         let body: serde_json::Value = serde_json::from_slice(response.body()).unwrap_or_default();
-        match body["value"].as_str().filter(|_| status.is_success()) {
-            Some(token) => Ok(Secret::new(token.to_owned())),
-            None => Err(refusal(&format!("it answered HTTP {status} without a token"))),
+        match body["value"].as_str() {
+            Some(token) if status.is_success() => Ok(Secret::new(token.to_owned())),
+            _ => Err(refusal(&format!("it answered HTTP {status} without a token"))),
         }
     }
 }

@@ -9,9 +9,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 const LEASE_MILLIS: u64 = 15_000;
-const RENEW: Duration = Duration::from_secs(5);
+const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long an agent that stops tries to hand its jobs over.
-const RELEASE: Duration = Duration::from_secs(2);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The periodic jobs of one agent.
 pub(super) struct Jobs<'c> {
@@ -69,7 +69,7 @@ impl<'c> Jobs<'c> {
                     );
                 }
             }
-            self.expiring(ends, sleep(RENEW)).await;
+            self.expiring(ends, sleep(RENEW_INTERVAL)).await;
         }
     }
 
@@ -87,7 +87,7 @@ impl<'c> Jobs<'c> {
     pub(super) async fn release(&self) {
         if let Some(owner) = &self.owner {
             // If this fails, the leases end by themselves.
-            drop(timeout(RELEASE, self.control.job_leases().claim(owner, BTreeSet::new(), 0)).await);
+            drop(timeout(RELEASE_TIMEOUT, self.control.job_leases().claim(owner, BTreeSet::new(), 0)).await);
         }
     }
 }

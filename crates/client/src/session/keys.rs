@@ -43,7 +43,8 @@ pub fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<InstanceKey
         (key, Some(id)) => (key, id),
     };
     // The database was used through `FORMWORK_DATABASE_URL` before its project named it.
-    if let Some(parent) = settings.data_dir.parent().filter(|_| key.is_none())
+    if key.is_none()
+        && let Some(parent) = settings.data_dir.parent()
         && let Ok(Some(earlier)) = InstanceKey::load(&parent.instance_key())
         && earlier.id() == id
     {

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 
-/// The things that a command is about to plan.
+/// The stacks or the formation that a command is about to plan.
 #[derive(Clone, Copy, Debug)]
 pub enum Planned<'a> {
     /// Stacks.
@@ -60,7 +60,10 @@ impl Session {
         project_id: Option<&'a str>,
     ) -> BoxFuture<'a, Result<(), SessionError>> {
         Box::pin(async move {
-            let Some(project) = context.project()?.filter(|_| self.is_projects) else { return Ok(()) };
+            let Some(project) = context.project()? else { return Ok(()) };
+            if !self.is_project_state {
+                return Ok(());
+            }
             let Some(state) = project.state()? else { return Ok(()) };
             // A machine without a home has no state of its own.
             let Ok(mut settings) = Settings::from_environment(&Environment::from_process()) else {
@@ -76,7 +79,7 @@ impl Session {
                 let Some(known) = stacks(self.client(), project_id).await else { return Ok(()) };
                 for label in labels {
                     let names = [*label, former.get(label).copied().unwrap_or(*label)];
-                    if known.iter().all(|it| !names.contains(&it.stack.as_str())) {
+                    if known.iter().all(|outputs| !names.contains(&outputs.stack.as_str())) {
                         missing.extend(names);
                     }
                 }
@@ -117,15 +120,19 @@ async fn stacks(client: &Client, project_id: Option<&str>) -> Option<Vec<StackOu
 
 /// The first of these stacks that a state has, unless it is another project's or another environment's.
 async fn own_stack(client: &Client, project: &Project, labels: &[&str]) -> Option<String> {
-    let is_own = |it: &StackOutputs| {
-        labels.contains(&it.stack.as_str())
-            && it.source_project.as_deref().is_none_or(|id| id == project.id())
-            && it.source_environment.as_deref().is_none_or(|name| Some(name) == project.environment())
+    let is_own = |outputs: &StackOutputs| {
+        labels.contains(&outputs.stack.as_str())
+            && outputs.source_project.as_deref().is_none_or(|id| id == project.id())
+            && outputs.source_environment.as_deref().is_none_or(|name| Some(name) == project.environment())
     };
-    stacks(client, None).await?.into_iter().find(is_own).map(|it| format!("the stack `{}`", it.stack))
+    stacks(client, None)
+        .await?
+        .into_iter()
+        .find(is_own)
+        .map(|outputs| format!("the stack `{}`", outputs.stack))
 }
 
 async fn has_formation(client: &Client, name: &str, project_id: Option<&str>) -> Option<bool> {
     let page = get(client, "/formations", &[("name", name)], project_id).await?;
-    Some(page["data"].as_array()?.iter().any(|it| it["name"] == name))
+    Some(page["data"].as_array()?.iter().any(|formation| formation["name"] == name))
 }

@@ -56,7 +56,7 @@ pub struct Session {
     location: Server,
     address: Option<String>,
     /// Whether the state is the one that the project names.
-    is_projects: bool,
+    is_project_state: bool,
     /// The project and the environment, which each operation records so that only they resume it.
     origin: Vec<(&'static str, String)>,
     /// The values that its writes report about their source.
@@ -126,19 +126,21 @@ impl Session {
             other => other?.flatten(),
         };
         let state = context.project()?.and_then(|project| project.state().ok().flatten());
-        let is_projects = state.is_some_and(|state| destination.is(state));
+        let is_project_state = state.is_some_and(|state| destination.is(state));
         let address = destination.address()?;
-        if let Some(state) = state.filter(|_| !is_projects) {
+        if let Some(state) = state
+            && !is_project_state
+        {
             context.notify(Notice::StateOverridden { state, used: address.as_deref() });
         }
-        let may_do_without = is_projects && need.is_optional();
+        let is_state_optional = is_project_state && need.is_optional();
         let session = match &destination {
             Destination::Server { url, token, ca_cert } => {
                 let environment = Environment::from_process();
                 let client =
                     remote::Remote::new(context, url, token.clone(), ca_cert.as_deref(), &environment)?
                         .client;
-                if may_do_without && let Err(error @ ClientError::Transport(_)) = probe(&client).await {
+                if is_state_optional && let Err(error @ ClientError::Transport(_)) = probe(&client).await {
                     return Self::without_state(context, &error).await;
                 }
                 Self::new(context, client, Server::Remote)
@@ -146,7 +148,7 @@ impl Session {
             Destination::Store { token, .. } => {
                 let settings = destination.settings()?;
                 if need != Need::Nothing && destination::names(context, |_| true)? {
-                    match stores::demand_state_in_override(&settings).await {
+                    match stores::check_override_has_state(&settings).await {
                         Err(error) if need.is_optional() => {
                             return Self::without_state(context, &error).await;
                         }
@@ -154,12 +156,12 @@ impl Session {
                     }
                 }
                 match Self::of_store(context, settings, token.clone(), need).await {
-                    Err(error) if may_do_without => return Self::without_state(context, &error).await,
+                    Err(error) if is_state_optional => return Self::without_state(context, &error).await,
                     other => other?,
                 }
             }
         };
-        let mut session = Self { address, is_projects, ..session };
+        let mut session = Self { address, is_project_state, ..session };
         // A file can be checked before its tenant exists.
         if !(need.is_optional() && session.keeps_nothing()) {
             session.client = session.client.clone().with_default_project(tenant);
@@ -209,7 +211,14 @@ impl Session {
         let client = client
             .with_traceparent(telemetry::traceparent())
             .with_provider_versions(&context.provider_versions());
-        Self { client, location, address: None, is_projects: false, origin: Vec::new(), source: Vec::new() }
+        Self {
+            client,
+            location,
+            address: None,
+            is_project_state: false,
+            origin: Vec::new(),
+            source: Vec::new(),
+        }
     }
 
     /// Makes its writes report where they come from. See [`collect`](crate::source_report::collect).

@@ -57,7 +57,7 @@ pub(super) fn load_on_host<'a>(
         let mut settings = settings(data_dir)?;
         settings
             .environment
-            .extend(paths.map(|it| (HostPaths::VARIABLE.to_owned(), Secret::new(it.to_variable()))));
+            .extend(paths.map(|paths| (HostPaths::VARIABLE.to_owned(), Secret::new(paths.to_variable()))));
         let cache = data_dir.exists().then(|| settings.cache.clone());
         let mut options =
             HostOptions { built_in: (context.built_in)(data_dir), ..host_options(settings, cache) };
@@ -221,13 +221,13 @@ fn provider(plugin: &Plugin) -> Option<Provider> {
         version: indexed.index.manifest.version.clone(),
         plugin: Arc::clone(&indexed.plugin),
     };
-    let is_of_release = |indexed: &&IndexedVersion<'_>| {
+    let is_from_earlier_release = |indexed: &&IndexedVersion<'_>| {
         Provenance::of(indexed.index).is_some_and(|provenance| !provenance.is_side_by_side)
     };
     Some(Provider {
         presumed_writer: versions
             .iter()
-            .find(is_of_release)
+            .find(is_from_earlier_release)
             .map(|indexed| indexed.index.manifest.version.clone()),
         name: plugin.name.clone(),
         namespace: first.plugin.namespace().to_owned(),

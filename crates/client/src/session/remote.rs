@@ -40,7 +40,8 @@ impl Remote {
         let client = client.with_traceparent(telemetry::traceparent());
         // A Unix socket has no URL that could be the audience of a job's token.
         let may_be_job = token.is_none() && !base_url.starts_with("unix:");
-        let job = JobLogin::of(environment, &client, base_url, &context.job_logins).filter(|_| may_be_job);
+        let job =
+            if may_be_job { JobLogin::of(environment, &client, base_url, &context.job_logins) } else { None };
         let client = match job {
             Some(job) => client.with_renewing_bearer(Arc::new(job)),
             None => client.with_bearer(token),

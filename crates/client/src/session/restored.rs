@@ -22,7 +22,7 @@ const KINDS: [(&str, &str, &str); 7] = [
     ("approval", "approval", "approvals"),
 ];
 /// How long an agent may take to list its paused work.
-const PATIENCE: Duration = Duration::from_secs(5);
+const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Pauses the work of a ledger that has just been restored, and returns it. The caller holds the data directory's lock.
 ///
@@ -87,7 +87,7 @@ pub fn count_of_agent(settings: &Settings) -> BoxFuture<'_, Option<usize>> {
         }
         let client = Client::new(&Endpoint::unix(settings.data_dir.agent_socket()))
             .with_bearer(settings.data_dir.existing_admin_token().ok()?)
-            .with_timeout(Some(PATIENCE));
+            .with_timeout(Some(LIST_TIMEOUT));
         let body = client.request(HttpMethod::Get, "/automation/paused", &[], None).await.ok()?.body?;
         let count = body["paused"].as_array()?.iter().filter(|work| work["paused_by"] == "restore").count();
         (count > 0).then_some(count)

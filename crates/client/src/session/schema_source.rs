@@ -29,7 +29,7 @@ impl SchemaSource for InstalledSchemas {
     ) -> io::Result<Option<PluginSchema>> {
         let plugin = self.0.all().iter().find(|plugin| plugin.name == name);
         let plugin = plugin.and_then(|plugin| plugin.in_version(version?)).or(plugin);
-        let Some((plugin, directory)) = plugin.and_then(|it| Some((it, it.files()?))) else {
+        let Some((plugin, directory)) = plugin.and_then(|plugin| Some((plugin, plugin.files()?))) else {
             return Ok(None);
         };
         let root = directory.join("schema/pkl");

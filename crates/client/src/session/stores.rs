@@ -49,7 +49,7 @@ pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<d
 ///
 /// # Errors
 /// It has none, or cannot be read.
-pub(super) async fn demand_state_in_override(settings: &Settings) -> Result<(), SessionError> {
+pub(super) async fn check_override_has_state(settings: &Settings) -> Result<(), SessionError> {
     // `open` checks the project's own database.
     if settings.data_dir.parent().is_some() || exists(&settings.database).await? {
         return Ok(());
@@ -80,7 +80,10 @@ async fn has_state(url: &Secret<String>) -> Result<bool, SessionError> {
     let (answer, answered) = tokio::sync::oneshot::channel();
     // The database client blocks, and must not run on a thread of the runtime.
     let reader = std::thread::spawn(move || {
-        drop(answer.send(Ledger::postgres(url.expose(), Access::Read).and_then(|mut it| it.instance())));
+        drop(
+            answer
+                .send(Ledger::postgres(url.expose(), Access::Read).and_then(|mut ledger| ledger.instance())),
+        );
     });
     let record = answered.await.unwrap_or_else(|_| match reader.join() {
         Err(panic) => std::panic::resume_unwind(panic),

@@ -5,10 +5,10 @@ use formwork_engine::Monitor;
 use formwork_server::RequestMonitor;
 use std::sync::{Arc, OnceLock};
 
-static CURRENT: OnceLock<Current> = OnceLock::new();
+static CURRENT: OnceLock<ProcessTelemetry> = OnceLock::new();
 
 #[derive(Default)]
-struct Current {
+struct ProcessTelemetry {
     engine: Option<Arc<dyn Monitor>>,
     server: Option<Arc<dyn RequestMonitor>>,
     traceparent: Option<String>,
@@ -22,8 +22,12 @@ pub type Finish = Box<dyn FnOnce(bool)>;
 pub fn start(command: Option<&str>, warn: fn(&str)) -> Finish {
     let environment = Environment::from_process();
     let traceparent = environment.text(name::TRACEPARENT).ok().flatten().map(str::to_owned);
-    let (current, finish) =
-        recording(&environment, command, warn, Current { traceparent, ..Current::default() });
+    let (current, finish) = recording(
+        &environment,
+        command,
+        warn,
+        ProcessTelemetry { traceparent, ..ProcessTelemetry::default() },
+    );
     // A process runs one command.
     let _ = CURRENT.set(current);
     finish
@@ -43,7 +47,12 @@ pub(super) fn traceparent() -> Option<&'static str> {
 }
 
 #[cfg(not(feature = "telemetry"))]
-fn recording(_: &Environment, _: Option<&str>, _: fn(&str), idle: Current) -> (Current, Finish) {
+fn recording(
+    _: &Environment,
+    _: Option<&str>,
+    _: fn(&str),
+    idle: ProcessTelemetry,
+) -> (ProcessTelemetry, Finish) {
     (idle, Box::new(|_| {}))
 }
 
@@ -52,8 +61,8 @@ fn recording(
     environment: &Environment,
     command: Option<&str>,
     warn: fn(&str),
-    idle: Current,
-) -> (Current, Finish) {
+    idle: ProcessTelemetry,
+) -> (ProcessTelemetry, Finish) {
     use formwork_config::Otlp;
     use formwork_telemetry::{Lifetime, Span, Telemetry, Traces};
 
@@ -72,13 +81,16 @@ fn recording(
     }
     let telemetry = Telemetry::new(traces);
     let span = command.and_then(|command| telemetry.command(command, idle.traceparent.as_deref()));
-    let current = Current {
+    let current = ProcessTelemetry {
         engine: Some(Arc::new(telemetry.clone())),
         server: Some(Arc::new(telemetry.clone())),
         traceparent: span.as_ref().map(Span::traceparent),
     };
     let finish = move |has_failed: bool| {
-        if let Some(mut span) = span.filter(|_| has_failed) {
+        // The span is moved here even without a failure, so that it is dropped before the telemetry finishes.
+        if let Some(mut span) = span
+            && has_failed
+        {
             span.fail("_OTHER");
         }
         telemetry.finish();

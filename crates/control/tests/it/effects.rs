@@ -307,7 +307,7 @@ async fn an_import_never_connects_to_a_target_that_the_operator_does_not_allow()
     let clock = Arc::new(crate::Paused(tokio::time::Instant::now()));
     let store = Arc::new(MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() }));
     let nothing = Some(HostAccess::default());
-    let world = World::on_host("things", store, clock, (Cloud::default(), true), nothing).await;
+    let world = World::on_host("things", store, clock, Cloud::default(), true, nothing).await;
     let once = json!({ "$value": "hush-hush", "$visibility": "Opaque", "$strategy": "SetOnce" });
     let prod = with(site("prod"), "/Targets/0/Config/Token", once);
     world.apply(prod.clone()).await.unwrap();
