@@ -97,7 +97,7 @@ fn deleted_nothing(result: &ProgressResult) -> bool {
         && result.resource_properties.as_ref().is_some_and(|properties| properties[EXISTED] == false)
 }
 
-/// The facts about an object that the mark of its read depends on.
+/// The inputs for the *mark* of a read: a fingerprint of the object, which a step compares with the one in its plan.
 #[derive(Clone, Copy)]
 pub(crate) struct MarkRules<'a> {
     /// If given, the mark covers only these sent properties, without the `ignored` ones.
@@ -238,8 +238,8 @@ pub(crate) fn read_result(raw: RawResponse<ReadResult>) -> Result<Option<LivePro
 /// Extracts the object from the response to an import; `None` if it does not exist.
 pub(crate) fn imported(raw: RawResponse<Option<Imported>>) -> Result<Option<Imported>, QueryError> {
     let found = answered(raw)?;
-    let declaration = found.as_ref().and_then(|it| Some(it.declaration.as_ref()?.expose()));
-    if too_deep(found.as_ref().map(|it| &it.properties)) || too_deep(declaration) {
+    let declaration = found.as_ref().and_then(|object| Some(object.declaration.as_ref()?.expose()));
+    if too_deep(found.as_ref().map(|object| &object.properties)) || too_deep(declaration) {
         return Err(QueryError::Malformed(too_deep_message()));
     }
     Ok(found)
@@ -249,7 +249,7 @@ pub(crate) fn imported(raw: RawResponse<Option<Imported>>) -> Result<Option<Impo
 pub(crate) fn page(raw: RawResponse<ListResult>) -> Result<ListResult, QueryError> {
     let result = answered(raw)?;
     match result.error_code {
-        None if result.resource_properties.values().any(|it| too_deep(Some(it))) => {
+        None if result.resource_properties.values().any(|properties| too_deep(Some(properties))) => {
             Err(QueryError::Malformed(too_deep_message()))
         }
         None => Ok(result),

@@ -1,5 +1,7 @@
 //! Makes an operation's calls to plugins. Each call has a deadline, its panics are caught, and its response is
 //! converted to an answer for the operation.
+//!
+//! *Private bytes* are a plugin's own state for an object. They are stored encrypted and sent back with each call.
 
 use crate::answer::{self, CallNotMade, MarkRules, RawResponse, deadline_failure};
 use crate::contents::Transition;
@@ -10,7 +12,7 @@ use crate::private::{self, PendingPrivate};
 use crate::rate::Rates;
 use crate::read_back::ReadBack;
 use crate::secrets::computed::{compute, traces_slot};
-use crate::secrets::fetch::Providers;
+use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::{EmptySlot, fill, without_secrets};
 use crate::secrets::moved::follow_moved;
 use crate::secrets::provider_held::SecretSources;
@@ -92,7 +94,7 @@ impl Calls {
     ) -> Result<Prepared, CallNotMade> {
         let plugin = self.plugin(&call.type_name).map_err(CallNotMade::Refused)?;
         let config = self.config(location).await.map_err(target_error)?;
-        self.demand_place(location, &config).await.map_err(|why| why.of_attempt(call.id.attempt))?;
+        self.ensure_expected_place(location, &config).await.map_err(|why| why.of_attempt(call.id.attempt))?;
         self.add_foreign_members(&mut call, location, &places).await?;
         let target_config = config.for_plugin(&*plugin);
         let context = CallContext {
@@ -118,13 +120,7 @@ impl Calls {
                     return Err(CallNotMade::Unasked(Failure::new(WireCode::OutcomeUnknown, message)));
                 }
                 let (filled, secret_paths) = self
-                    .filled(
-                        (&*plugin, call.id.step, &call.row),
-                        &properties,
-                        secrets,
-                        &sources,
-                        call.not_after,
-                    )
+                    .filled(&*plugin, call.id.step, &call.row, &properties, secrets, &sources, call.not_after)
                     .await?;
                 places.extend(secret_paths.iter().cloned());
                 Request::Create(CreateRequest {
@@ -146,7 +142,7 @@ impl Calls {
                 kept,
             } => {
                 let (filled, secret_paths) = self
-                    .filled((&*plugin, call.id.step, &call.row), &desired, secrets, &sources, call.not_after)
+                    .filled(&*plugin, call.id.step, &call.row, &desired, secrets, &sources, call.not_after)
                     .await?;
                 places.extend(secret_paths.iter().cloned());
                 let update = Update {
@@ -160,7 +156,7 @@ impl Calls {
                     kept: &kept,
                 };
                 let (prior_properties, patch_document) =
-                    self.prior_and_patch((&*plugin, call.id.step, &call.row), update).await;
+                    self.prior_and_patch(&*plugin, call.id.step, &call.row, update).await;
                 Request::Update(UpdateRequest {
                     resource_type,
                     native_id,
@@ -193,7 +189,9 @@ impl Calls {
     /// Returns the properties with their secrets in plaintext, and the paths of those secrets.
     pub(crate) async fn filled(
         &self,
-        (plugin, step, row): (&dyn ResourcePlugin, StepId, &RowId),
+        plugin: &dyn ResourcePlugin,
+        step: StepId,
+        row: &RowId,
         properties: &Stored,
         secrets: Vec<SecretFill>,
         sources: &SecretSources,
@@ -206,7 +204,7 @@ impl Calls {
             plugin.conceal(traces);
         }
         let filled = self.fill(properties, &secrets, &kept)?;
-        self.secrets.learn(step, &secrets, filled.expose(), (&self.slots, &kept));
+        self.secrets.learn(step, &secrets, filled.expose(), &self.slots, &kept);
         Ok((filled, paths(&secrets)))
     }
 
@@ -220,7 +218,7 @@ impl Calls {
         match request {
             Request::Update(UpdateRequest { resource_type, native_id, .. })
             | Request::Delete(DeleteRequest { resource_type, native_id, .. }) => {
-                self.private_of(plugin, row, (resource_type, native_id)).await
+                self.private_of(plugin, row, resource_type, native_id).await
             }
             Request::Create(_) | Request::Status(_) => Ok(None),
         }
@@ -231,14 +229,15 @@ impl Calls {
         &self,
         plugin: &dyn ResourcePlugin,
         row: &RowId,
-        object: (&TypeName, &NativeId),
+        type_name: &TypeName,
+        native_id: &NativeId,
     ) -> Result<Option<Private>, CallNotMade> {
-        if !plugin.abilities(object.0).keeps_private() {
+        if !plugin.abilities(type_name).keeps_private() {
             return Ok(None);
         }
-        match self.private.get(row, object) {
+        match self.private.get(row, type_name, native_id) {
             Some(pending) => Ok(Some(pending)),
-            None => private::stored(&*self.store, &self.key, row, object)
+            None => private::stored(&*self.store, &self.key, row, type_name, native_id)
                 .await
                 .map_err(|error| slot_error(&error)),
         }
@@ -258,7 +257,7 @@ impl Calls {
         let config = self.config(&location).await.map_err(CallNotMade::Unasked)?;
         // A receipt is read without the target.
         if !plugin.abilities(&type_name).receipts {
-            self.demand_place_to_poll(&location, &config).await?;
+            self.ensure_expected_place_to_poll(&location, &config).await?;
         }
         let target_config = config.for_plugin(&*plugin);
         let context = CallContext { step: Some(call.step), attempt: call.attempt, ..self.context(deadline) };
@@ -298,7 +297,7 @@ impl Calls {
             if let (Some(row), Some(id), Some(private)) =
                 (&row, result.native_id.as_ref().or(known_id.as_ref()), &private)
             {
-                self.private.put(row, (&type_name, id), private.clone());
+                self.private.put(row, &type_name, id, private.clone());
             }
         }
         // A poll that was never sent does not show that the polled call was never sent.
@@ -329,10 +328,10 @@ impl Calls {
             Box::pin(read.complete(properties, &unset)).await;
         }
         match (&mut answer, read_back) {
+            // The write returned no properties, so read them.
             (Answer::Success { native_id, properties: properties @ None }, Some(read_back)) => {
-                let shown = read_back
-                    .read(self, &*plugin, (context, target_config), (native_id.clone(), private))
-                    .await;
+                let shown =
+                    read_back.read(self, &*plugin, context, target_config, native_id.clone(), private).await;
                 *properties = shown.map(|shown| shown.concealed(secrecy));
             }
             // A plugin with private bytes has the secrets in those, so its reads do not lack them.
@@ -351,7 +350,9 @@ impl Calls {
             }
             _ => {}
         }
-        let note = note.filter(|_| matches!(answer, Answer::InProgress { .. }));
+        if !matches!(answer, Answer::InProgress { .. }) {
+            note = None;
+        }
         (answer, note)
     }
 
@@ -371,13 +372,13 @@ impl Calls {
             Ok(config) => config,
             Err(failure) => return ReadAnswer::Failed { code: None, failure },
         };
-        if let Err(why) = self.demand_place(location, &config).await {
+        if let Err(why) = self.ensure_expected_place(location, &config).await {
             let code = why.is_permanent().then_some(OperationErrorCode::InvalidRequest);
             return ReadAnswer::Failed { code, failure: why.into_failure() };
         }
-        let object = (&read.type_name, &read.native_id);
+
         let private = match &owner {
-            Some(owner) => self.private_of(&*plugin, &owner.row, object).await,
+            Some(owner) => self.private_of(&*plugin, &owner.row, &read.type_name, &read.native_id).await,
             None => Ok(None),
         };
         let private = match private {
@@ -399,13 +400,13 @@ impl Calls {
         {
             follow_moved(echo, live, &self.key, &mut places);
         }
-        if matches!(&raw, RawResponse::Answer(Ok(it)) if it.error_code.is_some_and(OperationErrorCode::may_pass))
+        if matches!(&raw, RawResponse::Answer(Ok(result)) if result.error_code.is_some_and(OperationErrorCode::may_pass))
         {
             self.limits.fetch(&*plugin, &read.type_name).await;
         }
         let exists = matches!(&raw, RawResponse::Answer(Ok(ReadResult { error_code: None, .. })));
-        if let Some((row, refreshed)) = context.row.as_ref().zip(refreshed).filter(|_| exists) {
-            self.private.put(row, object, refreshed);
+        if exists && let Some((row, refreshed)) = context.row.as_ref().zip(refreshed) {
+            self.private.put(row, &read.type_name, &read.native_id, refreshed);
         }
         let (sent, echo, ignored) =
             owner.map(|owner| (owner.sent, owner.echo, owner.ignored)).unwrap_or_default();
@@ -506,7 +507,7 @@ impl Calls {
         location: &TargetLocation,
     ) -> Result<Secret<Json>, Failure> {
         let config = self.config(location).await?;
-        self.demand_place(location, &config).await.map_err(Misplaced::into_failure)?;
+        self.ensure_expected_place(location, &config).await.map_err(Misplaced::into_failure)?;
         Ok(config.for_plugin(plugin))
     }
 
@@ -518,8 +519,8 @@ impl Calls {
     }
 
     /// The dependencies for fetching a target's secrets from providers.
-    pub(crate) fn providers(&self) -> Providers<'_> {
-        Providers {
+    pub(crate) fn providers(&self) -> SecretFetcher<'_> {
+        SecretFetcher {
             store: &*self.store,
             key: &self.key,
             registry: &self.registry,

@@ -1,4 +1,5 @@
-//! Asks a plugin which objects go with the deletes of a plan, and tells it which deletes are part of a replacement.
+//! Asks a plugin for the *contents* of the objects that a plan deletes: the other objects that are lost with them.
+//! Also tells it which deletes are part of a replacement.
 
 use crate::answer::{QueryError, RawResponse};
 use crate::calls::bounded;
@@ -57,9 +58,11 @@ impl Transition {
 }
 
 impl Observer {
+    /// Asks a plugin which other objects are lost with the deleted ones. Its texts are redacted and truncated.
     pub(crate) async fn contents(
         &self,
-        (project, actor): (&ProjectId, &ActorId),
+        project: &ProjectId,
+        actor: &ActorId,
         plugin: &dyn ResourcePlugin,
         target: &Endpoint,
         objects: Vec<ManagedObject>,

@@ -24,10 +24,10 @@ pub(crate) async fn read(
 ) -> Result<Vec<Decision>, BeginError> {
     let mut read = Vec::with_capacity(decisions.len());
     for (id, adopt) in decisions {
-        let Some((step, row)) = subject(plan, rows, id) else { continue };
+        let Some((step, row)) = step_and_row(plan, rows, id) else { continue };
         let Some(intent) = &row.intent else { continue };
         let capabilities = plan.types.get(&intent.type_name).map(|pinned| &pinned.capabilities);
-        let until = lands_until(intent.not_after, capabilities);
+        let until = effect_deadline(intent.not_after, capabilities);
         if observer.clock.now() < until {
             return Err(BeginError::MayLand { step: id, until });
         }
@@ -42,7 +42,7 @@ pub(crate) async fn read(
         let properties = if capabilities.is_some_and(|found| found.read) {
             let choice = observer.versions().for_reading(&step.stack).await;
             let found =
-                choice.scope(observer.adoptable(context.clone(), plan, (step, row), rows, &native_id)).await;
+                choice.scope(observer.adoptable(context.clone(), plan, step, row, rows, &native_id)).await;
             found
                 .map_err(|failure| BeginError::NotAdoptable { step: id, failure: Some(failure) })?
                 .ok_or(BeginError::NotAdoptable { step: id, failure: None })?
@@ -55,7 +55,8 @@ pub(crate) async fn read(
     Ok(read)
 }
 
-fn subject<'a>(plan: &'a Plan, rows: &'a [Row], id: StepId) -> Option<(&'a Step, &'a Row)> {
+/// The step that a decision is about, and its row.
+fn step_and_row<'a>(plan: &'a Plan, rows: &'a [Row], id: StepId) -> Option<(&'a Step, &'a Row)> {
     let step = plan.step(id)?;
     let row = step.row.existing()?;
     Some((step, rows.iter().find(|other| other.id == *row)?))
@@ -66,10 +67,12 @@ pub(crate) fn events(
     plan: &Plan,
     rows: &[Row],
     decisions: &[Decision],
-    (operation, actor, now): (&OperationId, &ActorId, Timestamp),
+    operation: &OperationId,
+    actor: &ActorId,
+    now: Timestamp,
 ) -> Vec<Event> {
     let event = |(id, adopt): &Decision| {
-        let (step, row) = subject(plan, rows, *id)?;
+        let (step, row) = step_and_row(plan, rows, *id)?;
         let native_id = adopt.as_ref().map(|(native_id, _)| native_id.clone());
         let verb = if native_id.is_some() { "adopted" } else { "discarded" };
         Some(Event {
@@ -109,7 +112,7 @@ pub(crate) fn claims(
     };
     let decided = decisions.iter().filter_map(|(id, adopt)| {
         let (native_id, _) = adopt.as_ref()?;
-        let (_, row) = subject(plan, rows, *id)?;
+        let (_, row) = step_and_row(plan, rows, *id)?;
         let type_name = row.intent.as_ref().map(|intent| intent.type_name.clone())?;
         Some(claim(*id, &row.id, native_id, type_name))
     });
@@ -134,6 +137,6 @@ fn already_managed() -> Failure {
 }
 
 /// The latest time at which the effect of a call can become visible.
-fn lands_until(not_after: Timestamp, capabilities: Option<&TypeCapabilities>) -> Timestamp {
+fn effect_deadline(not_after: Timestamp, capabilities: Option<&TypeCapabilities>) -> Timestamp {
     not_after.plus(capabilities.map_or(0, |found| found.settle_millis))
 }

@@ -56,11 +56,11 @@ pub struct DiscoverRequest {
     pub secret_paths: FormerSecrets,
 }
 
-/// The secrets of objects that are not managed any longer, or not under the id that they have.
+/// The secrets of formerly managed objects, which discovery must still hide. An object may since have changed its id.
 #[derive(Clone, Debug, Default)]
 pub struct FormerSecrets {
     paths: BTreeMap<(TypeName, String), BTreeSet<Path>>,
-    /// An object that is renamed outside has another id, so only its values tell.
+    /// An object that was renamed outside Formwork has another id, so it is recognised by its secret values.
     digests: BTreeMap<TypeName, DigestsByKeys>,
 }
 
@@ -198,7 +198,7 @@ impl Observer {
                 };
             }
         };
-        let mut search = Search {
+        let mut search = DiscoveryRun {
             observer: self,
             request: &request,
             config,
@@ -260,7 +260,7 @@ impl ParentObject {
 }
 
 /// The state of one discovery.
-struct Search<'a> {
+struct DiscoveryRun<'a> {
     observer: &'a Observer,
     request: &'a DiscoverRequest,
     config: Config,
@@ -272,7 +272,7 @@ struct Search<'a> {
     discovery: Discoveries,
 }
 
-impl Search<'_> {
+impl DiscoveryRun<'_> {
     async fn scan_type(&mut self, type_name: &TypeName) -> Result<(), Failure> {
         let unknown = || Failure::new(WireCode::ResourceNotFound, format!("there is no type `{type_name}`"));
         let rules = self.request.catalog.get(type_name).ok_or_else(unknown)?;
@@ -295,7 +295,7 @@ impl Search<'_> {
         let (seen, failed) = seen?;
         self.report(&*rules, &queries, &seen);
         if let Some(list_properties) = self.list_properties.get(type_name) {
-            let parents = seen.into_iter().map(|one| ParentObject::of(one, list_properties)).collect();
+            let parents = seen.into_iter().map(|item| ParentObject::of(item, list_properties)).collect();
             self.parents.insert(type_name.clone(), parents);
         }
         failed.map_or(Ok(()), Err)
@@ -309,17 +309,17 @@ impl Search<'_> {
             return;
         }
         let parent_type = rules.discovery().and_then(|discovery| Some(&discovery.parent.as_ref()?.type_name));
-        for one in seen {
-            let object = (type_name.clone(), one.native_id.clone());
-            if self.request.managed.contains(&object) || queries.excludes(type_name, &one.properties) {
+        for item in seen {
+            let object = (type_name.clone(), item.native_id.clone());
+            if self.request.managed.contains(&object) || queries.excludes(type_name, &item.properties) {
                 continue;
             }
             let mut places: SecretPlaces =
-                formwork_planner::secret_paths(rules, &Path::root(), &one.properties).into_iter().collect();
-            places.extend(self.request.secret_paths.of(type_name, &one.native_id).cloned());
+                formwork_planner::secret_paths(rules, &Path::root(), &item.properties).into_iter().collect();
+            places.extend(self.request.secret_paths.of(type_name, &item.native_id).cloned());
             let mut redactor = Arc::clone(&self.config.redactor);
             for (path, value) in
-                self.request.secret_paths.recognise(type_name, &one.properties, &self.observer.key)
+                self.request.secret_paths.recognise(type_name, &item.properties, &self.observer.key)
             {
                 // The object may repeat the secret in other properties, or have checksums of it.
                 Arc::make_mut(&mut redactor).add(value);
@@ -332,17 +332,17 @@ impl Search<'_> {
             }
             let secrecy =
                 Secrecy { places: &places, redactor: &redactor, declared: None, key: &self.observer.key };
-            let properties = conceal(one.properties.clone(), &[], secrecy);
+            let properties = conceal(item.properties.clone(), &[], secrecy);
             // Labels are visible to everyone, so the label query must not see secrets.
             let label = self
                 .labels
-                .of(&object, &queries.label(type_name, &one.native_id, &without_secrets(&properties)));
+                .of(&object, &queries.label(type_name, &item.native_id, &without_secrets(&properties)));
             self.discovery.found.push(Discovered {
                 type_name: type_name.clone(),
-                native_id: one.native_id.clone(),
+                native_id: item.native_id.clone(),
                 label,
                 properties,
-                parent: parent_type.cloned().zip(one.parent.clone()),
+                parent: parent_type.cloned().zip(item.parent.clone()),
             });
         }
     }
@@ -350,7 +350,7 @@ impl Search<'_> {
 
 /// The lists and reads for one type.
 struct TypeScan<'a> {
-    search: &'a Search<'a>,
+    search: &'a DiscoveryRun<'a>,
     plugin: &'a dyn ResourcePlugin,
     rules: &'a dyn TypeRules,
     type_name: &'a TypeName,
@@ -383,7 +383,7 @@ impl TypeScan<'_> {
         let mut listed = self.list_all().await?;
         if !self.search.list_properties.contains_key(self.type_name) {
             let managed = &self.search.request.managed;
-            listed.retain(|one| !managed.contains(&(self.type_name.clone(), one.native_id.clone())));
+            listed.retain(|item| !managed.contains(&(self.type_name.clone(), item.native_id.clone())));
         }
         Ok(self.read_all(listed).await)
     }
@@ -402,12 +402,13 @@ impl TypeScan<'_> {
         };
         let mut listed = Vec::new();
         let mut known = BTreeSet::new();
-        for one in parents {
+        for item in parents {
             let left = MAX_OBJECTS.saturating_sub(listed.len());
-            let ids = self.list(parameters(parent, &one.properties), left, until).await?;
+            let ids = self.list(parameters(parent, &item.properties), left, until).await?;
             // A plugin that ignores the list parameters returns the same objects for every parent.
             listed.extend(
-                ListedObject::all(ids, Some(&one.native_id)).filter(|it| known.insert(it.native_id.clone())),
+                ListedObject::all(ids, Some(&item.native_id))
+                    .filter(|object| known.insert(object.native_id.clone())),
             );
         }
         Ok(listed)
@@ -451,7 +452,7 @@ impl TypeScan<'_> {
         let mut failures = 0;
         while let Some(read) = reads.next().await {
             match read {
-                Ok(one) => seen.extend(one),
+                Ok(item) => seen.extend(item),
                 Err(failure) => {
                     failures += 1;
                     _ = failed.get_or_insert(failure);
@@ -478,7 +479,7 @@ impl TypeScan<'_> {
     }
 
     fn client(&self) -> QueryClient<'_> {
-        let Search { observer, request, .. } = self.search;
+        let DiscoveryRun { observer, request, .. } = self.search;
         let now = observer.clock.now();
         let context = CallContext {
             trace: request.trace.clone(),

@@ -8,7 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether a filter excludes every object of a type, regardless of its properties.
 pub(crate) fn excludes_all(filters: &[MatchFilter], type_name: &TypeName) -> bool {
-    let mut types = filters.iter().filter(|it| it.conditions.is_empty()).flat_map(|it| &it.resource_types);
+    let mut types = filters
+        .iter()
+        .filter(|filter| filter.conditions.is_empty())
+        .flat_map(|filter| &filter.resource_types);
     types.any(|name| name == type_name.as_str())
 }
 

@@ -244,6 +244,7 @@ impl Driver {
         self.pass_on_limits();
     }
 
+    /// Tells the operation the scope of each plugin's tokens, for the types that keep receipts.
     fn pass_on_token_scopes(&mut self) {
         for (type_name, _) in self.plan.types.iter().filter(|(_, pinned)| pinned.abilities.receipts) {
             if let Some(scope) = self.calls.registry.plugin(type_name).and_then(|plugin| plugin.token_scope())
@@ -253,6 +254,7 @@ impl Driver {
         }
     }
 
+    /// Tells the operation the type limits that have been fetched so far.
     fn pass_on_limits(&mut self) {
         for (type_name, limits) in self.calls.limits.all() {
             self.operation.set_type_limits(type_name, limits);
@@ -275,10 +277,14 @@ impl Driver {
                 batch.merge(self.operation.handle(now, input));
             }
             // No new call starts during shutdown; recovery starts it later.
-            for request in batch.take_permit_requests().into_iter().filter(|_| open) {
+            let requests = batch.take_permit_requests();
+            if !open {
+                return;
+            }
+            for request in requests {
                 self.work.request_permit(request);
             }
-            inputs = if open { self.work.take_permits() } else { Vec::new() };
+            inputs = self.work.take_permits();
             if inputs.is_empty() {
                 return;
             }
@@ -457,7 +463,10 @@ impl Driver {
 
     /// Locates a target. The id of its row is cached.
     fn locate(&mut self, stack: Option<&StackId>, target: &TargetRev) -> TargetLocation {
-        let Some(stack) = stack.filter(|_| *target != TargetRev::default()) else {
+        if *target == TargetRev::default() {
+            return TargetLocation::new(target, None);
+        }
+        let Some(stack) = stack else {
             return TargetLocation::new(target, None);
         };
         let key = (stack.clone(), target.name.clone());
@@ -504,6 +513,7 @@ impl Driver {
         }
     }
 
+    /// Publishes the list of waiting steps to the operation's handle.
     fn publish(&mut self, channels: &mut TaskChannels) {
         channels.waiting.send_replace(self.operation.waiting(self.shared.clock.now()));
         channels.is_outdated = false;

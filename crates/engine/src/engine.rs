@@ -164,6 +164,7 @@ impl Engine {
         is_dead || holder.owner == self.shared.options.owner || self.is_gone(holder)
     }
 
+    /// Takes over an operation's lease and resumes it. `None` if another process holds it, or it cannot be read.
     async fn recover_one(
         &self,
         open: &OpenOperation,
@@ -226,8 +227,8 @@ impl Engine {
             || self.is_neighbour_running(&holder.owner).unwrap_or(is_leased)
     }
 
-    /// Whether another process held a lease and is known to be gone: it was a neighbour and has exited, or else its lease
-    /// has expired. A neighbour that is only suspended keeps its operation.
+    /// Whether another process held a lease and is known to be gone: it shared this data directory and has exited, or else
+    /// its lease has expired. A process of this data directory that is only suspended keeps its operation.
     pub fn is_gone(&self, holder: &LeaseHolder) -> bool {
         let is_leased = holder.expires_at > self.shared.clock.now();
         holder.owner != self.shared.options.owner
@@ -404,12 +405,13 @@ impl Engine {
     /// The plugin could not find out, or a secret in the target's configuration is not available.
     pub fn contents<'a>(
         &'a self,
-        caller: (&'a ProjectId, &'a ActorId),
+        project: &'a ProjectId,
+        actor: &'a ActorId,
         plugin: &'a dyn formwork_plugin::ResourcePlugin,
         target: &'a Endpoint,
         objects: Vec<formwork_plugin::ManagedObject>,
     ) -> BoxFuture<'a, Result<Vec<formwork_plugin::Contents>, Failure>> {
-        Box::pin(async move { self.observer().contents(caller, plugin, target, objects).await })
+        Box::pin(async move { self.observer().contents(project, actor, plugin, target, objects).await })
     }
 
     /// Asks the plugin of some groups for the identities of the objects that these resources have.
@@ -502,6 +504,7 @@ impl Engine {
     }
 }
 
+/// Reads the rows' objects as if they were all on `endpoint`.
 async fn read_at(
     observer: Observer,
     mut request: ObserveRequest,
@@ -532,6 +535,7 @@ fn observer(shared: &Shared) -> Observer {
     }
 }
 
+/// Stores a new operation in one transaction, and starts its driver.
 async fn begin(
     shared: Arc<Shared>,
     run_permit: RunPermit,
@@ -562,7 +566,7 @@ async fn begin(
     // Reading the objects to adopt may have taken a while.
     let now = shared.clock.now();
     let claims = decisions::claims(&plan, &rows, &minted, &decisions, &elsewhere);
-    let decided = decisions::events(&plan, &rows, &decisions, (&id, &actor, now));
+    let decided = decisions::events(&plan, &rows, &decisions, &id, &actor, now);
     let claiming = minted.clone();
     let stored_slots = StoredSlots::of(&rows);
     let locks = Locks::of(&plan, &rows);
@@ -621,7 +625,7 @@ async fn begin(
         history,
     };
     let asked_at = shared.clock.now();
-    let guard = granted(shared.store.begin(begin).await, &plan, &claiming)?;
+    let guard = lease_or_error(shared.store.begin(begin).await, &plan, &claiming)?;
     let parts = DriverParts {
         id,
         project,
@@ -646,7 +650,7 @@ fn sealed_slots(key: &InstanceKey, id: &OperationId, secrets: &SecretSlots) -> V
 }
 
 /// The guard of an operation that the store has begun, or the reason that it has not.
-fn granted(
+fn lease_or_error(
     begun: Result<Begun, StoreError>,
     plan: &Plan,
     minted: &[RowId],

@@ -1,4 +1,7 @@
 //! Asks the plugin of a group for an edit of its state. Nothing is changed or stored.
+//!
+//! A *group* is one resource that stands for many objects, such as a call of a Terraform module. A *parcel* carries
+//! objects from one edit to the next while they are moved.
 
 use crate::answer::imported;
 use crate::concurrency::Purpose;
@@ -20,7 +23,7 @@ pub struct EditQuestion<'a> {
     pub edit: &'a Edit,
     /// The stored row whose private bytes it works on.
     pub row: Option<&'a Row>,
-    /// The objects that are on their way.
+    /// The objects being moved, from an earlier edit.
     pub parcel: Option<&'a Secret<Json>>,
 }
 
@@ -29,7 +32,7 @@ pub struct EditQuestion<'a> {
 pub struct EditAnswer {
     /// The objects that it concerned.
     pub edited: Edited,
-    /// The objects that are on their way.
+    /// The objects being moved, for the next edit.
     pub parcel: Secret<Json>,
     /// The group's id.
     pub native_id: NativeId,
@@ -60,7 +63,7 @@ impl Observer {
         let mut stored_bytes = None;
         if let Some((row, own)) = question.row.and_then(|row| Some((row, row.current.as_ref()?))) {
             let loaded =
-                private::stored(&*self.store, &self.key, &row.id, (&own.type_name, &own.native_id)).await;
+                private::stored(&*self.store, &self.key, &row.id, &own.type_name, &own.native_id).await;
             stored_bytes = loaded.map_err(|error| error.failure())?;
             // Without bytes, the plugin would take the group for a new one.
             if stored_bytes.is_none() {

@@ -1,4 +1,4 @@
-//! Asks the plugin of some groups for the identities of their objects.
+//! Asks a plugin for the identities of the objects that some resources have, to find resources that share an object.
 
 use crate::answer::{QueryError, RawResponse};
 use crate::calls::bounded;

@@ -48,7 +48,9 @@ impl OwnedIds {
     ) -> BTreeMap<TargetRev, Self> {
         let mut all = BTreeMap::<TargetRev, Self>::new();
         for row in rows {
-            for object in row.current.iter().chain(&row.deposed).filter(|it| it.type_name == call.type_name) {
+            for object in
+                row.current.iter().chain(&row.deposed).filter(|owned| owned.type_name == call.type_name)
+            {
                 let id = &object.native_id;
                 if call.gone.as_ref() == Some(id) {
                     continue;
@@ -57,7 +59,9 @@ impl OwnedIds {
                 ids.by_any.insert(id.clone());
                 if row.id == call.row {
                     ids.by_this_row.insert(id.clone());
-                    ids.being_replaced.extend((object.target == call.target).then(|| id.clone()));
+                    if object.target == call.target {
+                        ids.being_replaced.insert(id.clone());
+                    }
                 }
             }
         }
@@ -79,7 +83,7 @@ impl OwnedIds {
 }
 
 /// One search for an object through its plugin.
-struct Search<'a> {
+struct ObjectSearch<'a> {
     calls: &'a Calls,
     plugin: Arc<dyn ResourcePlugin>,
     call: &'a LookupCall,
@@ -108,7 +112,7 @@ pub(crate) async fn find(
     let owned = OwnedIds::near(calls, location, owned).await;
     let redactor = calls.secrets.of_step(Some(call.step));
     let search =
-        Search { calls, plugin, call: &call, target_config, places: &places, owned: &owned, redactor };
+        ObjectSearch { calls, plugin, call: &call, target_config, places: &places, owned: &owned, redactor };
     let found = match &call.lookup {
         Lookup::ByNativeId(native_id) => search.by_native_id(native_id).await,
         Lookup::ByUnique(unique) => search.by_unique(unique).await,
@@ -119,7 +123,7 @@ pub(crate) async fn find(
     found.unwrap_or_else(|failure| Found::Failed { failure })
 }
 
-impl Search<'_> {
+impl ObjectSearch<'_> {
     async fn by_native_id(&self, native_id: &NativeId) -> Result<Found, Failure> {
         match self.read(native_id).await? {
             None => Ok(Found::Nothing),

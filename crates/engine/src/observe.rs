@@ -5,7 +5,7 @@ use crate::private::FreshPrivate;
 use crate::progress::{self, CallKind};
 use crate::rate::{Rates, Share};
 use crate::reads::{QueryClient, TimeLimit};
-use crate::secrets::fetch::Providers;
+use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::moved::follow_moved;
 use crate::secrets::redact::OperationRedactor;
@@ -116,7 +116,8 @@ impl Observer {
         &self,
         row: &Row,
         object: &Object,
-        (target, cache): (Option<&Row>, &ConfigCache),
+        target: Option<&Row>,
+        cache: &ConfigCache,
         capabilities: &TypeCapabilities,
         context: CallContext,
     ) -> Observation {
@@ -190,7 +191,7 @@ impl Observer {
             ..context
         };
         let Object { type_name, native_id, target, .. } = object;
-        let private = match self.stored_private(&*plugin, &row.id, (type_name, native_id)).await {
+        let private = match self.stored_private(&*plugin, &row.id, type_name, native_id).await {
             Ok(stored) => stored.or_else(|| self.fresh.as_ref()?.get(type_name, &target.name, native_id)),
             Err(failure) => return not_queried(row, failure),
         };
@@ -240,7 +241,8 @@ impl Observer {
         &self,
         context: CallContext,
         plan: &Plan,
-        (step, row): (&Step, &Row),
+        step: &Step,
+        row: &Row,
         rows: &[Row],
         native_id: &NativeId,
     ) -> Result<Option<Stored>, Failure> {
@@ -297,7 +299,7 @@ impl Observer {
     /// Resolves the configuration of each target that the rows' objects are on, once per target.
     pub(crate) async fn configs(
         &self,
-        providers: &Providers<'_>,
+        providers: &SecretFetcher<'_>,
         rows: &[Row],
         targets: &[Row],
         known: &SecretSlots,
@@ -322,8 +324,8 @@ impl Observer {
     }
 
     /// The dependencies for fetching a target's secrets from providers.
-    pub(crate) fn providers<'a>(&'a self, project: &'a ProjectId, actor: &'a ActorId) -> Providers<'a> {
-        Providers {
+    pub(crate) fn providers<'a>(&'a self, project: &'a ProjectId, actor: &'a ActorId) -> SecretFetcher<'a> {
+        SecretFetcher {
             store: &*self.store,
             key: &self.key,
             registry: &self.registry,

@@ -54,7 +54,8 @@ impl Observer {
             batch.insert(&object.native_id, (row, object));
         }
         batches.retain(|(_, _, type_name), batch| {
-            batch.len() >= OBJECTS_PER_PAGE && request.types.get(type_name).is_some_and(|it| is_listed(&*it))
+            batch.len() >= OBJECTS_PER_PAGE
+                && request.types.get(type_name).is_some_and(|rules| is_listed(&*rules))
         });
         let mut confirmed = BTreeMap::new();
         if batches.is_empty() {
@@ -120,7 +121,9 @@ impl Observer {
                     LiveProperties { properties, digests: Vec::new() },
                     &config.redactor,
                 );
-                confirmed.extend(Some(seen).filter(|seen| is_unchanged(seen, object)));
+                if is_unchanged(&seen, object) {
+                    confirmed.push(seen);
+                }
             }
             if !has_more || batch.is_empty() {
                 break;

@@ -25,7 +25,7 @@ pub(crate) async fn open(
     for object in row.current.iter().chain(&row.deposed) {
         opened
             .private
-            .push(private::stored(store, key, &row.id, (&object.type_name, &object.native_id)).await?);
+            .push(private::stored(store, key, &row.id, &object.type_name, &object.native_id).await?);
     }
     Ok(opened)
 }

@@ -3,7 +3,7 @@
 use formwork_core_model::OwnerId;
 
 /// The id of a process that has served a data directory since a time, on a host.
-pub fn owner_id(directory: &str, (pid, since): (u32, i64), host: &str) -> OwnerId {
+pub fn owner_id(directory: &str, pid: u32, since: i64, host: &str) -> OwnerId {
     OwnerId::from(format!("{directory}/{pid}@{since} {host}"))
 }
 

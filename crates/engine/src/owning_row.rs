@@ -22,8 +22,8 @@ impl OwningRow {
             Some(step) => object_for_step(row, step, native_id),
             None => row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id),
         };
-        let sent = object.map(|it| it.sent.clone());
-        let ignored = step.and_then(|it| IgnoredChanges::of_guard(&it.guard));
+        let sent = object.map(|object| object.sent.clone());
+        let ignored = step.and_then(|step| IgnoredChanges::of_guard(&step.guard));
         let echo = object.filter(|object| object.sent.as_plain().is_none()).map(|object| object.echo.clone());
         Self { row: row.id.clone(), label: row.label.clone(), sent, echo, ignored }
     }

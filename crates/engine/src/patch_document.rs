@@ -31,7 +31,7 @@ impl<'a> Patcher<'a> {
         let mut operations = Vec::new();
         let hints = |name: &str| -> Hints<'a> {
             let property = self.schema.property(name);
-            property.map_or((None, None), |it| (Some(&it.hint), it.within.as_deref()))
+            property.map_or((None, None), |property| (Some(&property.hint), property.within.as_deref()))
         };
         self.members(&mut Path::root(), &hints, prior, desired, &mut operations);
         operations.extend(removals);
@@ -67,6 +67,7 @@ impl<'a> Patcher<'a> {
         true
     }
 
+    /// Adds the operations for one member of an object.
     fn member(
         &self,
         path: &mut Path,
@@ -94,7 +95,10 @@ impl<'a> Patcher<'a> {
             None => same(&prior.comparable(), &desired.comparable()),
         };
         if unchanged && !always_within {
-            return operations.extend(always.then(|| self.operation("add", path)).flatten());
+            if always {
+                operations.extend(self.operation("add", path));
+            }
+            return;
         }
         let hints = |name: &str| -> Hints<'a> {
             let key = within.map(|within| within.key(name));
@@ -258,7 +262,12 @@ mod tests {
         let sent = Stored::Plain(declared(true, "a"));
         let paths = |desired: Json| {
             let patch = patch(&prior, &sent, &Stored::Plain(desired.clone()), &desired, &[]);
-            patch.as_array().into_iter().flatten().map(|it| it["path"].clone()).collect::<Vec<_>>()
+            patch
+                .as_array()
+                .into_iter()
+                .flatten()
+                .map(|operation| operation["path"].clone())
+                .collect::<Vec<_>>()
         };
         assert_eq!(paths(declared(true, "a")), ["/x"]);
         assert_eq!(paths(declared(false, "a")), ["/once", "/x"]);

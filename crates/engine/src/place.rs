@@ -1,4 +1,5 @@
-//! Keeps calls at the place that has a target's resources.
+//! Ensures that a target still leads to the *place* (cluster, server or account) where its resources were created. The
+//! plugin's id for that place is the target's *scope*.
 //!
 //! An operation asks for a target's scope before its first call there, and again while it runs. It thus notices a
 //! context that was switched after the plan was made, or between a crash and the recovery. A scope that is not
@@ -93,18 +94,19 @@ impl Misplaced {
 #[derive(Debug, Default)]
 pub(crate) struct PlaceChecks(Mutex<BTreeMap<RowId, Arc<LatestCheck>>>);
 
-type LatestCheck = tokio::sync::Mutex<Option<Check>>;
+type LatestCheck = tokio::sync::Mutex<Option<PlaceCheck>>;
 
 #[derive(Debug)]
-struct Check {
+struct PlaceCheck {
     target: StoredTarget,
     ended_at: Instant,
     /// Whether the target has a scope that could change.
     result: Result<bool, Misplaced>,
 }
 
-impl Check {
-    fn answers(&self, target: &StoredTarget, asked_at: Instant) -> bool {
+impl PlaceCheck {
+    /// Whether this check is recent enough, and about the same target, for a call that asked at `asked_at`.
+    fn is_valid_for(&self, target: &StoredTarget, asked_at: Instant) -> bool {
         let is_current = match self.result {
             Ok(has_scope) => !has_scope || asked_at < self.ended_at + VALID_FOR,
             Err(_) => asked_at <= self.ended_at,
@@ -115,37 +117,38 @@ impl Check {
 
 impl Calls {
     /// Fails unless a target leads to the place that has its resources.
-    pub(crate) async fn demand_place(
+    pub(crate) async fn ensure_expected_place(
         &self,
         location: &TargetLocation,
         config: &Config,
     ) -> Result<(), Misplaced> {
-        let (TargetLocation::Target(target), true) = (location, Law::Place.is_enforced()) else {
+        if !Law::Place.is_enforced() {
             return Ok(());
-        };
+        }
+        let TargetLocation::Target(target) = location else { return Ok(()) };
         let latest = {
             let mut all = self.places.0.lock().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(all.entry(target.row.clone()).or_default())
         };
         let asked_at = Instant::now();
         let mut latest = latest.lock().await;
-        if let Some(check) = latest.as_ref().filter(|check| check.answers(target, asked_at)) {
+        if let Some(check) = latest.as_ref().filter(|check| check.is_valid_for(target, asked_at)) {
             return check.result.clone().map(drop);
         }
         let result = Box::pin(self.check_place(target, config)).await;
         let target = StoredTarget::clone(target);
-        *latest = Some(Check { target, ended_at: Instant::now(), result: result.clone() });
+        *latest = Some(PlaceCheck { target, ended_at: Instant::now(), result: result.clone() });
         result.map(drop)
     }
 
-    /// [`demand_place`](Self::demand_place) for a poll. If the target rejects the check, the poll is sent, and reports
+    /// [`ensure_expected_place`](Self::demand_place) for a poll. If the target rejects the check, the poll is sent, and reports
     /// that rejection itself.
-    pub(crate) async fn demand_place_to_poll(
+    pub(crate) async fn ensure_expected_place_to_poll(
         &self,
         location: &TargetLocation,
         config: &Config,
     ) -> Result<(), CallNotMade> {
-        match self.demand_place(location, config).await {
+        match self.ensure_expected_place(location, config).await {
             Err(Misplaced::Elsewhere(failure)) => Err(CallNotMade::Unsent(failure)),
             Err(unverified) if !unverified.is_permanent() => {
                 Err(CallNotMade::Unasked(unverified.into_failure()))
@@ -175,7 +178,7 @@ impl Calls {
             let target_now = target.clone();
             let scope = now.clone();
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                ScopeRecord::store_first(tx, &project, (&target_now.row, &target_now.sent), scope)?;
+                ScopeRecord::store_first(tx, &project, &target_now.row, &target_now.sent, scope)?;
                 Ok(Json::Null)
             });
             self.store.domain(None, None, job).await.map_err(|error| Misplaced::unstored(&error))?;
@@ -236,8 +239,11 @@ impl Calls {
 impl Observer {
     /// The targets of a request's rows that have a recorded scope and are not known to lead there now.
     pub(crate) async fn misplaced(&self, request: &ObserveRequest) -> BTreeMap<TargetName, Misplaced> {
+        if !Law::Place.is_enforced() {
+            return BTreeMap::new();
+        }
         let mut used = BTreeMap::new();
-        for row in request.rows.iter().filter(|_| Law::Place.is_enforced()) {
+        for row in &request.rows {
             used.extend(row.current.as_ref().map(|object| (&object.target.name, &row.stack)));
         }
         let mut checks = Vec::new();

@@ -66,7 +66,7 @@ impl Prepared {
         | Request::Status(StatusRequest { target_config, .. })) = &mut self.request;
         let mut members = target_config.expose().as_object().cloned().unwrap_or_default();
         members.shift_remove(DECIDED);
-        members.extend(decided.map(|it| (DECIDED.to_owned(), it.expose().clone())));
+        members.extend(decided.map(|decisions| (DECIDED.to_owned(), decisions.expose().clone())));
         *target_config = with_requests(Secret::new(members.into()), requests_of(step, slots).as_ref());
     }
 }

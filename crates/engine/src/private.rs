@@ -1,4 +1,5 @@
-//! Private bytes: a plugin's own record of an object.
+//! Stores and loads *private bytes*: a plugin's own record of an object, such as a Terraform provider's state.
+//! A *slot* is a named, encrypted value that belongs to a row or to an operation.
 //!
 //! A row stores them in a slot that is named after the object, encrypted like its other slots. They are written in
 //! the commit that writes the row, and wiped in the commit that removes the object from it. They never enter the
@@ -134,7 +135,7 @@ impl FreshPrivate {
         locked(&self.objects).insert((type_name.clone(), target.clone(), native_id.clone()), private);
     }
 
-    /// Has a question about a group answered with the reads that it was answered with before.
+    /// Makes a question about a group reuse the reads of the approved plan.
     pub fn repeat_reads(&self, question: QuestionKey, reads: GroupReads) {
         locked(&self.shown_reads).insert(question, reads);
     }
@@ -169,7 +170,8 @@ pub(crate) async fn stored(
     store: &dyn Store,
     key: &InstanceKey,
     row: &RowId,
-    (type_name, native_id): (&TypeName, &NativeId),
+    type_name: &TypeName,
+    native_id: &NativeId,
 ) -> Result<Option<Private>, RowSlotsError> {
     let slots = store.reader().row_slots(row).await.map_err(|error| {
         tracing::warn!(%error, %row, "cannot read the private bytes of a row");
@@ -203,9 +205,9 @@ pub(crate) async fn read(
     if !plugin.abilities(&request.resource_type).data_source {
         return plugin.read_with_private(context, request, private).await;
     }
-    let values = match private.filter(|_| !request.redact_sensitive) {
-        Some(private) => serde_json::from_slice(private.expose()).ok(),
-        None => request.prior_properties,
+    let values = match private {
+        Some(private) if !request.redact_sensitive => serde_json::from_slice(private.expose()).ok(),
+        _ => request.prior_properties,
     };
     Ok(ReadResult::present(request.resource_type, request.native_id, values.unwrap_or_default()).into())
 }
@@ -239,18 +241,18 @@ impl PendingPrivate {
             if let Some((text, row)) =
                 text.zip(row_of(step).filter(|row| is_edit || !row.has(&step.type_name, &native_id)))
             {
-                let bytes = text.chars().filter_map(|it| u8::try_from(it).ok()).collect();
-                pending.put(&row.id, (&step.type_name, &native_id), Private::new(bytes));
+                let bytes = text.chars().filter_map(|character| u8::try_from(character).ok()).collect();
+                pending.put(&row.id, &step.type_name, &native_id, Private::new(bytes));
             }
         }
         pending
     }
 
-    pub(crate) fn put(&self, row: &RowId, (type_name, native_id): (&TypeName, &NativeId), private: Private) {
+    pub(crate) fn put(&self, row: &RowId, type_name: &TypeName, native_id: &NativeId, private: Private) {
         locked(&self.0).insert((row.clone(), slot_of(type_name, native_id)), private);
     }
 
-    pub(crate) fn get(&self, row: &RowId, (type_name, native_id): (&TypeName, &NativeId)) -> Option<Private> {
+    pub(crate) fn get(&self, row: &RowId, type_name: &TypeName, native_id: &NativeId) -> Option<Private> {
         locked(&self.0).get(&(row.clone(), slot_of(type_name, native_id))).cloned()
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct ReadBack {
     native_id: Option<NativeId>,
     /// The properties that an update sent. A create has no prior state.
     prior: Option<Stored>,
-    /// The secrets for whose sake a response with properties is followed by a read too.
+    /// The written secrets. If the response repeats one, it is followed by a read even though it has properties.
     pub(crate) secrets: WrittenSecrets,
     /// The names of the properties that were sent, if the row notes which others are unset after the call.
     watched: Option<Stored>,
@@ -75,8 +75,10 @@ impl ReadBack {
         self,
         calls: &Calls,
         plugin: &dyn ResourcePlugin,
-        (context, target_config): (CallContext, Secret<Json>),
-        (answered, private): (Option<NativeId>, Option<Private>),
+        context: CallContext,
+        target_config: Secret<Json>,
+        answered: Option<NativeId>,
+        private: Option<Private>,
     ) -> Option<LiveProperties> {
         let request = ReadRequest {
             resource_type: self.type_name,

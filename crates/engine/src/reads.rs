@@ -4,7 +4,7 @@
 use crate::Clock;
 use crate::answer::{LiveProperties, QueryError, RawResponse, page, read_result};
 use crate::calls::bounded;
-use crate::concurrency::{Outcome, Purpose, Requester, Subject};
+use crate::concurrency::{CallDescriptor, CallOutcome, Purpose, Requester};
 use crate::private;
 use crate::rate::{Rates, Share};
 use formwork_core_model::{Json, NativeId, OperationErrorCode, TargetName, Timestamp, TypeName, sha256_hex};
@@ -69,11 +69,11 @@ impl QueryClient<'_> {
             let bytes = bytes.cloned();
             async move { private::read(self.plugin, &context, request, bytes).await }
         };
-        let judge = |raw| {
+        let interpret = |raw| {
             let (raw, refreshed) = private::split(raw);
             Ok((read_result(raw)?, refreshed))
         };
-        self.call_with_retries(&request.resource_type, Purpose::Read, ask, judge).await
+        self.call_with_retries(&request.resource_type, Purpose::Read, ask, interpret).await
     }
 
     /// Fetches all pages of a list.
@@ -109,19 +109,19 @@ impl QueryClient<'_> {
         self.call_with_retries(&request.resource_type, Purpose::List, ask, page).await
     }
 
-    /// Makes a call with `ask` and interprets the response with `judge`, retrying temporary failures.
+    /// Makes a call with `ask` and interprets the response with `interpret`, retrying temporary failures.
     pub(crate) async fn call_with_retries<R, T, F>(
         &self,
         type_name: &TypeName,
         purpose: Purpose,
         ask: impl Fn(CallContext) -> F,
-        judge: impl Fn(RawResponse<R>) -> Result<T, QueryError>,
+        interpret: impl Fn(RawResponse<R>) -> Result<T, QueryError>,
     ) -> Result<T, QueryError>
     where
         F: Future<Output = Result<R, PluginError>>,
     {
         let bucket = self.rates.of(self.plugin);
-        let subject = Subject {
+        let subject = CallDescriptor {
             plugin: self.plugin,
             project: &self.context.project,
             target: &self.target,
@@ -143,15 +143,15 @@ impl QueryClient<'_> {
             let context = CallContext { deadline, attempt: attempt + 1, ..self.context.clone() };
             turn.sent();
             let raw = bounded(self.plugin.namespace(), deadline.since(now), ask(context)).await;
-            let judged = judge(raw);
-            turn.end(match &judged {
-                Ok(_) => Outcome::Succeeded,
+            let result = interpret(raw);
+            turn.end(match &result {
+                Ok(_) => CallOutcome::Succeeded,
                 Err(QueryError::Deadline | QueryError::Failed(PluginError::Deadline { .. })) => {
-                    Outcome::Overloaded
+                    CallOutcome::Overloaded
                 }
-                Err(error) => Outcome::of_failure(error.code()),
+                Err(error) => CallOutcome::of_failure(error.code()),
             });
-            let error = match judged {
+            let error = match result {
                 Err(error) => error,
                 answered => return answered,
             };

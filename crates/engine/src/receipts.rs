@@ -1,5 +1,7 @@
 //! Tracks the calls of plugins that keep receipts, to report which are over: those whose outcomes are stored, and
 //! those that are abandoned.
+//!
+//! A *receipt* is a plugin's local record of a call, from which the call's outcome is recovered after a crash.
 
 use crate::Registry;
 use formwork_core_model::{
@@ -59,6 +61,7 @@ impl Receipts {
         given_up
     }
 
+    /// Tracks a row's open call, and closes the token of the call that it replaces.
     fn note(&mut self, row: &Row) {
         let has_receipt = |intent: &&OpenIntent| {
             self.registry.abilities(&intent.type_name).is_some_and(|abilities| abilities.receipts)

@@ -38,7 +38,7 @@ impl Calls {
         let AskCall { step, row, type_name, object, properties, secrets, dependencies, deadline, .. } = call;
         let plugin = self.plugin(&type_name)?;
         let config = self.target_config(&*plugin, location).await?;
-        let filled = self.filled((&*plugin, step, &row), &properties, secrets, sources, deadline).await;
+        let filled = self.filled(&*plugin, step, &row, &properties, secrets, sources, deadline).await;
         let (properties, secret_paths) = filled.map_err(CallNotMade::into_failure)?;
         let context = CallContext { step: Some(step), row: Some(row.clone()), ..self.context(deadline) };
         let redactor = self.secrets.of_step(Some(step));
@@ -60,11 +60,11 @@ impl Calls {
                 dependencies: &dependencies,
             };
             let (values, private) = secrecy.conceal(&result).await?;
-            self.private.put(&row, (&type_name, &data_id(&values)), private);
+            self.private.put(&row, &type_name, &data_id(&values), private);
             return Ok(AskAnswer::Data(values));
         };
         let private = self
-            .private_of(&*plugin, &row, (&type_name, &native_id))
+            .private_of(&*plugin, &row, &type_name, &native_id)
             .await
             .map_err(CallNotMade::into_failure)?;
         let config = with_requests(config, requests_of(step, &self.slots).as_ref());
@@ -85,7 +85,9 @@ impl Calls {
     /// Asks a plugin to stop a call that is no longer polled.
     pub(crate) async fn stop_call(&self, call: OpenCall, location: &TargetLocation) {
         let (Ok(plugin), Some(request_id)) = (self.plugin(&call.type_name), call.request_id) else { return };
-        let Ok(config) = self.config(location).await.map(|it| it.for_plugin(&*plugin)) else { return };
+        let Ok(config) = self.config(location).await.map(|config| config.for_plugin(&*plugin)) else {
+            return;
+        };
         let context =
             CallContext { step: Some(call.step), ..self.context(self.clock.now().plus(CANCEL_MILLIS)) };
         let cancel = async {

@@ -84,7 +84,7 @@ impl Registry {
     fn wrapped(&self, plugin: Arc<dyn ResourcePlugin>) -> Arc<dyn ResourcePlugin> {
         let Some(monitor) = &self.monitor else { return plugin };
         let mut wrappers = self.wrappers.write().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = wrappers.iter().find(|it| Arc::ptr_eq(&it.plugin, &plugin)) {
+        if let Some(known) = wrappers.iter().find(|known| Arc::ptr_eq(&known.plugin, &plugin)) {
             return known.wrapper.clone();
         }
         let wrapper = monitor.wrap(plugin.clone());
@@ -128,7 +128,8 @@ impl Registry {
         self.grown.send_replace(());
     }
 
-    fn serving_all_of(&self, namespace: &str) -> Option<Arc<dyn ResourcePlugin>> {
+    /// The plugin that serves a whole namespace, in the version that this task has chosen.
+    fn namespace_plugin(&self, namespace: &str) -> Option<Arc<dyn ResourcePlugin>> {
         let provider =
             self.providers.iter().find(|provider| provider.namespace.eq_ignore_ascii_case(namespace));
         if let Some(provider) = provider
@@ -140,6 +141,7 @@ impl Registry {
         plugins.iter().find(|plugin| plugin.namespace().eq_ignore_ascii_case(namespace)).cloned()
     }
 
+    /// Lowers the rate limit of a plugin's namespace to the one that the plugin declares.
     fn limit(&self, plugin: &dyn ResourcePlugin) {
         let limit = plugin.rate_limit().max_requests_per_second_for_namespace;
         if limit == 0 {
@@ -153,8 +155,9 @@ impl Registry {
     /// A namespace's rate limit in calls per second: the lowest that its plugins declare, or `None` if none does.
     pub(crate) fn rate_limit(&self, namespace: &str) -> Option<u32> {
         let known = self.limits.read().unwrap_or_else(PoisonError::into_inner).get(namespace).copied();
-        let own =
-            self.serving_all_of(namespace).map(|it| it.rate_limit().max_requests_per_second_for_namespace);
+        let own = self
+            .namespace_plugin(namespace)
+            .map(|plugin| plugin.rate_limit().max_requests_per_second_for_namespace);
         known.into_iter().chain(own.filter(|limit| *limit > 0)).min()
     }
 
@@ -162,7 +165,7 @@ impl Registry {
     /// pointer.
     pub fn plugin(&self, type_name: &TypeName) -> Option<Arc<dyn ResourcePlugin>> {
         let own = self.plugins.read().unwrap_or_else(PoisonError::into_inner).get(type_name).cloned();
-        own.or_else(|| self.serving_all_of(type_name.as_str().split_once("::")?.0))
+        own.or_else(|| self.namespace_plugin(type_name.as_str().split_once("::")?.0))
     }
 
     /// Why no plugin serves a type, if other versions of its provider are installed than the chosen one.
@@ -207,11 +210,11 @@ impl Registry {
     pub(crate) fn plugin_of_namespace(&self, namespace: &str) -> Option<Arc<dyn ResourcePlugin>> {
         let plugins = self.plugins.read().unwrap_or_else(PoisonError::into_inner);
         let first = plugins.values().find(|plugin| plugin.namespace().eq_ignore_ascii_case(namespace));
-        first.cloned().or_else(|| self.serving_all_of(namespace))
+        first.cloned().or_else(|| self.namespace_plugin(namespace))
     }
 
     /// Waits until a type has a plugin, or the timeout elapses.
-    pub(crate) async fn arrival(&self, type_name: &TypeName, within: Duration) {
+    pub(crate) async fn wait_for_plugin(&self, type_name: &TypeName, within: Duration) {
         let mut grown = self.grown.subscribe();
         let served = grown.wait_for(|()| self.plugin(type_name).is_some());
         // The caller checks the registry to learn whether the plugin arrived.

@@ -45,14 +45,14 @@ pub struct ReviewPlan<'a> {
 }
 
 /// A step with the object that it changes.
-struct Subject<'a> {
+struct ReviewedChange<'a> {
     step: &'a Step,
     row: &'a Row,
     object: &'a Object,
     kind: ChangeKind,
 }
 
-impl<'a> Subject<'a> {
+impl<'a> ReviewedChange<'a> {
     fn of(step: &'a Step, rows: &HashMap<&RowId, &'a Row>) -> Option<Self> {
         let id = step.row.existing()?;
         let row = *rows.get(id)?;
@@ -77,14 +77,15 @@ impl<'a> Subject<'a> {
 
     fn request(&self, config: Secret<Json>, plan: ReviewPlan<'_>) -> ReviewRequest {
         let Self { step, object, kind, .. } = *self;
-        let prior = step.before.as_ref().filter(|_| kind != ChangeKind::Delete).unwrap_or(&object.echo);
+        let is_delete = kind == ChangeKind::Delete;
+        let prior = if is_delete { &object.echo } else { step.before.as_ref().unwrap_or(&object.echo) };
         let live = self.with_live_values(plan);
         let (prior, after) =
             live.as_ref().map_or((prior, step.after.as_ref()), |(live, after)| (*live, Some(after)));
         let mut request =
             ReviewRequest::new(kind, object.type_name.clone(), object.native_id.clone(), config)
                 .with_prior(without_secrets(prior));
-        if let Some(after) = after.filter(|_| kind != ChangeKind::Delete) {
+        if !is_delete && let Some(after) = after {
             set_desired(&mut request, after, step.inputs.as_ref(), plan.secrets);
         }
         request
@@ -111,7 +112,7 @@ fn set_desired(request: &mut ReviewRequest, after: &Planned, inputs: Option<&Inp
     let Ok(desired) = after.try_map::<Infallible, Infallible>(&mut |path, _| {
         let known = match inputs.and_then(|inputs| inputs.at(path)) {
             Some(Tree::Leaf(InputLeaf::Secret { slot, .. })) => {
-                secrets.get(&slot).map(|it| it.expose().clone())
+                secrets.get(&slot).map(|secret| secret.expose().clone())
             }
             other => other.and_then(Tree::into_plain),
         };
@@ -126,12 +127,15 @@ impl Observer {
     /// The reviews that have a warning or a rejection, by step.
     pub(crate) async fn review(&self, request: ReviewPlan<'_>) -> BTreeMap<StepId, Review> {
         let rows: HashMap<&RowId, &Row> = request.rows.iter().map(|row| (&row.id, row)).collect();
-        let subjects: Vec<Subject<'_>> =
-            request.steps.iter().filter_map(|step| Subject::of(step, &rows)).collect();
+        let subjects: Vec<ReviewedChange<'_>> =
+            request.steps.iter().filter_map(|step| ReviewedChange::of(step, &rows)).collect();
         // One row for each target in use is enough to find its configuration.
         let samples: BTreeMap<_, _> =
-            subjects.iter().map(|it| ((&it.row.stack, &it.object.target), it)).collect();
-        let sample = |it: &Subject<'_>| Row { current: Some(it.object.clone()), ..it.row.clone() };
+            subjects.iter().map(|subject| ((&subject.row.stack, &subject.object.target), subject)).collect();
+        let sample = |subject: &ReviewedChange<'_>| Row {
+            current: Some(subject.object.clone()),
+            ..subject.row.clone()
+        };
         let samples: Vec<Row> = samples.into_values().map(sample).collect();
         let targets: Vec<Row> =
             request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect();
@@ -181,7 +185,7 @@ impl Observer {
     async fn review_one(
         &self,
         request: ReviewPlan<'_>,
-        subject: &Subject<'_>,
+        subject: &ReviewedChange<'_>,
         config: &Config,
         redactor: &OperationRedactor,
     ) -> Result<Review, String> {
@@ -210,10 +214,16 @@ impl Observer {
         let left_out = review.warnings.len().saturating_sub(MAX_MESSAGES);
         review.warnings.truncate(MAX_MESSAGES);
         review.rejections.truncate(MAX_MESSAGES);
-        for text in review.warnings.iter_mut().chain(review.rejections.iter_mut().map(|it| &mut it.message)) {
+        for text in review
+            .warnings
+            .iter_mut()
+            .chain(review.rejections.iter_mut().map(|rejection| &mut rejection.message))
+        {
             *text = redacted(text);
         }
-        review.warnings.extend((left_out > 0).then(|| format!("{left_out} more warnings")));
+        if left_out > 0 {
+            review.warnings.push(format!("{left_out} more warnings"));
+        }
         Ok(review)
     }
 }

@@ -1,4 +1,4 @@
-//! Asks a plugin for the scope of a target.
+//! Asks a plugin for the *scope* of a target: the id of the place behind it, such as a cluster or an account.
 
 use crate::Registry;
 use crate::answer::{QueryError, answered};
@@ -70,7 +70,7 @@ pub(crate) fn plugin_of(registry: &Registry, target: &Stored) -> Option<Arc<dyn 
     registry.plugin_of_namespace(&namespace)
 }
 
-/// Makes the call.
+/// Sends a scope request to a plugin.
 pub(crate) async fn ask(
     plugin: &dyn ResourcePlugin,
     context: &CallContext,

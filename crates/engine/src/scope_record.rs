@@ -1,4 +1,5 @@
-//! The record of the place that has a target's resources, and its comparison with the scope that a plugin reports.
+//! Stores a target's *scope*, the id of the cluster or account that has its resources, and compares it with the scope
+//! that the plugin reports.
 
 use formwork_core_model::{Failure, Path, ProjectId, Row, RowId, Stored, canonical_bytes, sha256_hex};
 use formwork_plugin::Scope;
@@ -15,7 +16,7 @@ pub struct ScopeRecord {
     pub scope: Option<Scope>,
     /// Whether a user has accepted credentials with which the plugin cannot tell the scope.
     pub allows_unknown: bool,
-    next: Option<Next>,
+    next: Option<PendingScope>,
     /// The stored record that it comes from.
     original: Option<Original>,
 }
@@ -52,7 +53,7 @@ impl Record for ScopeDoc {
 
 /// The scope of a target after a running operation has reconfigured it. Until then, calls go to the old place.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Next {
+struct PendingScope {
     /// The digest of the old configuration.
     after: String,
     /// `None` if the first call records it.
@@ -127,7 +128,8 @@ impl ScopeRecord {
     /// Announces the scope that the target has once its configuration is no longer the present one.
     #[must_use]
     pub fn until_reconfigured(self, target: &Row, scope: Option<Scope>) -> Self {
-        let next = target.current.as_ref().map(|object| Next { after: config_digest(&object.sent), scope });
+        let next =
+            target.current.as_ref().map(|object| PendingScope { after: config_digest(&object.sent), scope });
         Self { next, ..self }
     }
 
@@ -178,7 +180,8 @@ impl ScopeRecord {
     pub fn store_first(
         tx: &mut dyn DomainTx,
         project: &ProjectId,
-        (target, properties): (&RowId, &Stored),
+        target: &RowId,
+        properties: &Stored,
         scope: Scope,
     ) -> Result<(), DomainError> {
         let mut record = Self::parse(tx.get(&record_id(target))?)?;
@@ -199,7 +202,7 @@ impl ScopeRecord {
         Ok(Self {
             scope: scope.map(Scope::new),
             allows_unknown,
-            next: next.map(|next| Next { after: next.after, scope: next.scope.map(Scope::new) }),
+            next: next.map(|next| PendingScope { after: next.after, scope: next.scope.map(Scope::new) }),
             original: Some(record.original),
         })
     }
@@ -243,7 +246,7 @@ mod tests {
     #[test]
     fn an_announced_scope_holds_only_once_the_configuration_has_changed() {
         let at = |host: &str| Stored::Plain(json!({ "config": { "Host": host } }));
-        let next = Next { after: config_digest(&at("old")), scope: Some(Scope::new("b")) };
+        let next = PendingScope { after: config_digest(&at("old")), scope: Some(Scope::new("b")) };
         let record = ScopeRecord { next: Some(next), ..ScopeRecord::new(Some(Scope::new("a"))) };
         assert_eq!(record.clone().for_properties(&at("old")), ScopeRecord::new(Some(Scope::new("a"))));
         assert_eq!(record.for_properties(&at("new")), ScopeRecord::new(Some(Scope::new("b"))));

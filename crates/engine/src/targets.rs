@@ -2,7 +2,7 @@
 //! decrypted.
 
 use crate::concurrency::{CALLS_OF_GROUP, Requester};
-use crate::secrets::fetch::Providers;
+use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::fill;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::renew::Renewed;
@@ -79,23 +79,23 @@ impl TargetLocation {
     /// The target does not exist, or one of its secrets is unavailable.
     pub(crate) async fn config(
         &self,
-        providers: &Providers<'_>,
+        providers: &SecretFetcher<'_>,
         known: &SecretSlots,
     ) -> Result<Config, Failure> {
-        self.config_with(providers, known, Borrowing::Allowed).await
+        self.config_with(providers, known, SecretReferences::Allowed).await
     }
 
     /// Like [`config`](Self::config), for the target of an object that supplies a secret to another target. Its
     /// configuration may not itself refer to another resource's secret.
-    pub(crate) async fn lenders_config(&self, providers: &Providers<'_>) -> Result<Config, Failure> {
-        self.config_with(providers, &SecretSlots::new(), Borrowing::Refused).await
+    pub(crate) async fn lenders_config(&self, providers: &SecretFetcher<'_>) -> Result<Config, Failure> {
+        self.config_with(providers, &SecretSlots::new(), SecretReferences::Refused).await
     }
 
     async fn config_with(
         &self,
-        providers: &Providers<'_>,
+        providers: &SecretFetcher<'_>,
         known: &SecretSlots,
-        borrowing: Borrowing,
+        references: SecretReferences,
     ) -> Result<Config, Failure> {
         match self {
             Self::Only => Ok(Config::default()),
@@ -107,10 +107,10 @@ impl TargetLocation {
                 let renewed = providers.renewed(stored).await;
                 let stored = stored.with_shown(&renewed);
                 let mut config = stored.secrets(providers, known).await?;
-                if borrowing == Borrowing::Allowed {
+                if references == SecretReferences::Allowed {
                     // Boxed because this recurses: the object that supplies the secret is on a target too.
-                    Box::pin(stored.borrow_into(providers, &renewed, &mut config)).await?;
-                } else if let Some((path, ..)) = stored.borrowed().first() {
+                    Box::pin(stored.fetch_referenced_secrets(providers, &renewed, &mut config)).await?;
+                } else if let Some((path, ..)) = stored.referenced_secrets().first() {
                     return Err(stored.unavailable(&format!(
                         "`{path}` refers to another resource's secret, so resources on this target cannot \
                          supply secrets to other targets"
@@ -128,7 +128,7 @@ impl TargetLocation {
 
 /// Whether a configuration may refer to other resources' secrets.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Borrowing {
+enum SecretReferences {
     Allowed,
     Refused,
 }
@@ -233,17 +233,17 @@ impl StoredTarget {
     /// All properties with their secrets, and the paths of those.
     pub(crate) async fn opened(
         &self,
-        providers: &Providers<'_>,
+        providers: &SecretFetcher<'_>,
     ) -> Result<(Secret<Json>, Vec<Path>), Failure> {
         let mut opened = self.secrets(providers, &SecretSlots::new()).await?;
-        self.borrow_into(providers, &Renewed::new(), &mut opened).await?;
+        self.fetch_referenced_secrets(providers, &Renewed::new(), &mut opened).await?;
         Ok((self.filled(&opened)?, opened.fills.into_iter().map(|(path, _)| path).collect()))
     }
 
     /// Collects the secrets in the row's slots, from `known` or else from the store.
     async fn secrets(
         &self,
-        providers: &Providers<'_>,
+        providers: &SecretFetcher<'_>,
         known: &SecretSlots,
     ) -> Result<ConfigSecrets, Failure> {
         let fills = self.fills()?;
@@ -265,24 +265,24 @@ impl StoredTarget {
     }
 
     /// The configuration's references to other resources' secrets: the path, the source row and the reference.
-    fn borrowed(&self) -> Vec<(Path, RowId, Ref)> {
-        let mut borrowed = Vec::new();
+    fn referenced_secrets(&self) -> Vec<(Path, RowId, Ref)> {
+        let mut referenced_secrets = Vec::new();
         self.sent.for_each_leaf(&mut |path, leaf| {
             if let StoredLeaf::Held { reference, row, .. } = leaf {
-                borrowed.push((path.clone(), row.clone(), Ref::clone(reference)));
+                referenced_secrets.push((path.clone(), row.clone(), Ref::clone(reference)));
             }
         });
-        borrowed
+        referenced_secrets
     }
 
     /// Fetches the other resources' secrets that the configuration refers to, unless they were just `renewed`.
-    async fn borrow_into(
+    async fn fetch_referenced_secrets(
         &self,
-        providers: &Providers<'_>,
+        providers: &SecretFetcher<'_>,
         renewed: &Renewed,
         opened: &mut ConfigSecrets,
     ) -> Result<(), Failure> {
-        for (number, (path, row, reference)) in self.borrowed().into_iter().enumerate() {
+        for (number, (path, row, reference)) in self.referenced_secrets().into_iter().enumerate() {
             let value = match renewed.get(&path) {
                 Some(value) => Ok(value.clone()),
                 None => providers.secret_of(&row, &reference).await,
@@ -346,7 +346,7 @@ impl ConfigCache {
     pub(crate) async fn config(
         &self,
         location: &TargetLocation,
-        providers: &Providers<'_>,
+        providers: &SecretFetcher<'_>,
         known: &SecretSlots,
         learn: &(dyn Fn(&Config) + Sync),
     ) -> Result<Config, Failure> {

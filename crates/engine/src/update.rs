@@ -29,11 +29,13 @@ impl Calls {
     /// The prior properties and the patch of an update.
     pub(crate) async fn prior_and_patch(
         &self,
-        call: (&dyn ResourcePlugin, StepId, &RowId),
+        plugin: &dyn ResourcePlugin,
+        step: StepId,
+        row: &RowId,
         update: Update<'_>,
     ) -> (Json, Secret<Json>) {
         let Update { schema, prior, sent, is_certain, desired, filled, kept, .. } = update;
-        let earlier = self.earlier_values(call, update).await;
+        let earlier = self.earlier_values(plugin, step, row, update).await;
         let write_only = WriteOnly { schema, earlier: earlier.expose(), desired: filled, is_certain };
         let patch =
             Patcher { schema, sent, filled, kept }.document(prior, desired, write_only.removals(prior));
@@ -43,17 +45,19 @@ impl Calls {
     }
 
     /// The last sent properties that have write-only values, with those in plaintext and without other secrets. A secret
-    /// that cannot be had is a stand-in: it must not keep an update from replacing it.
+    /// whose plaintext is unavailable gets a placeholder, so that the update can still replace it.
     async fn earlier_values(
         &self,
-        (plugin, step, row): (&dyn ResourcePlugin, StepId, &RowId),
+        plugin: &dyn ResourcePlugin,
+        step: StepId,
+        row: &RowId,
         update: Update<'_>,
     ) -> Secret<Json> {
         let Update { schema, written, desired, filled, kept, .. } = update;
         let follows_hints = self.plan.types.get(&schema.type_name).is_some_and(PinnedType::follows_hints);
         // Each spelling of a content replaces the others.
         let contents = self.registry.hints().contents(&schema.type_name);
-        let mut members = written.members().filter(|_| follows_hints).unwrap_or_default();
+        let mut members = if follows_hints { written.members().unwrap_or_default() } else { Vec::new() };
         members.retain(|(name, _)| {
             write_only_hints(schema, name).is_some()
                 && contents.iter().all(|content| content.secret_property.as_deref() != Some(&**name))

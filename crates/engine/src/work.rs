@@ -5,7 +5,7 @@
 
 use crate::answer::CallNotMade;
 use crate::calls::{Calls, Poll};
-use crate::concurrency::{Gate, Outcome, Purpose, Requester, Subject, Turn};
+use crate::concurrency::{CallDescriptor, CallOutcome, Gate, Purpose, Requester, Turn};
 use crate::contents::Transition;
 use crate::lookup::{OwnedIds, find};
 use crate::owners::OwnerSearch;
@@ -251,9 +251,9 @@ impl Work {
 
     /// Stops waiting for a call.
     pub(crate) fn cancel(&mut self, call: CallId) {
-        let is_it = |(task_kind, _): &&(TaskKind, AbortHandle)| matches!(task_kind, TaskKind::Call(id) if *id == call);
+        let is_for_call = |(task_kind, _): &&(TaskKind, AbortHandle)| matches!(task_kind, TaskKind::Call(id) if *id == call);
         // The aborted task is joined like any other, but yields no answer.
-        if let Some((_, abort)) = self.under_way.values().find(is_it) {
+        if let Some((_, abort)) = self.under_way.values().find(is_for_call) {
             abort.abort();
         }
     }
@@ -346,7 +346,7 @@ impl Work {
         let is_adopted =
             matches!(&adoption.action, Action::Adopt { native_id } if *native_id == call.native_id);
         let is_unwritten = step.id == adoption.id || row.is_none_or(|row| row.intent.is_none());
-        adoption.before.as_ref().filter(|_| is_adopted && is_unwritten).map(digest_places)
+        if is_adopted && is_unwritten { adoption.before.as_ref().map(digest_places) } else { None }
     }
 
     /// Queues a question to a provider.
@@ -427,6 +427,7 @@ impl Work {
         self.write_gates.iter().map(|gate| gate.extra_slots()).sum()
     }
 
+    /// Requests a turn for a call. If its plugin is not registered yet, first waits for that.
     fn enqueue(&mut self, queued: QueuedCall) {
         let type_name = queued.type_name();
         match self.calls.registry.plugin(type_name) {
@@ -438,7 +439,7 @@ impl Work {
                 let type_name = type_name.clone();
                 let within = Duration::from_millis(self.missing_plugin_millis);
                 self.spawn(TaskKind::Wait, async move {
-                    calls.registry.arrival(&type_name, within).await;
+                    calls.registry.wait_for_plugin(&type_name, within).await;
                     TaskOutput::Arrived(Box::new(queued))
                 });
             }
@@ -456,7 +457,7 @@ impl Work {
         }
         let purpose = queued.purpose();
         let target = self.calls.target_of(Some(queued.step()));
-        let subject = Subject {
+        let subject = CallDescriptor {
             plugin,
             project: &self.calls.project,
             target: &target,
@@ -524,6 +525,7 @@ impl Work {
         lane.waiting.pop_front()
     }
 
+    /// Starts a call that has passed the concurrency and rate limits.
     fn begin(&mut self, queued: QueuedCall, mut turn: Turn) {
         match queued {
             QueuedCall::Permit(PermitRequest { step, kind, .. }) => {
@@ -538,8 +540,8 @@ impl Work {
                     turn.sent();
                     let answer = calls.read(*call, &location, places, owner).await;
                     turn.end(match &answer {
-                        ReadAnswer::Failed { code, .. } => Outcome::of_failure(*code),
-                        ReadAnswer::Present { .. } | ReadAnswer::Gone => Outcome::Succeeded,
+                        ReadAnswer::Failed { code, .. } => CallOutcome::of_failure(*code),
+                        ReadAnswer::Present { .. } | ReadAnswer::Gone => CallOutcome::Succeeded,
                     });
                     TaskOutput::Input(Input::ReadDone { step, answer })
                 });
@@ -552,7 +554,7 @@ impl Work {
                     turn.sent();
                     let answer = calls.ask_provider(*call, &location, &sources).await;
                     let has_failed = matches!(answer, AskAnswer::Failed(_));
-                    turn.end(if has_failed { Outcome::Failed } else { Outcome::Succeeded });
+                    turn.end(if has_failed { CallOutcome::Failed } else { CallOutcome::Succeeded });
                     TaskOutput::Input(Input::AskDone { step, answer })
                 });
             }
@@ -602,6 +604,7 @@ impl Work {
         self.under_way.insert(abort.id(), (task_kind, abort));
     }
 
+    /// Handles the output of a task that has ended.
     fn finished(&mut self, done: Result<(Id, TaskOutput), JoinError>) {
         let id = match &done {
             Ok((id, _)) => *id,
@@ -651,10 +654,10 @@ impl Drop for Work {
 fn after_write(turn: Turn, answer: &Answer, keeps_turn: bool) -> Option<Turn> {
     let outcome = match answer {
         Answer::InProgress { .. } if keeps_turn => return Some(turn),
-        Answer::InProgress { .. } | Answer::Success { .. } => Outcome::Succeeded,
-        Answer::Failure { code, .. } => Outcome::of_failure(Some(*code)),
-        Answer::Deadline => Outcome::Overloaded,
-        Answer::Lost { .. } => Outcome::Failed,
+        Answer::InProgress { .. } | Answer::Success { .. } => CallOutcome::Succeeded,
+        Answer::Failure { code, .. } => CallOutcome::of_failure(Some(*code)),
+        Answer::Deadline => CallOutcome::Overloaded,
+        Answer::Lost { .. } => CallOutcome::Failed,
     };
     turn.end(outcome);
     None

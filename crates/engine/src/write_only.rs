@@ -110,10 +110,11 @@ impl WriteOnly<'_> {
                 let desired = desired.and_then(Json::as_array).map_or(&[][..], Vec::as_slice);
                 let counts = [earlier.len(), desired.len()].map(|count| count == read.len());
                 for (index, item) in read.iter_mut().enumerate() {
-                    let Some(earlier) = partner(hints, item, earlier, counts[0].then_some(index)) else {
+                    let Some(earlier) = matching_element(hints, item, earlier, counts[0].then_some(index))
+                    else {
                         continue;
                     };
-                    let desired = partner(hints, item, desired, counts[1].then_some(index));
+                    let desired = matching_element(hints, item, desired, counts[1].then_some(index));
                     self.add_within(item, hints, earlier, desired);
                 }
             }
@@ -123,7 +124,7 @@ impl WriteOnly<'_> {
 }
 
 /// The declared element that one of a read stands for. `index` is its position, if both lists have one length.
-fn partner<'j>(
+fn matching_element<'j>(
     (hint, within): Hints<'_>,
     read: &Json,
     declared: &'j [Json],
@@ -196,7 +197,9 @@ pub(crate) fn is_unread(schema: &Schema, path: &Path) -> bool {
     let Some(Segment::Key(name)) = path.segments().first() else { return false };
     let Some(mut hints) = write_only_hints(schema, name) else { return false };
     for segment in &path.segments()[1..] {
-        if let (Segment::Key(name), false) = (segment, hints.0.write_only) {
+        if !hints.0.write_only
+            && let Segment::Key(name) = segment
+        {
             hints = key_hints(hints, name);
         }
     }

@@ -22,7 +22,8 @@ impl Address<'_> {
         format!("{}/{}/{}", self.stack, self.type_name, self.label)
     }
 
-    fn is(&self, name: &str) -> bool {
+    /// Whether `name` is this address in one of its three forms.
+    fn matches(&self, name: &str) -> bool {
         let Some(prefix) = name.strip_suffix(self.label) else { return false };
         let rest = prefix.strip_prefix(self.stack).and_then(|rest| rest.strip_prefix('/'));
         prefix.is_empty()
@@ -32,7 +33,7 @@ impl Address<'_> {
 
 /// Whether `name` matches at least one of these resources.
 pub(super) fn is_named(name: &str, all: &[Address<'_>]) -> bool {
-    all.iter().any(|address| address.is(name))
+    all.iter().any(|address| address.matches(name))
 }
 
 /// The index of the one resource that `name` matches. `among` names the searched set in errors: "in the forma".
@@ -40,7 +41,7 @@ pub(super) fn is_named(name: &str, all: &[Address<'_>]) -> bool {
 /// # Errors
 /// `VALIDATION_FAILED` if it matches none, or several.
 pub(crate) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, ControlError> {
-    let mut found: Vec<usize> = (0..all.len()).filter(|at| all[*at].is(name)).collect();
+    let mut found: Vec<usize> = (0..all.len()).filter(|at| all[*at].matches(name)).collect();
     // A full address wins over a label or stack that happens to be spelled the same.
     if found.iter().any(|at| all[*at].full() == name) {
         found.retain(|at| all[*at].full() == name);
@@ -57,8 +58,8 @@ pub(crate) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize
                     Some(format!("{}/{}", call.label, ObjectAddress::parse(rest?.strip_prefix('.')?)?))
                 });
             let label = name.rsplit('/').next().unwrap_or(name);
-            let near = Suggest::default().nearest(label, all.iter().map(|it| it.label));
-            let near = all.iter().find(|it| it.label == label || Some(it.label) == near);
+            let near = Suggest::default().nearest(label, all.iter().map(|address| address.label));
+            let near = all.iter().find(|address| address.label == label || Some(address.label) == near);
             let meant = in_call.or_else(|| near.map(Address::full));
             let hint = meant.map(|meant| format!(" Did you mean `{meant}`?")).unwrap_or_default();
             Err(ControlError::validation(format!("There is no resource `{name}` {among}.{hint}")))
@@ -109,7 +110,9 @@ pub(super) fn destination<'a>(
     }
     let label = if label.is_empty() { source.label } else { label };
     for (what, text, old) in [("stack", stack, source.stack), ("label", label, source.label)] {
-        if let Some(problem) = name_problem(text).filter(|_| text != old) {
+        if text != old
+            && let Some(problem) = name_problem(text)
+        {
             return Err(invalid(format!("the {what} {problem}")));
         }
     }
@@ -123,7 +126,7 @@ mod tests {
     fn moved(name: &str) -> Result<String, String> {
         let source = Address { stack: "a", type_name: "T", label: "db" };
         let to = destination(name, source, &["a", "eu/prod"], |name| ["T", "U"].contains(&name));
-        to.map(|it| format!("{} {}", it.stack, it.label)).map_err(|error| error.message)
+        to.map(|address| format!("{} {}", address.stack, address.label)).map_err(|error| error.message)
     }
 
     #[test]

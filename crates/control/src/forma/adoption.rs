@@ -1,4 +1,5 @@
-//! Imports of a forma: an apply that only adopts the objects of a Terraform state, and an `importId` that has done its work.
+//! Imports in a forma: an apply that only adopts the objects of a Terraform state, and each `importId` whose object has
+//! already been imported.
 
 use super::FormaPlanner;
 use super::plan::FormaPlanInput;
@@ -17,8 +18,8 @@ use formwork_plugin::ImportSource;
 use std::collections::BTreeMap;
 
 impl FormaPlanner {
-    /// Drops each `importId` that has done its work: the resource manages that object, or another one while that no longer
-    /// exists. The id may then stay in the source, as `extract` writes it, when the object is replaced or created again.
+    /// Drops an `importId` if its resource already manages that object, or manages another and that object is gone.
+    /// The id can therefore stay in the source, as `extract` writes it, when the object is replaced or created again.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -44,7 +45,8 @@ impl FormaPlanner {
                 let Some((row, object)) = keys.iter().find_map(|key| managed.get(key)) else { continue };
                 let follows = input.relocations.facts.reachable.get(&(row.id.clone(), target.clone()));
                 // A plugin that imports by itself takes other ids than native ones, so its id hides a move.
-                let imports = self.catalog.get(&resource.type_name).is_some_and(|it| it.abilities().imports);
+                let imports =
+                    self.catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().imports);
                 if object.target.name != *target && follows != Some(&true) {
                     if !imports || row.stack != stack.id {
                         continue;
@@ -61,6 +63,7 @@ impl FormaPlanner {
                 {
                     resource.import = None;
                 } else {
+                    // The id names another object than the managed one. Read it below, to see whether it still exists.
                     let probe = RowId::from(format!("import/{}", probes.len()));
                     let name = (&resource.type_name, &resource.label);
                     probes.push(stand_in(probe.clone(), &stack.id, name, &object.target.name, id.clone()));
@@ -111,7 +114,7 @@ pub(super) fn by_name<'r>(
     rows: &'r [Row],
     moves: &[Move],
 ) -> BTreeMap<ResourceKey, (&'r Row, &'r Object)> {
-    let moves: BTreeMap<&RowId, &Move> = moves.iter().map(|it| (&it.row, it)).collect();
+    let moves: BTreeMap<&RowId, &Move> = moves.iter().map(|row_move| (&row_move.row, row_move)).collect();
     let new_key = |row: &Row| {
         moves
             .get(&row.id)
@@ -133,18 +136,18 @@ pub(super) fn prepare(
     desired: &mut Desired,
     imports: impl Fn(&TypeName) -> bool,
 ) -> Result<Instances, ControlError> {
-    let key = |it: &formwork_forma_model::Adoption| {
-        (stack_id(&desired.project, &it.stack), it.type_name.clone(), it.label.clone())
+    let key = |adoption: &formwork_forma_model::Adoption| {
+        (stack_id(&desired.project, &adoption.stack), adoption.type_name.clone(), adoption.label.clone())
     };
     let instances: Instances =
-        forma.selection.adopt.iter().map(|it| (key(it), instance(&it.instance))).collect();
+        forma.selection.adopt.iter().map(|adoption| (key(adoption), instance(&adoption.instance))).collect();
     if instances.is_empty() {
         return Ok(instances);
     }
     let mut marked = 0;
     for stack in &mut desired.stacks {
         stack.mode = Mode::Patch;
-        for resource in stack.resources.iter_mut().filter(|it| imports(&it.type_name)) {
+        for resource in stack.resources.iter_mut().filter(|resource| imports(&resource.type_name)) {
             if instances.contains_key(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone()))
             {
                 // A placeholder until the plugin returns the native id.

@@ -78,7 +78,7 @@ impl RequestScope {
 struct Dependent {
     row: Row,
     /// Whether a resource that it takes a value from is deleted without replacement.
-    goes: bool,
+    is_deleted: bool,
 }
 
 impl Cascade {
@@ -96,8 +96,8 @@ impl Cascade {
 }
 
 impl FormaPlanner {
-    /// Adds the dependents of a plan's replacements, deletions and draws to `input`. Returns whether there were any, in
-    /// which case the caller must plan again.
+    /// Adds to `input` the dependents of the resources that a plan replaces, deletes or gives a new generated value.
+    /// Returns whether there were any, in which case the caller must plan again.
     ///
     /// # Errors
     /// A dependent that cannot be changed: it belongs to a formation, or has no object to re-apply.
@@ -111,7 +111,7 @@ impl FormaPlanner {
         let mut reached = self.new_dependents(plan, &input.rows, &input.cascade).await?;
         for row in Box::pin(self.new_followers(input, plan)).await? {
             if reached.iter().all(|dependent| dependent.row.id != row.id) {
-                reached.push(Dependent { row, goes: false });
+                reached.push(Dependent { row, is_deleted: false });
             }
         }
         self.add_dependents(p, input, &reached, on_failure).await?;
@@ -126,7 +126,8 @@ impl FormaPlanner {
         rows: Vec<Row>,
         on_failure: OnFailure,
     ) -> Result<(), ControlError> {
-        let dependents: Vec<Dependent> = rows.into_iter().map(|row| Dependent { row, goes: false }).collect();
+        let dependents: Vec<Dependent> =
+            rows.into_iter().map(|row| Dependent { row, is_deleted: false }).collect();
         self.add_dependents(p, input, &dependents, on_failure).await
     }
 
@@ -140,7 +141,7 @@ impl FormaPlanner {
         let FormaPlanInput { desired, cascade, rows, .. } = input;
         let mut found = Diagnostics::default();
         let mut known = Rows::new();
-        for Dependent { row, goes } in reached {
+        for Dependent { row, is_deleted } in reached {
             let Some(key) = self.stacks.key_of_stack(desired, &row.stack).await? else {
                 found.push(if p.sees_row(row).await? {
                     formation_dependent_error(row)
@@ -155,7 +156,7 @@ impl FormaPlanner {
             if is_new && let Some(record) = StackDoc::load(&*self.reader, row.stack.as_str()).await? {
                 stack.gained.policy = record.doc.unconfirmed_flags().policy();
             }
-            if *goes {
+            if *is_deleted {
                 cascade.going.insert(row.id.clone());
                 continue;
             }
@@ -167,6 +168,7 @@ impl FormaPlanner {
             stack.resources.push(resource);
             cascade.following.insert(row.id.clone());
             cascade.revisions.insert(row.id.clone(), row.revision);
+            // The rebuilt declaration may refer to stacks that are not loaded yet.
             for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {
                 let Some(referred) = self.reader.row(reference).await? else { continue };
                 if let Some(key) = self.stacks.key_of_stack(desired, &referred.stack).await? {
@@ -190,13 +192,13 @@ impl FormaPlanner {
         for step in &plan.steps {
             let RowRef::Existing(row) = &step.row else { continue };
             planned.push(row);
-            let goes = match step.action {
+            let is_deleted = match step.action {
                 Action::Replace => false,
                 Action::Update if formwork_planner::renames_object(plan, step) => false,
                 Action::Delete { replacing: false } => true,
                 _ => continue,
             };
-            changing.insert(row, goes);
+            changing.insert(row, is_deleted);
             stacks.insert(&step.stack);
         }
         if changing.is_empty() {
@@ -222,9 +224,9 @@ impl FormaPlanner {
         let mut dependents = Vec::with_capacity(reached.len());
         for row in reached.into_values() {
             let ordering = self.stacks.ordering_references(&plan.project, &row).await?;
-            let goes =
+            let is_deleted =
                 row.references.iter().any(|on| changing.get(on) == Some(&true) && !ordering.contains(on));
-            dependents.push(Dependent { row, goes });
+            dependents.push(Dependent { row, is_deleted });
         }
         Ok(dependents)
     }
@@ -251,31 +253,35 @@ impl FormaPlanner {
         let mut found = Diagnostics::default();
         for target in &forma.targets {
             let Some(fixed) = replacements.get(target.label.as_str()) else { continue };
-            let is_it = |row: &&Row| row.stack == targets && row.label.as_str() == target.label.as_str();
-            let Some(id) = rows.iter().find(is_it).map(|row| &row.id) else { continue };
-            let mut standing = Vec::new();
+            let is_target_row =
+                |row: &&Row| row.stack == targets && row.label.as_str() == target.label.as_str();
+            let Some(id) = rows.iter().find(is_target_row).map(|row| &row.id) else { continue };
+            let mut blockers = Vec::new();
             for (referrer, _) in inbound.iter().filter(|(_, on)| on == id) {
                 let Some(row) = self.reader.row(referrer).await?.filter(Row::is_live) else { continue };
                 if let Some(why) =
                     self.pipeline.describer.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
                 {
                     let stack = self.stacks.name_of_stack(&row.stack).await?;
-                    standing.push(if p.sees_row(&row).await? {
+                    blockers.push(if p.sees_row(&row).await? {
                         format!("`{stack}/{}/{}` {why}", row.type_name, row.label)
                     } else {
                         format!("{HIDDEN_RESOURCE} {why}")
                     });
                 }
             }
-            standing.sort();
-            for key in fixed.iter().filter(|_| !standing.is_empty()).filter_map(last_key) {
+            blockers.sort();
+            if blockers.is_empty() {
+                continue;
+            }
+            for key in fixed.iter().filter_map(last_key) {
                 let path = target.path.key("Config").key(key.clone());
                 let place = forma.source_map.place(&path);
                 let hint = format!(
                     "if the same objects are at the new address, pass `--readdress {}`; otherwise declare another target",
                     target.label
                 );
-                found.push(cannot_move(target.label.as_str(), key, (path, place), &standing).hint(hint));
+                found.push(cannot_move(target.label.as_str(), key, (path, place), &blockers).hint(hint));
             }
         }
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
@@ -343,7 +349,7 @@ pub(crate) fn demand_asked_for(cascaded: &[CascadedChange], cascade: bool) -> Re
         return Ok(());
     }
     let listed: Vec<Json> = cascaded.iter().map(CascadedChange::to_json).collect();
-    let remedy = match lost(cascaded) {
+    let remedy = match count_destructive(cascaded) {
         0 => "Change them too with --on-dependents cascade.".to_owned(),
         count => format!(
             "With --on-dependents cascade, {count} of them would be deleted or replaced, and lose their data. To keep \
@@ -361,24 +367,24 @@ pub(super) fn warning(cascaded: &[CascadedChange]) -> Option<Diagnostic> {
         return None;
     }
     let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), summary(cascaded));
-    let mut warning = warning.hint(match lost(cascaded) {
+    let mut warning = warning.hint(match count_destructive(cascaded) {
         0 => "applying this requires `--on-dependents cascade`".to_owned(),
         count => format!(
             "applying this requires `--on-dependents cascade`, which deletes or replaces {count} of them with their data"
         ),
     });
-    warning.notes = cascaded.iter().map(CascadedChange::in_words).collect();
+    warning.notes = cascaded.iter().map(CascadedChange::describe).collect();
     Some(warning)
 }
 
 /// How many of the changes lose an object.
-fn lost(cascaded: &[CascadedChange]) -> usize {
+fn count_destructive(cascaded: &[CascadedChange]) -> usize {
     let losses = [Action::Delete { replacing: false }, Action::Replace].map(|action| action.name());
     cascaded.iter().filter(|change| losses.contains(&change.action)).count()
 }
 
 fn summary(cascaded: &[CascadedChange]) -> String {
-    let named: Vec<String> = cascaded.iter().take(10).map(CascadedChange::in_words).collect();
+    let named: Vec<String> = cascaded.iter().take(10).map(CascadedChange::describe).collect();
     let more = if cascaded.len() > named.len() { ", …" } else { "" };
     format!(
         "{} resource(s) in stacks outside the forma would also change: {}{more}.",
@@ -388,7 +394,7 @@ fn summary(cascaded: &[CascadedChange]) -> String {
 }
 
 impl CascadedChange {
-    fn in_words(&self) -> String {
+    fn describe(&self) -> String {
         format!("{} `{}/{}/{}`", self.action, self.stack, self.type_name, self.label)
     }
 

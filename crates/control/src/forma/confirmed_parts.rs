@@ -1,4 +1,5 @@
-//! The parts of stacks that the apply of a forma [confirms](crate::deploy::confirmations), if it changes nothing.
+//! Finds the rows and settings that an apply [confirms](crate::deploy::confirmations). An apply that has nothing to
+//! change confirms that the parts which it declares match its source.
 
 use super::plan::stack_labels;
 use crate::ApplyForma;

@@ -1,4 +1,5 @@
-//! Values that only say how to create an object. They change no object that exists without them.
+//! Create options: properties that only affect how an object is created. Adding one to the declaration of an existing
+//! object must not change that object.
 
 use super::FormaPlanner;
 use super::adoption::{by_name, possible_keys};
@@ -7,7 +8,7 @@ use formwork_core_model::{Catalog as _, Expr, Path, Segment, Stored};
 
 impl FormaPlanner {
     /// Drops its type's [create option](formwork_core_model::TypeRules::create_option) from each declaration whose object
-    /// was made without it.
+    /// was created without it.
     pub(super) fn drop_spent_create_options(&self, input: &mut FormaPlanInput) {
         let project = &input.desired.project;
         let mut managed = None;

@@ -81,6 +81,7 @@ impl RowFilter<'_> {
         others.map(|stack| stack.doc.label.as_str()).filter(|label| !named.contains(label)).collect()
     }
 
+    /// Whether a row in the stack with this label is selected.
     fn has(&self, stack: &str, row: &Row) -> bool {
         match self {
             Self::Declared { targets, .. } if stack == TARGET_STACK => targets.contains(row.label.as_str()),
@@ -97,12 +98,19 @@ impl DestroySelector {
         match self {
             Self::Declared(forma) => {
                 let resources = forma.resources.iter();
-                let goes = |it: &&formwork_forma_model::Target| {
-                    forma.resources.is_empty() || has_reference(&it.config)
+                let is_deleted = |target: &&formwork_forma_model::Target| {
+                    forma.resources.is_empty() || has_reference(&target.config)
                 };
                 Ok(RowFilter::Declared {
-                    resources: resources.map(|it| (&*it.stack, &it.type_name, &it.label)).collect(),
-                    targets: forma.targets.iter().filter(goes).map(|it| it.label.as_str()).collect(),
+                    resources: resources
+                        .map(|resource| (&*resource.stack, &resource.type_name, &resource.label))
+                        .collect(),
+                    targets: forma
+                        .targets
+                        .iter()
+                        .filter(is_deleted)
+                        .map(|target| target.label.as_str())
+                        .collect(),
                 })
             }
             Self::Found(text) => {
@@ -135,11 +143,11 @@ impl DestroySelector {
 /// The rows that a destroy removes: the selected ones and their dependents.
 struct DestroySet {
     /// The selected rows and their transitive dependents.
-    doomed: BTreeSet<RowId>,
+    to_delete: BTreeSet<RowId>,
     /// The selected rows.
-    asked: BTreeSet<RowId>,
+    selected: BTreeSet<RowId>,
     /// The dependents, as an error lists them.
-    along: Vec<Json>,
+    dependents: Vec<Json>,
 }
 
 impl DestroySet {
@@ -150,26 +158,26 @@ impl DestroySet {
     ) -> Result<Self, ControlError> {
         let wanted = request.what.row_filter()?;
         let unsearched = wanted.unsearched(&request.options, stacks);
-        let is_asked = |label: &str, row: &Row| wanted.has(label, row) && !unsearched.contains(label);
+        let is_selected = |label: &str, row: &Row| wanted.has(label, row) && !unsearched.contains(label);
         let live = || {
             let rows = all.iter().flat_map(|(label, rows)| rows.iter().map(move |row| (label, row)));
             rows.filter(|(_, row)| row.is_live())
         };
-        let asked: BTreeSet<RowId> =
-            live().filter(|(label, row)| is_asked(label, row)).map(|(_, row)| row.id.clone()).collect();
+        let selected: BTreeSet<RowId> =
+            live().filter(|(label, row)| is_selected(label, row)).map(|(_, row)| row.id.clone()).collect();
         let mut referrers: BTreeMap<&RowId, Vec<(&String, &Row)>> = BTreeMap::new();
         for (label, row) in live() {
             for reference in &row.references {
                 referrers.entry(reference).or_default().push((label, row));
             }
         }
-        let mut doomed = asked.clone();
-        let mut along = Vec::new();
-        let mut waiting: Vec<RowId> = doomed.iter().cloned().collect();
+        let mut to_delete = selected.clone();
+        let mut dependents = Vec::new();
+        let mut waiting: Vec<RowId> = to_delete.iter().cloned().collect();
         while let Some(row) = waiting.pop() {
             for (label, dependent) in referrers.get(&row).into_iter().flatten() {
-                if doomed.insert(dependent.id.clone()) {
-                    along.push(serde_json::json!({
+                if to_delete.insert(dependent.id.clone()) {
+                    dependents.push(serde_json::json!({
                         "stack": label,
                         "type": dependent.type_name,
                         "label": dependent.label,
@@ -178,16 +186,17 @@ impl DestroySet {
                 }
             }
         }
-        along.sort_by_key(ToString::to_string);
-        Ok(Self { doomed, asked, along })
+        dependents.sort_by_key(ToString::to_string);
+        Ok(Self { to_delete, selected, dependents })
     }
 }
 
 /// The error for a destroy that has dependents and may not cascade.
-fn still_referenced(p: &Clearance, what: &DestroySelector, mut along: Vec<Json>) -> ControlError {
-    let is_hidden =
-        |it: &&mut Json| it["stack"].as_str().is_some_and(|it| it != TARGET_STACK && !p.sees_stack(it));
-    for hidden in along.iter_mut().filter(is_hidden) {
+fn still_referenced(p: &Clearance, what: &DestroySelector, mut dependents: Vec<Json>) -> ControlError {
+    let is_hidden = |dependent: &&mut Json| {
+        dependent["stack"].as_str().is_some_and(|stack| stack != TARGET_STACK && !p.sees_stack(stack))
+    };
+    for hidden in dependents.iter_mut().filter(is_hidden) {
         *hidden = serde_json::json!({ "stack": "(hidden)", "type": "(hidden)", "label": "(hidden)" });
     }
     let others = match what {
@@ -197,10 +206,10 @@ fn still_referenced(p: &Clearance, what: &DestroySelector, mut along: Vec<Json>)
     };
     let message = format!(
         "{} resource(s) {others}; nothing was destroyed. Destroy them too with --on-dependents cascade.",
-        along.len()
+        dependents.len()
     );
     ControlError::new(WireCode::StillReferenced, message)
-        .with_meta(serde_json::json!({ "dependents": along }))
+        .with_meta(serde_json::json!({ "dependents": dependents }))
 }
 
 /// The warning of a simulation whose destroy would fail with [`still_referenced`].
@@ -269,30 +278,30 @@ impl Formae {
             let mut all = self.stacks.stack_rows(&project).await?;
             let stacks = all_stacks(&*self.reader, &project).await?;
             super::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
-            let DestroySet { doomed, asked, along } = DestroySet::of(request, &stacks, &all)?;
-            if doomed.is_empty() {
+            let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
+            if to_delete.is_empty() {
                 demand_known(&*self.reader, p, &project).await?;
             }
             // A preview shows the dependents instead of failing on them.
-            let may_go_along = request.options.cascade || intent == Intent::Preview;
-            let going = if may_go_along { &doomed } else { &asked };
+            let may_cascade = request.options.cascade || intent == Intent::Preview;
+            let going = if may_cascade { &to_delete } else { &selected };
             let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
             let mut named = request.what.named();
             named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
-            let p = &self.clear_destroy(p, &project, request, named, (&all, going)).await?;
-            let mut warnings = self.check_origin(&project, request, &all, [&asked, &doomed]).await?;
+            let p = &self.clear_destroy(p, &project, request, named, &all, going).await?;
+            let mut warnings = self.check_origin(&project, request, &all, &selected, &to_delete).await?;
             if let DestroySelector::Declared(forma) = &request.what {
-                warnings.extend(self.planner.check_destroyed_targets(forma, origin, &all, &asked)?);
+                warnings.extend(self.planner.check_destroyed_targets(forma, origin, &all, &selected)?);
             }
-            if !along.is_empty() && !request.options.cascade {
-                if !may_go_along {
-                    return Err(still_referenced(p, &request.what, along));
+            if !dependents.is_empty() && !request.options.cascade {
+                if !may_cascade {
+                    return Err(still_referenced(p, &request.what, dependents));
                 }
-                warnings.push(would_cascade(along.len()));
+                warnings.push(would_cascade(dependents.len()));
             }
             if p.actor.as_str() == EXPIRER {
                 // Objects on a reaped target may still exist, so only a user may decide to forget them.
-                let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| doomed.contains(&row.id));
+                let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| to_delete.contains(&row.id));
                 let targets: Vec<_> = rows.filter_map(Row::target).collect();
                 self.stacks.reaped(&project).await?.demand_none_of(targets)?;
             }
@@ -301,7 +310,7 @@ impl Formae {
                     // A stack whose first apply has only just begun has no resources yet, and survives too.
                     let is_emptied = |rows: &[Row]| {
                         let mut live = rows.iter().filter(|row| row.is_live()).peekable();
-                        live.peek().is_some() && live.all(|row| doomed.contains(&row.id))
+                        live.peek().is_some() && live.all(|row| to_delete.contains(&row.id))
                     };
                     let remains =
                         |label: &str| !all.iter().any(|(other, rows)| other == label && is_emptied(rows));
@@ -313,14 +322,14 @@ impl Formae {
             let mut known_places = Places::default();
             let credentials = match &request.what {
                 DestroySelector::Declared(forma) => {
-                    self.credentials_of(p, (&project, forma), (&all, &doomed), &mut known_places).await?
+                    self.credentials_of(p, &project, forma, &all, &to_delete, &mut known_places).await?
                 }
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => SecretSlots::new(),
             };
             let mut prepared = PreparedPlan {
                 records,
                 known_places,
-                ..self.planner.plan_destroy(&project, &all, &doomed).await?
+                ..self.planner.plan_destroy(&project, &all, &to_delete).await?
             };
             prepared.secrets.extend(credentials);
             Box::pin(self.pipeline.assessor.complete_hooks(p, &mut prepared, &all)).await?;
@@ -341,12 +350,14 @@ impl Formae {
         })
     }
 
-    /// The credentials in a forma that deleting the `doomed` rows needs, because the stored ones no longer work.
+    /// The credentials in a forma that deleting the `to_delete` rows needs, because the stored ones no longer work.
     async fn credentials_of(
         &self,
         p: &Clearance,
-        (project, forma): (&ProjectId, &Forma),
-        (all, doomed): (&[(String, Vec<Row>)], &BTreeSet<RowId>),
+        project: &ProjectId,
+        forma: &Forma,
+        all: &[(String, Vec<Row>)],
+        to_delete: &BTreeSet<RowId>,
         places: &mut Places,
     ) -> Result<SecretSlots, ControlError> {
         let mode = Mode::Reconcile;
@@ -361,7 +372,7 @@ impl Formae {
         rows.extend(
             stored().filter(|row| referred.contains(&row.id) && !is_target_stack(&row.stack)).cloned(),
         );
-        let going: Vec<&Row> = stored().filter(|row| doomed.contains(&row.id)).collect();
+        let going: Vec<&Row> = stored().filter(|row| to_delete.contains(&row.id)).collect();
         self.pipeline.observer.declared_credentials(p, (&declared, &rows), &going, places).await
     }
 
@@ -372,11 +383,12 @@ impl Formae {
         project: &ProjectId,
         request: &DestroyForma,
         stacks: BTreeSet<String>,
-        (all, going): (&[(String, Vec<Row>)], &BTreeSet<RowId>),
+        all: &[(String, Vec<Row>)],
+        going: &BTreeSet<RowId>,
     ) -> Result<Clearance, ControlError> {
         if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, p.actor.as_str()) {
-            let others: Vec<String> = stacks.iter().filter(|it| *it != expired).cloned().collect();
-            self.stacks.cover_expiry(&self.pipeline, (p, project), expired, &others).await?;
+            let others: Vec<String> = stacks.iter().filter(|stack| *stack != expired).cloned().collect();
+            self.stacks.cover_expiry(&self.pipeline, p, project, expired, &others).await?;
         }
         let ids = |labels: &BTreeSet<String>| -> BTreeSet<StackId> {
             labels.iter().map(|label| stack_id(project, label)).collect()
@@ -403,15 +415,16 @@ impl Formae {
         project: &ProjectId,
         request: &DestroyForma,
         all: &[(String, Vec<Row>)],
-        [asked, doomed]: [&BTreeSet<RowId>; 2],
+        selected: &BTreeSet<RowId>,
+        to_delete: &BTreeSet<RowId>,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let named = request.what.named();
         let mut stacks = Vec::new();
         let mut reached = Vec::new();
         for (label, rows) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
-            if named.contains(label) || rows.iter().any(|row| asked.contains(&row.id)) {
+            if named.contains(label) || rows.iter().any(|row| selected.contains(&row.id)) {
                 stacks.push(self.stacks.known_stack(project, label).await?);
-            } else if request.options.cascade && rows.iter().any(|row| doomed.contains(&row.id)) {
+            } else if request.options.cascade && rows.iter().any(|row| to_delete.contains(&row.id)) {
                 reached.push(self.stacks.known_stack(project, label).await?);
             }
         }
@@ -441,12 +454,12 @@ impl FormaStacks {
 }
 
 impl FormaPlanner {
-    /// Plans the deletion of the `doomed` rows.
+    /// Plans the deletion of the `to_delete` rows.
     pub(super) async fn plan_destroy(
         &self,
         project: &ProjectId,
         all: &[(String, Vec<Row>)],
-        doomed: &BTreeSet<RowId>,
+        to_delete: &BTreeSet<RowId>,
     ) -> Result<PreparedPlan, ControlError> {
         let _phase = progress::enter(Phase::Planning);
         let mut stacks = Vec::new();
@@ -454,7 +467,8 @@ impl FormaPlanner {
         let targets = target_stack(project);
         let key = StackKey::new(project.clone(), TARGET_STACK);
         for (label, of_stack) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
-            let going: Vec<Row> = of_stack.iter().filter(|row| doomed.contains(&row.id)).cloned().collect();
+            let going: Vec<Row> =
+                of_stack.iter().filter(|row| to_delete.contains(&row.id)).cloned().collect();
             if !going.is_empty() {
                 let key = StackKey::new(project.clone(), label.as_str());
                 let ownership = Ownership::Full;
@@ -466,7 +480,7 @@ impl FormaPlanner {
         // The remaining targets are loaded too, since the deletions use their configuration.
         let of_targets = self.reader.rows(&targets).await?;
         let mut known = KnownStacks::new();
-        if of_targets.iter().any(|row| doomed.contains(&row.id)) {
+        if of_targets.iter().any(|row| to_delete.contains(&row.id)) {
             let ownership = Ownership::Full;
             let matching = Matching::TypeLabel;
             let stack = StackDesired::nothing(targets, key, ownership, matching);
@@ -481,7 +495,7 @@ impl FormaPlanner {
             desired: &desired,
             rows: &rows,
             known: &known,
-            going: doomed,
+            going: to_delete,
             moves: &formwork_planner::MoveFacts::default(),
             observations: &BTreeMap::new(),
             imports: &BTreeMap::new(),

@@ -38,9 +38,11 @@ impl FormaPlanner {
 
 /// The error for a plan that would overwrite drift. It reports each change at its source location.
 pub(super) fn drift_error(forma: &Forma, prepared: &PreparedPlan, unforced: &[Unforced]) -> ControlError {
-    let named: Vec<String> =
-        unforced.iter().map(|it| format!("{} ({})", it.drift.logical_id, it.drift.resource_type)).collect();
-    let flags: Vec<&str> = unforced.iter().map(|it| it.flag.as_str()).collect();
+    let named: Vec<String> = unforced
+        .iter()
+        .map(|blocked| format!("{} ({})", blocked.drift.logical_id, blocked.drift.resource_type))
+        .collect();
+    let flags: Vec<&str> = unforced.iter().map(|blocked| blocked.flag.as_str()).collect();
     let flags = if flags.len() > MAX_FLAGS { "--force=LABEL for each".to_owned() } else { flags.join(" ") };
     let message = format!(
         "{} resource(s) changed since they were last applied: {}. Copy the changes into the forma, or \
@@ -79,16 +81,16 @@ fn is_unset(rows: &[Row], drift: &ResourceDrift, path: &Path) -> bool {
 
 /// The path of a drifted resource's declaration; the root if it is no longer declared.
 fn declared_at(forma: &Forma, plan: &Plan, rows: &[Row], drift: &ResourceDrift) -> Path {
-    let is_its = |row: &&Row| row.has(&drift.resource_type, &drift.physical_resource_id);
-    let Some(row) = rows.iter().find(is_its) else { return Path::root() };
-    let is_it = |resource: &&formwork_forma_model::Resource| {
+    let is_drifted_row = |row: &&Row| row.has(&drift.resource_type, &drift.physical_resource_id);
+    let Some(row) = rows.iter().find(is_drifted_row) else { return Path::root() };
+    let declares_row = |resource: &&formwork_forma_model::Resource| {
         let labels = std::iter::once(&resource.label).chain(&resource.alias);
         // A stack's id is a hash, so it is compared last.
         resource.type_name == row.type_name
             && labels.into_iter().any(|label| *label == row.label)
             && stack_id(&plan.project, &resource.stack) == row.stack
     };
-    forma.resources.iter().find(is_it).map(|resource| resource.path.clone()).unwrap_or_default()
+    forma.resources.iter().find(declares_row).map(|resource| resource.path.clone()).unwrap_or_default()
 }
 
 /// The messages for an object's drift, each with its property's path if it has one.
@@ -140,11 +142,11 @@ fn describe_difference(path: &Path, was: Option<&Json>, is: Option<&Json>, parts
     }
     // A secret may differ behind equal masks.
     if parts.len() == known {
-        parts.push((path.clone(), format!("{} → {}", in_words(was), in_words(is))));
+        parts.push((path.clone(), format!("{} → {}", describe_value(was), describe_value(is))));
     }
 }
 
-fn in_words(value: Option<&Json>) -> String {
+fn describe_value(value: Option<&Json>) -> String {
     match value {
         None => "nothing".to_owned(),
         Some(Json::String(text)) => format!("\"{text}\""),

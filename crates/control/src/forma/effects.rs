@@ -1,4 +1,5 @@
-//! The effects of a forma that its desired state does not show: outputs, and what its stack policies will do later.
+//! Authorises the effects of a forma that its desired state does not show: its outputs, and the later actions of its
+//! stack policies. An *effect* is an action that needs a permission; to *cover* it is to check that the caller has that.
 
 use super::guests::version_for_guests;
 use super::plan::stack_labels;
@@ -18,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Whoever last changed a policy.
+/// The caller who last changed a policy.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Author {
     #[serde(flatten)]
@@ -40,15 +41,16 @@ pub(super) struct PolicyEdits {
 
 impl PolicyEdits {
     pub(super) fn of(forma: &Forma, mode: Mode) -> Self {
-        let named = forma.policies.iter().map(|it| (it.label.to_string(), Some(it.config.clone())));
+        let named =
+            forma.policies.iter().map(|policy| (policy.label.to_string(), Some(policy.config.clone())));
         let attached =
-            forma.stacks.iter().filter_map(|it| Some((it.label.to_string(), it.policies.clone()?)));
+            forma.stacks.iter().filter_map(|stack| Some((stack.label.to_string(), stack.policies.clone()?)));
         Self { named: named.collect(), attached: attached.collect(), is_patch: mode == Mode::Patch }
     }
 
     /// The edits of a destroy that deletes these named policies.
     pub(super) fn deleting(policies: &[SettingChange]) -> Self {
-        Self { named: policies.iter().map(|it| (it.name.clone(), None)).collect(), ..Self::default() }
+        Self { named: policies.iter().map(|change| (change.name.clone(), None)).collect(), ..Self::default() }
     }
 }
 
@@ -71,7 +73,7 @@ impl FormaPlanner {
             self.pipeline.authoriser.clear(p, project, purpose, Effects::on_stacks(stacks)).await?;
         self.pipeline.versions.adopt_to_apply(ids).await?;
         let outputs: Vec<_> =
-            forma.all_outputs().map(|it| (it.stack.unwrap_or_default(), it.value)).collect();
+            forma.all_outputs().map(|output| (output.stack.unwrap_or_default(), output.value)).collect();
         clearance.cover_outputs(&outputs).await?;
         super::lookups::cover(&clearance, forma).await?;
         Ok(clearance)
@@ -104,25 +106,27 @@ impl FormaStacks {
             {
                 continue;
             }
-            let destroys = after.as_ref().is_some_and(|it| it["Type"] == "ttl");
-            effects.add(self.policy_change(&label, (&stored, &stacks), destroys).await?);
+            let destroys = after.as_ref().is_some_and(|policy| policy["Type"] == "ttl");
+            effects.add(self.policy_change(&label, &stored, &stacks, destroys).await?);
             named.extend(after.map(|after| (label, after)));
         }
         for (label, mut policies) in edits.attached {
-            let before =
-                stacks.iter().find(|it| it.doc.label == label).map_or(&[][..], |it| &it.doc.policies);
-            policies.retain(|policy| !before.iter().any(|it| same(it, policy)));
+            let before = stacks
+                .iter()
+                .find(|stack| stack.doc.label == label)
+                .map_or(&[][..], |stack| &stack.doc.policies);
+            policies.retain(|policy| !before.iter().any(|existing| same(existing, policy)));
             let id = stack_id(project, &label);
             let added = effective(&policies, &named);
-            if added.iter().any(|it| it["Type"] == "ttl") {
+            if added.iter().any(|policy| policy["Type"] == "ttl") {
                 effects.add(Effect::Expire(label.clone()));
             }
-            if added.iter().any(|it| cascades(it)) {
+            if added.iter().any(|policy| cascades(policy)) {
                 for stack in self.dependent_stacks(&id).await? {
                     effects.add(Effect::Expire(stack));
                 }
             }
-            if edits.is_patch && added.iter().any(|it| it["Type"] == "auto-reconcile") {
+            if edits.is_patch && added.iter().any(|policy| policy["Type"] == "auto-reconcile") {
                 effects.add_stored(&label, &self.reader.rows(&id).await?);
             }
         }
@@ -185,7 +189,8 @@ impl FormaStacks {
         self.cover_policies(p, project, edits).await
     }
 
-    /// Adds to record writes which stacks become guests of named policies, and whether changes to those reach guests.
+    /// Updates record writes with the stacks that become [guests](super::guests) of named policies, and with the version
+    /// of each changed policy that applies to its guests.
     async fn note_guests(
         &self,
         p: &Clearance,
@@ -203,7 +208,7 @@ impl FormaStacks {
             };
             if id.starts_with(POLICY_ID_PREFIX) {
                 let policy = PolicyDoc::from_document(id, doc)?;
-                let for_guests = version_for_guests(p, &policy, (&named, &stacks)).await?;
+                let for_guests = version_for_guests(p, &policy, &named, &stacks).await?;
                 *doc = encode_over(&PolicyDoc { for_guests, ..policy }, doc);
                 continue;
             }
@@ -211,16 +216,16 @@ impl FormaStacks {
                 continue;
             }
             let mut stack = StackDoc::from_document(id, doc)?;
-            let before = stacks.iter().find(|it| it.doc.label == stack.label);
+            let before = stacks.iter().find(|record| record.doc.label == stack.label);
             let mut labels: BTreeSet<String> = stack.shared_policies().map(str::to_owned).collect();
             stack.guest_of.retain(|label, _| labels.contains(label));
             labels.retain(|label| {
                 !(stack.guest_of.contains_key(label)
                     || edits.named.contains_key(label)
-                    || before.is_some_and(|it| it.doc.shared_policies().any(|known| known == label)))
+                    || before.is_some_and(|stack| stack.doc.shared_policies().any(|known| known == label)))
             });
             for label in labels {
-                let version = self.version_as_guest(p, &label, (&named, &stacks)).await?;
+                let version = self.version_as_guest(p, &label, &named, &stacks).await?;
                 stack.guest_of.extend(version.map(|version| (label, version)));
             }
             *doc = encode_over(&stack, doc);
@@ -253,8 +258,10 @@ impl FormaStacks {
         let Some(record) = self.known_stack(project, stack).await?.record else { return Ok(Vec::new()) };
         let doc = record.doc;
         let mut named = self.policy_docs(project).await?;
-        named.retain(|it| counts(&it.policy) && doc.shared_policies().any(|label| label == it.label));
-        let mut authors: Vec<Author> = named.into_iter().filter_map(|it| it.author).collect();
+        named.retain(|policy| {
+            counts(&policy.policy) && doc.shared_policies().any(|label| label == policy.label)
+        });
+        let mut authors: Vec<Author> = named.into_iter().filter_map(|policy| policy.author).collect();
         authors.extend(doc.policy_author);
         authors.retain(|author| author.is_limited);
         Ok(authors)
@@ -268,7 +275,8 @@ impl FormaStacks {
     pub(super) async fn cover_expiry(
         &self,
         pipeline: &Arc<Pipeline>,
-        (expirer, project): (&Principal, &ProjectId),
+        expirer: &Principal,
+        project: &ProjectId,
         stack: &str,
         others: &[String],
     ) -> Result<(), ControlError> {
@@ -279,6 +287,7 @@ impl FormaStacks {
             let actor = keeper.actor;
             let author = match self.authenticator.resume(&actor, self.clock.now()).await {
                 Err(IdentityError::InvalidToken) => {
+                    // The author's credential is no longer valid, so check as a user without permissions.
                     Principal { actor, role: Role::User, subject: Arc::default(), ..expirer.clone() }
                 }
                 found => found?,

@@ -18,7 +18,7 @@ use formwork_store_core::HistoryKey;
 const MAX_OPERATIONS: usize = 20;
 
 /// The meaning of a stack without resources.
-enum Reading {
+enum EmptyStackMeaning {
     /// Its last resource was removed.
     Emptied,
     /// This apply is not about its resources.
@@ -48,8 +48,8 @@ impl FormaStacks {
             if filled.contains(&stack.id) {
                 continue;
             }
-            match self.reading(request, &desired.project, &stack.id, doc, &filled).await? {
-                Reading::Emptied => {
+            match self.meaning_of_empty_stack(request, &desired.project, &stack.id, doc, &filled).await? {
+                EmptyStackMeaning::Emptied => {
                     let key = StackKey::new(desired.project.clone(), stack.label.as_str());
                     let emptied = StackDesired::nothing(
                         stack.id.clone(),
@@ -59,43 +59,45 @@ impl FormaStacks {
                     );
                     desired.stacks.push(StackDesired { on_failure: request.on_failure, ..emptied });
                 }
-                Reading::Untouched => {}
-                Reading::Doubtful => doubtful.push(stack.id.clone()),
+                EmptyStackMeaning::Untouched => {}
+                EmptyStackMeaning::Doubtful => doubtful.push(stack.id.clone()),
             }
         }
         Ok(doubtful)
     }
 
+    /// Infers from a stack's history why the forma declares no resources in it.
+    ///
     /// `filled` has the stacks for which the forma declares resources.
-    async fn reading(
+    async fn meaning_of_empty_stack(
         &self,
         request: &ApplyForma,
         project: &ProjectId,
         id: &StackId,
         doc: &StackDoc,
         filled: &[StackId],
-    ) -> Result<Reading, ControlError> {
+    ) -> Result<EmptyStackMeaning, ControlError> {
         let origin = request.origin();
         let had_resources = origin.has_declared_resources(doc);
         // An earlier release recorded the file, but not whether that had resources.
         let may_have_had = doc.resources_file.is_none() && origin.has_applied(doc);
         if !had_resources && !may_have_had {
-            return Ok(Reading::Untouched);
+            return Ok(EmptyStackMeaning::Untouched);
         }
         let entries =
             self.reader.history(&HistoryKey::of_stack(project, &doc.label), None, MAX_OPERATIONS).await?;
         let operations: Vec<OperationRecord> =
             entries.into_iter().map(|entry| entry.operation).collect::<Result<_, _>>()?;
         if may_have_had && self.changed_only_settings(operations.first(), id).await? {
-            return Ok(Reading::Untouched);
+            return Ok(EmptyStackMeaning::Untouched);
         }
         // The stacks of different environments are never filled at the same time.
         let is_together = filled.is_empty() || self.planned_together(&operations, id, filled).await?;
         let has_same_inputs = doc.source_inputs == self.inputs_digest(&request.forma);
         Ok(match (is_together, has_same_inputs) {
-            (true, true) if had_resources && origin.has_applied(doc) => Reading::Emptied,
-            (false, false) => Reading::Untouched,
-            _ => Reading::Doubtful,
+            (true, true) if had_resources && origin.has_applied(doc) => EmptyStackMeaning::Emptied,
+            (false, false) => EmptyStackMeaning::Untouched,
+            _ => EmptyStackMeaning::Doubtful,
         })
     }
 

@@ -46,7 +46,7 @@ impl Exclusion {
         self.rows.into_values()
     }
 
-    /// Rejects a plan that replaces or deletes what an excluded object refers to, since that would have to follow.
+    /// Rejects a plan that replaces or deletes a dependency of an excluded resource, which would then have to change too.
     ///
     /// # Errors
     /// `VALIDATION_FAILED`.
@@ -101,19 +101,21 @@ impl FormaPlanner {
         let owners = owners(desired, &rows, &moves);
         let dropped: Vec<&Row> = rows.iter().filter(|row| is_dropped(desired, row, &owners)).collect();
         let keys = with_dependents(desired, named(desired, &dropped, &selection.exclude)?);
-        self.check_no_guess(desired, &rows, &owners, &keys)?;
+        self.check_no_ambiguous_rename(desired, &rows, &owners, &keys)?;
         for stack in &mut desired.stacks {
             let id = stack.id.clone();
-            let is_excluded = |it: &mut ResourceDesired| {
-                keys.contains(&(id.clone(), it.type_name.clone(), it.label.clone()))
+            let is_excluded = |resource: &mut ResourceDesired| {
+                keys.contains(&(id.clone(), resource.type_name.clone(), resource.label.clone()))
             };
             let excluded: Vec<_> = stack.resources.extract_if(.., is_excluded).collect();
-            if let Some(replaced) = excluded.iter().find(|it| it.handling.fixed.iter().any(Path::is_root)) {
+            if let Some(replaced) =
+                excluded.iter().find(|resource| resource.handling.fixed.iter().any(Path::is_root))
+            {
                 let message = format!("Cannot replace `{}`: `--exclude` leaves it out.", replaced.label);
                 return Err(ControlError::validation(message));
             }
         }
-        let aside = rows_to_keep(desired, &rows, (&owners, &dropped), &keys);
+        let aside = rows_to_keep(desired, &rows, &owners, &dropped, &keys);
         let labels =
             keys.iter().map(|(_, _, label)| label.as_str()).chain(aside.iter().map(|row| row.label.as_str()));
         let warning = warning(&labels.collect());
@@ -123,7 +125,7 @@ impl FormaPlanner {
 
     /// Fails if a resource would be created because an excluded one declares the name of its object. Only the provider
     /// can say whether that is a rename, and it is not asked about excluded resources.
-    fn check_no_guess(
+    fn check_no_ambiguous_rename(
         &self,
         desired: &Desired,
         rows: &[Row],
@@ -159,14 +161,16 @@ fn key_of_row(row: &Row) -> ResourceKey {
 /// Each declared resource and target, with its key.
 fn declared(desired: &Desired) -> impl Iterator<Item = (ResourceKey, &ResourceDesired)> {
     desired.stacks.iter().flat_map(|stack| {
-        stack.resources.iter().map(|it| ((stack.id.clone(), it.type_name.clone(), it.label.clone()), it))
+        stack.resources.iter().map(|resource| {
+            ((stack.id.clone(), resource.type_name.clone(), resource.label.clone()), resource)
+        })
     })
 }
 
 /// The declaration of each row that has one, also under another label or in another stack.
 fn owners(desired: &Desired, rows: &[Row], moves: &[Move]) -> BTreeMap<RowId, ResourceKey> {
     let keys: BTreeSet<ResourceKey> = declared(desired).map(|(key, _)| key).collect();
-    let moves: BTreeMap<&RowId, &Move> = moves.iter().map(|it| (&it.row, it)).collect();
+    let moves: BTreeMap<&RowId, &Move> = moves.iter().map(|row_move| (&row_move.row, row_move)).collect();
     let owner = |row: &Row| match moves.get(&row.id) {
         Some(to) => (stack_id(&desired.project, &to.stack.name), row.type_name.clone(), to.label.clone()),
         None => key_of_row(row),
@@ -189,7 +193,8 @@ fn named(
 ) -> Result<BTreeSet<ResourceKey>, ControlError> {
     let resources = declared(desired).map(|(key, _)| key).filter(|(stack, ..)| !is_target_stack(stack));
     let keys: Vec<ResourceKey> = resources.chain(dropped.iter().copied().map(key_of_row)).collect();
-    let stack_names: BTreeMap<_, &str> = desired.stacks.iter().map(|it| (&it.id, &*it.key.name)).collect();
+    let stack_names: BTreeMap<_, &str> =
+        desired.stacks.iter().map(|stack| (&stack.id, &*stack.key.name)).collect();
     let all: Vec<Address<'_>> = (keys.iter())
         .map(|(stack, type_name, label)| Address {
             stack: stack_names.get(stack).copied().unwrap_or_default(),
@@ -220,7 +225,9 @@ fn with_dependents(desired: &Desired, mut keys: BTreeSet<ResourceKey>) -> BTreeS
     }
     let mut open: Vec<ResourceKey> = keys.iter().cloned().collect();
     while let Some(key) = open.pop() {
-        open.extend(dependents.remove(&key).into_iter().flatten().filter(|it| keys.insert(it.clone())));
+        open.extend(
+            dependents.remove(&key).into_iter().flatten().filter(|dependent| keys.insert(dependent.clone())),
+        );
     }
     keys
 }
@@ -231,7 +238,8 @@ fn with_dependents(desired: &Desired, mut keys: BTreeSet<ResourceKey>) -> BTreeS
 fn rows_to_keep<'r>(
     desired: &Desired,
     rows: &'r [Row],
-    (owners, dropped): (&BTreeMap<RowId, ResourceKey>, &[&'r Row]),
+    owners: &BTreeMap<RowId, ResourceKey>,
+    dropped: &[&'r Row],
     keys: &BTreeSet<ResourceKey>,
 ) -> Vec<&'r Row> {
     let is_at_excluded_target = |row: &Row| {
@@ -257,13 +265,17 @@ fn rows_to_keep<'r>(
     let mut kept = Vec::new();
     while let Some(row) = open.pop() {
         open.extend(row.references.iter().filter_map(|id| dropped.remove(id)));
-        kept.extend(Some(row).filter(|row| !is_target_stack(&row.stack)));
+        if !is_target_stack(&row.stack) {
+            kept.push(row);
+        }
     }
     kept
 }
 
 fn warning(labels: &BTreeSet<&str>) -> Diagnostic {
     let mut listed: Vec<String> = labels.iter().take(MAX_LISTED).map(|label| format!("`{label}`")).collect();
-    listed.extend((labels.len() > MAX_LISTED).then(|| format!("and {} more", labels.len() - MAX_LISTED)));
+    if labels.len() > MAX_LISTED {
+        listed.push(format!("and {} more", labels.len() - MAX_LISTED));
+    }
     partial_plan(format!("This plan leaves out {}", listed.join(", ")), "--exclude")
 }

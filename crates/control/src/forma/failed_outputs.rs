@@ -58,7 +58,8 @@ impl FormaStacks {
                 let Err(error) = formula.evaluate(&parts.iter().map(operand).collect::<Vec<_>>()) else {
                     continue;
                 };
-                let references = parts.iter().map(|it| if let Part::Ref(to) = it { Some(to) } else { None });
+                let references =
+                    parts.iter().map(|part| if let Part::Ref(to) = part { Some(to) } else { None });
                 let subject = format!("the output `{name}`");
                 let message = error.message(&subject, &FormulaError::names(references), is_secret(value));
                 let place = forma.source_map.place(&path);

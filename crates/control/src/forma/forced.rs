@@ -84,11 +84,12 @@ impl<'r> Forced<'r> {
             return Vec::new();
         }
         let names = shortest_names(&nameable(self.request, plan));
-        let unforced = |it: &Overwrite| {
-            let name = names.get(&it.resource).unwrap_or(&it.drift.logical_id);
-            Unforced { drift: it.drift.clone(), flag: format!("--force={}", shell_word(name)) }
+        let unforced = |overwrite: &Overwrite| {
+            let name = names.get(&overwrite.resource).unwrap_or(&overwrite.drift.logical_id);
+            Unforced { drift: overwrite.drift.clone(), flag: format!("--force={}", shell_word(name)) }
         };
-        let unforced: Vec<_> = overwrites.iter().filter(|it| !self.allows(it)).map(unforced).collect();
+        let unforced: Vec<_> =
+            overwrites.iter().filter(|overwrite| !self.allows(overwrite)).map(unforced).collect();
         if unforced.is_empty() {
             let message = format!("This plan overwrites the drift of {} resource(s)", overwrites.len());
             warnings.push(Diagnostic::warning(DiagnosticCode::Drifted, Path::of(["Force"]), message));
@@ -108,11 +109,12 @@ impl<'r> Forced<'r> {
 /// The resources that a flag can name: the declared ones and those that the plan changes. One that the plan renames also
 /// has its old label, under which its drift is reported.
 fn nameable<'a>(request: &'a ApplyForma, plan: &'a Plan) -> Vec<(Address<'a>, ResourceKey)> {
-    let stacks: BTreeMap<_, &str> = plan.stacks.iter().map(|it| (&it.id, &*it.key.name)).collect();
+    let stacks: BTreeMap<_, &str> = plan.stacks.iter().map(|stack| (&stack.id, &*stack.key.name)).collect();
     let mut all = BTreeMap::new();
-    for it in &request.forma.resources {
-        let key = (stack_id(&plan.project, &it.stack), it.type_name.clone(), it.label.clone());
-        all.insert((&*it.stack, it.type_name.as_str(), it.label.as_str()), key);
+    for resource in &request.forma.resources {
+        let key =
+            (stack_id(&plan.project, &resource.stack), resource.type_name.clone(), resource.label.clone());
+        all.insert((&*resource.stack, resource.type_name.as_str(), resource.label.as_str()), key);
     }
     for step in plan.steps.iter().filter(|step| !is_target_stack(&step.stack)) {
         let Some(stack) = stacks.get(&step.stack) else { continue };
@@ -131,6 +133,8 @@ fn shortest_names(all: &[(Address<'_>, ResourceKey)]) -> BTreeMap<ResourceKey, S
         *uses.entry(address.label).or_default() += 1;
     }
     let current = all.iter().filter(|(address, (_, _, label))| address.label == label.as_str());
-    let name = |it: &Address<'_>| if uses[it.label] == 1 { it.label.to_owned() } else { it.full() };
+    let name = |address: &Address<'_>| {
+        if uses[address.label] == 1 { address.label.to_owned() } else { address.full() }
+    };
     current.map(|(address, key)| (key.clone(), name(address))).collect()
 }

@@ -87,11 +87,13 @@ impl FormaStacks {
         referred.retain(|referred| referred.is_live());
         let dependencies = std::mem::take(&mut lifecycle.depends_on).into_iter().map(Ref::to);
         let (current, outdated): (Vec<Ref>, Vec<Ref>) =
-            dependencies.partition(|it| is_current(it, &referred));
+            dependencies.partition(|reference| is_current(reference, &referred));
         // An outdated name means a row of its type that nothing else accounts for.
         for row in referred {
-            let is_alike = |it: &Ref| matches!(&it.to, RefTarget::Resource { type_name: Some(name), .. } if *name == row.type_name);
-            if outdated.iter().any(is_alike) && !references.iter().chain(&current).any(|it| names(it, row)) {
+            let is_alike = |reference: &Ref| matches!(&reference.to, RefTarget::Resource { type_name: Some(name), .. } if *name == row.type_name);
+            if outdated.iter().any(is_alike)
+                && !references.iter().chain(&current).any(|reference| names(reference, row))
+            {
                 lifecycle.depends_on.push(RefTarget::Resource {
                     stack: Some(StackKey::new(project.clone(), self.name_of_stack(&row.stack).await?)),
                     type_name: Some(row.type_name.clone()),
@@ -99,7 +101,7 @@ impl FormaStacks {
                 });
             }
         }
-        lifecycle.depends_on.extend(current.into_iter().map(|it| it.to));
+        lifecycle.depends_on.extend(current.into_iter().map(|reference| reference.to));
         Ok(lifecycle)
     }
 
@@ -154,7 +156,9 @@ impl FormaStacks {
         }
         let mut named = Vec::new();
         // A row that a reference still names has not moved, so it is not a candidate for an outdated one.
-        for row in referred.iter().copied().filter(|row| !references.iter().any(|it| names(it, row))) {
+        for row in
+            referred.iter().copied().filter(|row| !references.iter().any(|reference| names(reference, row)))
+        {
             named.push((StackKey::new(project.clone(), self.name_of_stack(&row.stack).await?), row));
         }
         let Ok(current) = declared.try_map(&mut |_, leaf| {
@@ -238,6 +242,7 @@ fn is_current(reference: &Ref, referred: &[&Row]) -> bool {
     !is_complete || referred.iter().any(|row| names(reference, row))
 }
 
+/// Whether a reference has a row's stack, type and label.
 pub(super) fn names(reference: &Ref, row: &Row) -> bool {
     let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &reference.to else {
         return false;
@@ -253,7 +258,8 @@ pub(super) fn relabel(reference: &mut Ref, gave: Option<&Json>, referred: &[(Sta
     };
     let alike = || referred.iter().filter(|(_, row)| row.type_name == *type_name);
     let fitting =
-        || alike().filter(|(_, row)| gave.is_none() || gives(row, &reference.path).as_ref() == gave);
+        || alike().filter(|(_, row)| gave.is_none() || resolved_value(row, &reference.path).as_ref() == gave);
+    // Prefer a row that has kept its label (a move), then one that has kept its stack (a rename).
     let meant = only(fitting().filter(|(_, row)| row.label == *label))
         .or_else(|| only(fitting().filter(|(key, _)| key == stack)))
         .or_else(|| only(fitting()));
@@ -263,11 +269,14 @@ pub(super) fn relabel(reference: &mut Ref, gave: Option<&Json>, referred: &[(Sta
     }
 }
 
+/// The item of an iterator that has exactly one.
 fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
-    items.next().filter(|_| items.next().is_none())
+    let first = items.next()?;
+    items.next().is_none().then_some(first)
 }
 
-fn gives(row: &Row, part: &RefPath) -> Option<Json> {
+/// The value that a reference to this part of a row resolves to.
+fn resolved_value(row: &Row, part: &RefPath) -> Option<Json> {
     let object = row.current.as_ref()?;
     match part {
         RefPath::NativeId => Some(object.native_id.as_str().into()),

@@ -1,7 +1,8 @@
-//! The stacks that are guests of a named policy: whoever made them refer to it could not have changed it.
+//! Tracks which version of a named policy applies to each of its guests. A stack is a *guest* of a policy if the caller
+//! who attached the policy had no permission to change it.
 //!
-//! Anybody may refer to a policy, so a guest must not keep the policy's owners from changing it. Neither may those owners
-//! gain a hold on the guest. A change by a caller who may not apply all guests therefore leaves them the version they have.
+//! Any stack may refer to a policy, so a guest must not block the policy's owners from changing it. Nor may those owners
+//! gain control of the guest. If the author of a change may not apply all guests, they keep their present version.
 
 use super::FormaStacks;
 use super::policies::{PolicyDoc, users_of};
@@ -37,7 +38,7 @@ impl NamedPolicies {
     fn version_for<'a>(&'a self, stack: &'a StackDoc, label: &str) -> Option<&'a Json> {
         let doc = self.0.get(label)?;
         let Some(own) = stack.guest_of.get(label) else { return Some(&doc.policy) };
-        let later = doc.for_guests.as_ref().filter(|it| it.generation > own.generation);
+        let later = doc.for_guests.as_ref().filter(|version| version.generation > own.generation);
         later.unwrap_or(own).policy.as_ref()
     }
 
@@ -46,7 +47,7 @@ impl NamedPolicies {
     }
 
     fn generation(&self, label: &str) -> u64 {
-        self.get(label).and_then(|doc| doc.for_guests.as_ref()).map_or(0, |it| it.generation)
+        self.get(label).and_then(|doc| doc.for_guests.as_ref()).map_or(0, |version| version.generation)
     }
 }
 
@@ -60,11 +61,12 @@ impl FormaStacks {
     pub(super) async fn policy_change(
         &self,
         label: &str,
-        (named, stacks): (&NamedPolicies, &[StackRecord]),
+        named: &NamedPolicies,
+        stacks: &[StackRecord],
         destroys: bool,
     ) -> Result<Effect, ControlError> {
         let is_owner = |stack: &&StackRecord| {
-            stack.doc.shared_policies().any(|it| it == label) && !stack.doc.guest_of.contains_key(label)
+            stack.doc.shared_policies().any(|used| used == label) && !stack.doc.guest_of.contains_key(label)
         };
         let users = stacks.iter().filter(is_owner).map(|stack| stack.doc.label.clone()).collect();
         let keeper = match named.get(label).and_then(|doc| doc.author.as_ref()) {
@@ -79,18 +81,19 @@ impl FormaStacks {
         &self,
         p: &Clearance,
         label: &str,
-        (named, stacks): (&NamedPolicies, &[StackRecord]),
+        named: &NamedPolicies,
+        stacks: &[StackRecord],
     ) -> Result<Option<GuestVersion>, ControlError> {
         let policy = named.get(label).map(|doc| doc.policy.clone());
         // A reference to a policy that does not exist must not reserve its label.
         let is_owner = match policy {
-            Some(_) => p.would_allow(self.policy_change(label, (named, stacks), false).await?).await?,
+            Some(_) => p.would_allow(self.policy_change(label, named, stacks, false).await?).await?,
             None => p.may_destroy_all(),
         };
         Ok((!is_owner).then(|| GuestVersion { generation: named.generation(label), policy }))
     }
 
-    /// A warning for each named policy that has changed without a stack that refers to it.
+    /// A warning for each guest that still uses an earlier version of a named policy.
     pub(super) async fn earlier_versions(
         &self,
         project: &ProjectId,
@@ -105,7 +108,7 @@ impl FormaStacks {
         let mut warnings = Vec::new();
         for stack in &guests {
             let is_behind =
-                |label: &&str| named.version_for(stack, label) != named.get(label).map(|it| &it.policy);
+                |label: &&str| named.version_for(stack, label) != named.get(label).map(|doc| &doc.policy);
             for label in stack.shared_policies().filter(is_behind) {
                 let message = format!(
                     "The stack `{}` does not follow the latest change to the policy `{label}`, whose author may not apply it",
@@ -126,7 +129,8 @@ impl FormaStacks {
 pub(super) async fn version_for_guests(
     p: &Clearance,
     changed: &PolicyDoc,
-    (named, stacks): (&NamedPolicies, &[StackRecord]),
+    named: &NamedPolicies,
+    stacks: &[StackRecord],
 ) -> Result<Option<GuestVersion>, ControlError> {
     let label = changed.label.as_str();
     let users = users_of(label, stacks).map(str::to_owned).collect();

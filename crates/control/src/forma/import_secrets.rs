@@ -13,7 +13,9 @@ use std::collections::BTreeMap;
 /// Replaces each string that contains a secret of its object's target with its digest.
 pub(super) fn conceal(imports: &mut Imports, desired: &Desired, key: &InstanceKey) {
     let mut by_target: BTreeMap<&str, Redactor> = BTreeMap::new();
-    for target in desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|it| is_target(it)) {
+    for target in
+        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| is_target(resource))
+    {
         target.properties.for_each_leaf(&mut |_, leaf| {
             if let ExprLeaf::Secret(secret) = leaf {
                 by_target.entry(target.label.as_str()).or_default().add_json(secret.expose());

@@ -70,7 +70,7 @@ impl Formae {
             let plan = result.map_err(|found| super::safeguards::unplannable(&found))?.plan;
             let changes = self.pipeline.describer.unchecked_changes(&plan, &input.rows, &input.observed);
             let has_drifted =
-                |it: &&Step| matches!(&it.row, RowRef::Existing(id) if input.observed.contains_key(id));
+                |step: &&Step| matches!(&step.row, RowRef::Existing(id) if input.observed.contains_key(id));
             let drifted = plan.steps.iter().filter(has_drifted).collect();
             let comparison =
                 Comparison { formae: self, plan: &plan, input: &input, questions, drifted, protected };
@@ -86,11 +86,12 @@ fn recorded(row: &Row, known: &KnownDrift) -> Option<Observation> {
     if known.gone_since(row).is_some() {
         return Some(Observation::Gone { row: row.id.clone(), native_id });
     }
-    let (properties, at) = object.observed.clone().filter(|_| object.drifted_since.is_some())?;
+    object.drifted_since.as_ref()?;
+    let (properties, at) = object.observed.clone()?;
     Some(Observation::Present { row: row.id.clone(), native_id, properties, at })
 }
 
-/// Removes what would fail the plan or need a read, and returns the rows that were protected.
+/// Removes deletion protection, which would fail the plan, and imports, which would need a read. It returns the rows that were protected.
 fn lift_safeguards(input: &mut FormaPlanInput) -> BTreeSet<RowId> {
     let lift = |policy: &mut DeletionPolicy| {
         let is_protected = *policy == DeletionPolicy::Protect;
@@ -112,6 +113,7 @@ fn lift_safeguards(input: &mut FormaPlanInput) -> BTreeSet<RowId> {
     protected
 }
 
+/// A plan made without providers, from which divergences are read.
 struct Comparison<'a> {
     formae: &'a Formae,
     plan: &'a Plan,
@@ -125,23 +127,28 @@ struct Comparison<'a> {
 
 impl Comparison<'_> {
     fn divergence(&self, change: PlanChange) -> Option<Divergence> {
-        let is_its = |it: &&Step| {
-            (&it.stack, &it.type_name, it.label.as_str())
+        let is_for_change = |step: &&Step| {
+            (&step.stack, &step.type_name, step.label.as_str())
                 == (&change.stack, &change.resource_type, change.logical_id.as_str())
         };
         // A change that does nothing names no step.
         let named = change.details.steps.first().and_then(|id| self.plan.step(*id));
-        let step = named.or_else(|| self.drifted.iter().copied().find(is_its))?;
-        let stack = self.plan.stacks.iter().find(|it| it.id == step.stack && !is_target_stack(&it.id))?;
+        let step = named.or_else(|| self.drifted.iter().copied().find(is_for_change))?;
+        let stack =
+            self.plan.stacks.iter().find(|stack| stack.id == step.stack && !is_target_stack(&stack.id))?;
         let id = step.row.existing()?;
-        let properties = change.details.properties.iter().flatten().filter(|_| change.action == "replace");
-        let replaced_by: Vec<Path> = properties.flat_map(|it| it.forces_replacement.clone()).collect();
+        let replaced_by: Vec<Path> = if change.action == "replace" {
+            let properties = change.details.properties.iter().flatten();
+            properties.flat_map(|property| property.forces_replacement.clone()).collect()
+        } else {
+            Vec::new()
+        };
         if replaced_by.is_empty() && !self.input.observed.contains_key(id) {
             return None;
         }
         let row = self.input.rows.iter().find(|row| row.id == *id)?;
         // A half-created object is replaced whatever its declaration says.
-        let is_tainted = row.current.as_ref().is_some_and(|it| it.certainty == Certainty::Tainted);
+        let is_tainted = row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Tainted);
         let replaced_by = if is_tainted { Vec::new() } else { replaced_by };
         let (declared, drift) = match self.without_provider(step, row, &self.input.observed) {
             Some(found) => found,
@@ -165,9 +172,13 @@ impl Comparison<'_> {
         row: &Row,
         observed: &BTreeMap<RowId, Observation>,
     ) -> Option<(Json, Option<Unabsorbed>)> {
-        let seen = observed.get(&row.id).filter(|_| !step.action.has_effect())?;
-        let is_about = |it: &&Question| {
-            (&it.stack, &it.type_name, &it.label) == (&step.stack, &step.type_name, &step.label)
+        if step.action.has_effect() {
+            return None;
+        }
+        let seen = observed.get(&row.id)?;
+        let is_about = |question: &&Question| {
+            (&question.stack, &question.type_name, &question.label)
+                == (&step.stack, &step.type_name, &step.label)
         };
         let declared = &self.questions.iter().find(is_about)?.properties.planned;
         let update = Step {

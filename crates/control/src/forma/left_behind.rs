@@ -40,9 +40,15 @@ impl FormaStacks {
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let forma = &request.forma;
         let mut warnings = Vec::new();
-        for stack in forma.stacks.iter().filter(|_| request.mode == Mode::Reconcile) {
+        if request.mode != Mode::Reconcile {
+            return Ok(warnings);
+        }
+        for stack in &forma.stacks {
             let is_empty = forma.resources.iter().all(|resource| resource.stack != stack.label);
-            let Some(known) = known.iter().find(|it| is_empty && it.label == *stack.label) else { continue };
+            let Some(known) = known.iter().find(|candidate| is_empty && candidate.label == *stack.label)
+            else {
+                continue;
+            };
             let count = untouched(&self.reader.rows(&known.id).await?, plan).len();
             if count == 0 {
                 continue;
@@ -101,7 +107,7 @@ impl FormaStacks {
                 resources(staying.len()),
                 names(&staying)
             );
-            let declared = run.forma.stacks.iter().find(|it| *it.label == **label);
+            let declared = run.forma.stacks.iter().find(|stack| *stack.label == **label);
             let command = destroy_command(label, run.project_id);
             warnings.push(
                 warning(DiagnosticCode::BlockedDeletion, run.forma, declared, message)
@@ -127,18 +133,21 @@ impl FormaStacks {
         let Some(inputs) = &forma.inputs else { return Ok(Vec::new()) };
         let records = self.stack_records(&plan.project, &Query::default(), "stack").await?;
         let is_new = |stack: &&Stack| {
-            records.iter().all(|it| it.doc.label != *stack.label)
-                && forma.resources.iter().any(|it| it.stack == stack.label)
+            records.iter().all(|record| record.doc.label != *stack.label)
+                && forma.resources.iter().any(|resource| resource.stack == stack.label)
         };
         let new: Vec<&Stack> = forma.stacks.iter().filter(is_new).collect();
         let mut named = stack_labels(forma);
-        named.extend(forma.known_stacks.iter().map(|it| it.label.to_string()));
+        named.extend(forma.known_stacks.iter().map(|stack| stack.label.to_string()));
         let digest = self.inputs_digest(forma);
         let mut warnings = Vec::new();
-        for record in records.iter().filter(|it| run.origin.has_applied(&it.doc)) {
+        for record in records.iter().filter(|record| run.origin.has_applied(&record.doc)) {
             let label = record.doc.label.as_str();
-            let similar = new.iter().copied().find(|it| {
-                it.alias.as_deref().map_or_else(|| inputs.could_rename(&it.label, label), |it| it == label)
+            let similar = new.iter().copied().find(|stack| {
+                stack
+                    .alias
+                    .as_deref()
+                    .map_or_else(|| inputs.could_rename(&stack.label, label), |alias| alias == label)
             });
             if named.contains(label)
                 || (similar.is_none() && record.doc.source_inputs != digest)
@@ -184,8 +193,8 @@ fn undeclared_stack(
 
 /// A warning at the declaration of a stack, if there is one.
 fn warning(code: DiagnosticCode, forma: &Forma, stack: Option<&Stack>, message: String) -> Diagnostic {
-    let path = stack.map_or_else(|| Path::of(["Stacks"]), |it| it.path.clone());
-    Diagnostic::warning(code, path, message).at(stack.and_then(|it| forma.source_map.place(&it.path)))
+    let path = stack.map_or_else(|| Path::of(["Stacks"]), |stack| stack.path.clone());
+    Diagnostic::warning(code, path, message).at(stack.and_then(|stack| forma.source_map.place(&stack.path)))
 }
 
 /// The live rows that a plan has no step for.

@@ -1,7 +1,7 @@
 //! The queue in front of one limit. A free place goes to the requester with the fewest calls in flight.
 
 use super::Purpose;
-use super::limit::{Bounds, Limit, Outcome};
+use super::limit::{Bounds, CallOutcome, Limit};
 use crate::rate::Share;
 use formwork_core_model::TypeName;
 use std::collections::{BTreeMap, VecDeque};
@@ -48,7 +48,7 @@ pub(super) struct Pass {
     key: QueueKey,
     /// The call's number, once it is sent.
     number: Option<u64>,
-    pub(super) outcome: Outcome,
+    pub(super) outcome: CallOutcome,
 }
 
 impl Gate {
@@ -100,7 +100,8 @@ impl Gate {
         // A pass that nobody receives is dropped, which takes the lock.
         drop(state);
         for (key, sender) in admitted {
-            let _ = sender.send(Pass { gate: Arc::clone(self), key, number: None, outcome: Outcome::Failed });
+            let _ =
+                sender.send(Pass { gate: Arc::clone(self), key, number: None, outcome: CallOutcome::Failed });
         }
     }
 

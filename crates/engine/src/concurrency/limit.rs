@@ -53,7 +53,7 @@ impl Bounds {
 
 /// How a call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum CallOutcome {
     Succeeded,
     /// The plugin reported throttling.
     Throttled,
@@ -138,12 +138,12 @@ impl<Kind: Ord> Limit<Kind> {
     }
 
     /// Notes the end of a call, and adjusts the limit.
-    pub(super) fn ended(&mut self, number: u64, outcome: Outcome, now: Duration) {
+    pub(super) fn ended(&mut self, number: u64, outcome: CallOutcome, now: Duration) {
         self.advance(now);
         let load = self.load();
         let queued = self.queued_share(now);
         let Some(call) = self.in_flight.remove(&number) else { return };
-        if outcome == Outcome::Succeeded {
+        if outcome == CallOutcome::Succeeded {
             self.has_answer = true;
             let load = call.load.max(load).max(self.bounds.initial);
             self.baselines[call.baseline].add(Sample { load, latency: now.saturating_sub(call.sent_at) });
@@ -151,10 +151,10 @@ impl<Kind: Ord> Limit<Kind> {
         let usual = self.baselines[call.baseline].usual;
         let may_grow = (INSTANT..=self.bounds.slowest).contains(&usual);
         let is_news = number >= self.first_since_shrinking;
-        if outcome == Outcome::Throttled && is_news {
+        if outcome == CallOutcome::Throttled && is_news {
             self.trials.cancel();
             self.shrink_to((self.current / 2).max(self.bounds.initial / 8));
-        } else if outcome == Outcome::Overloaded && is_news {
+        } else if outcome == CallOutcome::Overloaded && is_news {
             self.trials.cancel();
             self.shrink_to((self.current / 2).max(self.bounds.initial));
         } else if queued >= BETA && is_news {
@@ -166,7 +166,7 @@ impl<Kind: Ord> Limit<Kind> {
             };
             self.trials.shrunk();
             self.shrink_to(calls.max(self.trials.calls()));
-        } else if outcome == Outcome::Succeeded && queued <= ALPHA {
+        } else if outcome == CallOutcome::Succeeded && queued <= ALPHA {
             // A limit that is not used has not been tested.
             if may_grow && load * 2 >= self.current || self.current < self.bounds.initial {
                 self.grow();
@@ -174,7 +174,7 @@ impl<Kind: Ord> Limit<Kind> {
         }
         let bounds =
             Bounds { max: if may_grow { self.bounds.max } else { self.bounds.initial }, ..self.bounds };
-        if outcome == Outcome::Succeeded
+        if outcome == CallOutcome::Succeeded
             && let Some(calls) = self.trials.answered(usual, bounds)
         {
             self.current = calls.max(self.bounds.floor);

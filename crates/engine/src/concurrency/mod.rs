@@ -9,7 +9,7 @@ mod simulation;
 mod trial;
 
 pub(crate) use gate::Gate;
-pub(crate) use limit::Outcome;
+pub(crate) use limit::CallOutcome;
 pub use requester::Requester;
 
 use crate::rate::Share;
@@ -69,7 +69,7 @@ impl Purpose {
     }
 }
 
-impl Outcome {
+impl CallOutcome {
     /// The outcome of a call that failed, with the protocol's code if it has one.
     pub(crate) fn of_failure(code: Option<OperationErrorCode>) -> Self {
         match code {
@@ -82,7 +82,7 @@ impl Outcome {
 
 /// The place and the kind of a call.
 #[derive(Clone, Copy)]
-pub(crate) struct Subject<'a> {
+pub(crate) struct CallDescriptor<'a> {
     pub(crate) plugin: &'a dyn ResourcePlugin,
     pub(crate) project: &'a ProjectId,
     pub(crate) target: &'a TargetName,
@@ -149,7 +149,7 @@ impl Turn {
     }
 
     /// Ends the turn, and adjusts the limit by the call's outcome and latency.
-    pub(crate) fn end(mut self, outcome: Outcome) {
+    pub(crate) fn end(mut self, outcome: CallOutcome) {
         if let Some(pass) = &mut self.pass {
             pass.outcome = outcome;
         }
@@ -158,8 +158,13 @@ impl Turn {
 
 impl Gates {
     /// Prepares the request for a call's turn.
-    pub(crate) fn request(&self, subject: Subject<'_>, requester: Requester, share: Share) -> TurnRequest {
-        let Subject { plugin, type_name, purpose, .. } = subject;
+    pub(crate) fn request(
+        &self,
+        subject: CallDescriptor<'_>,
+        requester: Requester,
+        share: Share,
+    ) -> TurnRequest {
+        let CallDescriptor { plugin, type_name, purpose, .. } = subject;
         let is_group = is_group(type_name, plugin.abilities(type_name));
         let gate = self.gate(subject, is_group);
         if let Some(calls) = requester.parallelism() {
@@ -217,7 +222,7 @@ impl Gates {
         window as usize
     }
 
-    fn gate(&self, subject: Subject<'_>, is_group: bool) -> Arc<Gate> {
+    fn gate(&self, subject: CallDescriptor<'_>, is_group: bool) -> Arc<Gate> {
         let namespace = subject.plugin.namespace();
         let class = subject.purpose.class();
         let mut table = self.lock();

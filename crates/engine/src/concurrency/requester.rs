@@ -1,6 +1,6 @@
-//! The command for which a task makes calls.
+//! Identifies the command for which a task makes plugin calls, and enforces its `--parallelism`.
 //!
-//! It is a value of the task, so that it holds for every call of a request, whichever stage or guard makes it.
+//! The requester is task-local, so that it applies to every call of a request, whichever stage or check makes it.
 
 use formwork_core_model::{Json, Secret, SecretSlots, SlotId};
 use std::num::NonZeroU16;
@@ -21,11 +21,11 @@ tokio::task_local! {
 #[derive(Clone, Debug, Default)]
 pub struct Requester {
     id: u64,
-    bound: Option<Bound>,
+    bound: Option<ParallelismLimit>,
 }
 
 #[derive(Clone, Debug)]
-struct Bound {
+struct ParallelismLimit {
     parallelism: NonZeroU16,
     turns: Arc<Semaphore>,
     /// The one turn that the work holds already.
@@ -36,7 +36,7 @@ impl Requester {
     /// A new requester that has at most `parallelism` calls in flight.
     pub fn new(parallelism: Option<NonZeroU16>) -> Self {
         let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
-        let bound = |calls: NonZeroU16| Bound {
+        let bound = |calls: NonZeroU16| ParallelismLimit {
             parallelism: calls,
             turns: Arc::new(Semaphore::new(calls.get().into())),
             held: None,
@@ -75,7 +75,8 @@ impl Requester {
     /// The requester for work that holds a turn already. Its calls can always use that turn, since waiting only for
     /// another could deadlock.
     pub(crate) fn within_turn(&self) -> Self {
-        let with_held = |bound: Bound| Bound { held: Some(Arc::new(Semaphore::new(1))), ..bound };
+        let with_held =
+            |bound: ParallelismLimit| ParallelismLimit { held: Some(Arc::new(Semaphore::new(1))), ..bound };
         Self { id: self.id, bound: self.bound.clone().map(with_held) }
     }
 

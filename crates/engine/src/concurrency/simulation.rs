@@ -1,6 +1,6 @@
 //! Tests the limit against simulated services, with seeded randomness and no real time.
 
-use super::limit::{Bounds, Limit, Outcome};
+use super::limit::{Bounds, CallOutcome, Limit};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
@@ -121,7 +121,7 @@ fn run(service: Service, bounds: Bounds, seed: u32) -> Totals {
             request.retries = 0;
         } else {
             tokens -= 1.0;
-            limit.ended(request.call, Outcome::Succeeded, now);
+            limit.ended(request.call, CallOutcome::Succeeded, now);
             in_flight -= 1;
             continue;
         }
@@ -180,7 +180,7 @@ fn a_service_that_has_become_slower_for_good_gets_many_calls_again() {
             let calls: Vec<u64> = (0..limit.current()).map(|_| limit.sent((), now)).collect();
             now += Duration::from_millis(millis);
             for call in calls {
-                limit.ended(call, Outcome::Succeeded, now);
+                limit.ended(call, CallOutcome::Succeeded, now);
             }
         }
         limit.current()
@@ -222,7 +222,7 @@ fn reported_throttling_halves_the_limit_once_for_each_round() {
     for _ in 0..4 {
         let calls: Vec<u64> = (0..limit.current()).map(|_| limit.sent((), Duration::ZERO)).collect();
         for call in calls {
-            limit.ended(call, Outcome::Throttled, Duration::ZERO);
+            limit.ended(call, CallOutcome::Throttled, Duration::ZERO);
         }
         limits.push(limit.current());
     }

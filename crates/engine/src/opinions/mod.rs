@@ -1,5 +1,7 @@
 //! Asks providers the planner's questions, in parallel. Secrets are decrypted for each question and redacted from
 //! its answer.
+//!
+//! A *question* asks a provider to plan one change, or to read a data source. Its answer is an *opinion*.
 
 mod secrets;
 
@@ -20,7 +22,7 @@ use formwork_core_model::{
 use formwork_planner::{GroupReads, Opinion, ProviderChange, Question, QuestionKey, SecretOutputs, data_id};
 use formwork_plugin::{CallContext, DataRequest, PlanChangeRequest, PropertyChange, PropertyProblem};
 use futures_util::FutureExt as _;
-use secrets::Opener;
+use secrets::SecretResolver;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, PoisonError};
 
@@ -53,12 +55,12 @@ impl Observer {
     pub(crate) async fn ask(&self, request: AskRequest<'_>) -> Vec<(QuestionKey, Opinion)> {
         let _batch =
             progress::batch(CallKind::Question, request.questions.iter().map(|asked| &asked.target.name));
-        let opener = Opener::new(self, request);
+        let resolver = SecretResolver::new(self, request);
         // After a timeout, skip the other questions for that type and target, or each would wait for its deadline.
         let timed_out = Mutex::new(HashMap::new());
         let ask = |index: usize| {
             let question = &request.questions[index];
-            let opener = &opener;
+            let resolver = &resolver;
             let timed_out = &timed_out;
             let key = (&question.type_name, &question.target.name);
             let asked = async move {
@@ -68,7 +70,7 @@ impl Observer {
                     Err(failure)
                 } else {
                     let choice = self.versions().for_reading(&question.stack).await;
-                    choice.scope(self.ask_one(opener, question)).await
+                    choice.scope(self.ask_one(resolver, question)).await
                 };
                 let opinion = answer.unwrap_or_else(|failure| {
                     if failure.code == WireCode::RequestTimeout.as_str() {
@@ -87,28 +89,29 @@ impl Observer {
         self.rates.gates.query_all(request.project, indices, &ask).await
     }
 
-    async fn ask_one(&self, opener: &Opener<'_>, question: &Question) -> Result<Opinion, Failure> {
+    async fn ask_one(&self, resolver: &SecretResolver<'_>, question: &Question) -> Result<Opinion, Failure> {
         let Question { type_name, target, .. } = question;
         let _call = progress::call(CallKind::Question, &target.name);
         let plugin = self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))?;
-        let config = opener.config(&question.stack, target).await?;
-        let opened = opener.open(&question.properties).await?;
+        let config = resolver.config(&question.stack, target).await?;
+        let opened = resolver.open(&question.properties).await?;
         let row = question.properties.row.as_ref();
         let mut known = opened.secrets.clone();
         known.extend(config.secrets.clone());
         if question.object.is_some() {
-            known.extend(opener.sent_secrets(row).await?);
+            known.extend(resolver.sent_secrets(row).await?);
         }
         let redactor = OperationRedactor::new(&known).with_public([&question.properties.planned]);
         // An object that is being adopted has no row, even if its label had one before.
-        let adopts = question.object.is_some() && opener.row(row).is_some_and(|it| it.current.is_none());
+        let adopts =
+            question.object.is_some() && resolver.row(row).is_some_and(|stored| stored.current.is_none());
         let context = CallContext {
             stack: Some(question.stack.clone()),
-            row: row.filter(|_| !adopts).cloned(),
+            row: if adopts { None } else { row.cloned() },
             label: Some(question.label.clone()),
-            ..opener.context()
+            ..resolver.context()
         };
-        let client = self.client(&*plugin, &target.name, context, opener.timeout(type_name), Share::Whole);
+        let client = self.client(&*plugin, &target.name, context, resolver.timeout(type_name), Share::Whole);
         let plugin = &*plugin;
         if plugin.abilities(type_name).data_source {
             let mut request = DataRequest::new(type_name.clone(), config.for_plugin(plugin), opened.value);
@@ -122,7 +125,7 @@ impl Observer {
             let mut opinion = messages(&result.problems, &result.warnings, &redactor);
             if result.problems.is_empty() {
                 let mut redactor = redactor;
-                if let Some(desired) = opener.request.desired {
+                if let Some(desired) = resolver.request.desired {
                     add_declared(desired, &mut redactor);
                 }
                 let secrecy = DataSecrecy {
@@ -134,7 +137,7 @@ impl Observer {
                     dependencies: &question.dependencies,
                 };
                 let (values, private) = secrecy.conceal(&result).await?;
-                opener.request.fresh.insert(type_name, &target.name, &data_id(&values), private);
+                resolver.request.fresh.insert(type_name, &target.name, &data_id(&values), private);
                 opinion.values = Some(values);
             }
             return Ok(opinion);
@@ -147,15 +150,15 @@ impl Observer {
         request.pending_dependencies = question.pending_dependencies;
         let is_group = group::is_group(type_name, plugin.abilities(type_name));
         if is_group {
-            let shown = opener.request.fresh.shown_reads(question.key);
+            let shown = resolver.request.fresh.shown_reads(question.key);
             send_reads(&mut request.target_config, shown.as_ref().map(|reads| &reads.0));
         }
         if let Some((native_id, prior)) = &question.object {
-            let private = opener.private(plugin, row, (type_name, &target.name, native_id)).await?;
+            let private = resolver.private(plugin, row, type_name, &target.name, native_id).await?;
             request = request.with_object(native_id.clone(), private);
             request.prior_properties = Some(without_secrets(prior));
             places.extend(
-                opener.row(row).map(|row| secret_places(row, self.registry.hints())).unwrap_or_default(),
+                resolver.row(row).map(|row| secret_places(row, self.registry.hints())).unwrap_or_default(),
             );
         }
         let ask = |context: CallContext| {
@@ -166,7 +169,7 @@ impl Observer {
         let answer = answer.map_err(|error| query_failure(&error, &redactor))?;
         let mut changes = answer.changes;
         if !is_group && question.object.is_none() {
-            keep_news_of_create(&mut changes, question, plugin.abilities(type_name).plans);
+            keep_informative_changes(&mut changes, question, plugin.abilities(type_name).plans);
         }
         let mut take = |name| if is_group { take_secret(&mut changes, name) } else { None };
         let reads = take(group::READS).map(GroupReads);
@@ -178,7 +181,7 @@ impl Observer {
         };
         let texts = answer.problems.iter().map(|problem| problem.message.as_str());
         let texts = texts.chain(answer.warnings.iter().map(String::as_str)).take(MAX_MESSAGES);
-        let of_source = opener.request.desired.map(|desired| redactor.with_names(desired, texts));
+        let of_source = resolver.request.desired.map(|desired| redactor.with_names(desired, texts));
         Ok(Opinion {
             changes: changes.into_iter().map(shown).collect(),
             replace_paths: answer.replace_paths,
@@ -191,7 +194,7 @@ impl Observer {
 }
 
 /// Keeps the changes that say something about a new object: its hooks and, if its plugin plans, the provider's defaults.
-fn keep_news_of_create(changes: &mut Vec<PropertyChange>, question: &Question, plans: bool) {
+fn keep_informative_changes(changes: &mut Vec<PropertyChange>, question: &Question, plans: bool) {
     let hooks = Path::of([StepHooks::ANNOUNCED]);
     // A set is reported whole, with the defaults of its elements.
     let adds = |change: &PropertyChange| match &change.after {
@@ -227,7 +230,10 @@ fn query_failure(why: &QueryError, redactor: &OperationRedactor) -> Failure {
 
 /// An opinion with these problems and warnings, redacted.
 fn messages(problems: &[PropertyProblem], warnings: &[String], redactor: &OperationRedactor) -> Opinion {
-    let problems = problems.iter().take(MAX_MESSAGES).map(|it| (it.path.clone(), redactor.text(&it.message)));
+    let problems = problems
+        .iter()
+        .take(MAX_MESSAGES)
+        .map(|problem| (problem.path.clone(), redactor.text(&problem.message)));
     let warnings = warnings.iter().take(MAX_MESSAGES).map(|text| redactor.text(text));
     Opinion { problems: problems.collect(), warnings: warnings.collect(), ..Opinion::default() }
 }
@@ -246,8 +252,8 @@ fn concealed(change: PropertyChange, places: &SecretPlaces, redactor: &Operation
         || before.iter().chain(&after).any(holds_secret);
     ProviderChange {
         path,
-        before: before.filter(|_| !secret),
-        after: after.filter(|_| !secret),
+        before: if secret { None } else { before },
+        after: if secret { None } else { after },
         unknown,
         secret,
     }

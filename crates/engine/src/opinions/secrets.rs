@@ -52,7 +52,7 @@ impl<K: Eq + Hash, V: Clone> OnceMap<K, V> {
 }
 
 /// Resolves and caches the secrets and target configurations for one batch of questions.
-pub(super) struct Opener<'a> {
+pub(super) struct SecretResolver<'a> {
     observer: &'a Observer,
     pub(super) request: AskRequest<'a>,
     rows: HashMap<&'a RowId, &'a Row>,
@@ -63,7 +63,7 @@ pub(super) struct Opener<'a> {
     lent: OnceMap<(TypeName, TargetName, NativeId), Arc<Secret<Json>>>,
 }
 
-impl<'a> Opener<'a> {
+impl<'a> SecretResolver<'a> {
     pub(super) fn new(observer: &'a Observer, request: AskRequest<'a>) -> Self {
         let rows = request.rows.iter().map(|row| (&row.id, row)).collect();
         let targets = request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).collect();
@@ -112,10 +112,12 @@ impl<'a> Opener<'a> {
         &self,
         plugin: &dyn ResourcePlugin,
         row: Option<&RowId>,
-        (type_name, target, native_id): (&TypeName, &TargetName, &NativeId),
+        type_name: &TypeName,
+        target: &TargetName,
+        native_id: &NativeId,
     ) -> Result<Option<Private>, Failure> {
         match (self.request.fresh.get(type_name, target, native_id), row) {
-            (None, Some(row)) => self.observer.stored_private(plugin, row, (type_name, native_id)).await,
+            (None, Some(row)) => self.observer.stored_private(plugin, row, type_name, native_id).await,
             (fresh, _) => Ok(fresh),
         }
     }
@@ -150,7 +152,7 @@ impl<'a> Opener<'a> {
                     let joined = self.join(pieces, &slot, &mut secrets).await?;
                     secrets.insert(slot, joined);
                 }
-                (None, Some(row)) => secrets.extend(self.slots(row, |it| *it == slot).await?),
+                (None, Some(row)) => secrets.extend(self.slots(row, |stored| *stored == slot).await?),
                 (None, None) => {}
             }
         }
@@ -163,8 +165,12 @@ impl<'a> Opener<'a> {
                 }
                 PlannedLeaf::Unknown { .. } => None,
             };
-            (if known.is_some() { &mut secret_paths } else { &mut unknown_paths }).push(path.clone());
-            Ok(Some(Tree::Plain(known.map(|it| it.expose().clone()).unwrap_or_default())))
+            if known.is_some() {
+                secret_paths.push(path.clone());
+            } else {
+                unknown_paths.push(path.clone());
+            }
+            Ok(Some(Tree::Plain(known.map(|secret| secret.expose().clone()).unwrap_or_default())))
         });
         let value = Secret::new(filled.and_then(Tree::into_plain).unwrap_or_default());
         Ok(OpenedProperties { value, unknown_paths, secret_paths, secrets })
@@ -199,7 +205,9 @@ impl<'a> Opener<'a> {
         }
         Ok(match <[_; 1]>::try_from(values) {
             Ok([only]) => only,
-            Err(values) => Secret::new(Json::String(values.iter().map(|it| as_text(it.expose())).collect())),
+            Err(values) => {
+                Secret::new(Json::String(values.iter().map(|value| as_text(value.expose())).collect()))
+            }
         })
     }
 
@@ -216,8 +224,8 @@ impl<'a> Opener<'a> {
                 Piece::Operand(operand) => (operand.clone(), false),
                 Piece::Formula(_) => (Operand::Pending, true),
             });
-            names.push(if let Piece::Lent(it) = piece {
-                Some(format!("{}.{}", it.label, it.path))
+            names.push(if let Piece::Lent(lender) = piece {
+                Some(format!("{}.{}", lender.label, lender.path))
             } else {
                 None
             });
@@ -235,7 +243,7 @@ impl<'a> Opener<'a> {
         let mut value = lender.path.get(properties.expose()).filter(|value| !value.is_null()).cloned();
         // A provider never returns a write-only value, so fall back to the copy that the row stores.
         if let (None, Some(row), Some(slot)) = (&value, &lender.row, &lender.written) {
-            value = self.slots(row, |it| it == slot).await?.remove(slot).map(Secret::into_exposed);
+            value = self.slots(row, |stored| stored == slot).await?.remove(slot).map(Secret::into_exposed);
         }
         Ok(value.and_then(|value| select(value, lender.json.as_ref())).map(Secret::new))
     }
@@ -253,7 +261,7 @@ impl<'a> Opener<'a> {
             .registry
             .plugin(type_name)
             .ok_or_else(|| self.observer.registry.missing(type_name))?;
-        let private = self.private(&*plugin, lender.row.as_ref(), (type_name, target, native_id)).await?;
+        let private = self.private(&*plugin, lender.row.as_ref(), type_name, target, native_id).await?;
         let config = if plugin.abilities(type_name).data_source {
             Config::default()
         } else {
@@ -265,8 +273,8 @@ impl<'a> Opener<'a> {
                 .request
                 .questions
                 .iter()
-                .map(|it| &*it.target)
-                .find(|it| !is_stored && it.name == *target);
+                .map(|question| &*question.target)
+                .find(|declared| !is_stored && declared.name == *target);
             self.config(stack, declared.unwrap_or(&stored)).await?
         };
         let request = ReadRequest {
@@ -297,11 +305,14 @@ impl Observer {
         &self,
         plugin: &dyn ResourcePlugin,
         row: &RowId,
-        object: (&TypeName, &NativeId),
+        type_name: &TypeName,
+        native_id: &NativeId,
     ) -> Result<Option<Private>, Failure> {
-        if !plugin.abilities(object.0).keeps_private() {
+        if !plugin.abilities(type_name).keeps_private() {
             return Ok(None);
         }
-        private::stored(&*self.store, &self.key, row, object).await.map_err(|error| error.failure())
+        private::stored(&*self.store, &self.key, row, type_name, native_id)
+            .await
+            .map_err(|error| error.failure())
     }
 }

@@ -1,11 +1,11 @@
-//! Finds the objects that an operation's deletes have damaged.
+//! Finds the objects that an operation's deletes have damaged. A *bystander* is an object that should outlast them.
 //!
-//! Each is read before a delete of its type and again at the end, so that neither older drift nor a provider's own
-//! spelling of a value counts. Two types of a provider may manage one object, so some objects of its other types are read
-//! too.
+//! Each bystander is read before a delete of its type and again at the end, so that neither older drift nor a provider's
+//! own spelling of a value counts as damage. Two types of a provider may manage one object, so some objects of its other
+//! types are read too.
 
 use super::evidence::provider_id;
-use super::{Held, OwnerSearch};
+use super::{OwnerSearch, RowObject};
 use formwork_core_model::{
     Action, Entry, ErrorCode, Failure, Generation, IntentKind, JournalEntry, Json, NativeId, Object,
     Observation, Outcome, Path, Row, RowId, TargetName, TypeName,
@@ -67,7 +67,7 @@ impl Baseline {
 }
 
 /// The declared properties of an object that have drifted, `None` if it is gone, or why it could not be read.
-type Sight = Result<Option<Vec<Path>>, String>;
+type DriftRead = Result<Option<Vec<Path>>, String>;
 
 impl Bystanders {
     /// In a resumed operation, the earlier reads are lost. The objects that it has written must then be as it left them.
@@ -100,24 +100,28 @@ impl Bystanders {
         operation: &Operation,
         query: &OwnerQuery,
     ) -> Option<BoxFuture<'static, ()>> {
-        let row = operation.row(&query.row).filter(|_| query.kind != IntentKind::Undo)?;
-        let doomed =
+        if query.kind == IntentKind::Undo {
+            return None;
+        }
+        let row = operation.row(&query.row)?;
+        let deleted =
             formwork_engine_core::object_for_step(row, operation.plan().step(query.step)?, &query.native_id)?;
-        self.search.plan.types.get(&doomed.type_name).filter(|it| may_overlap(it))?;
-        let type_name = doomed.type_name.clone();
+        self.search.plan.types.get(&deleted.type_name).filter(|pinned| may_overlap(pinned))?;
+        let type_name = deleted.type_name.clone();
         let mut queue = self.queue();
-        if queue.chosen.insert((type_name.clone(), doomed.target.name.clone())) {
-            queue.unread.entry(type_name.clone()).or_default().extend(nearest_kept(operation, doomed));
+        if queue.chosen.insert((type_name.clone(), deleted.target.name.clone())) {
+            queue.unread.entry(type_name.clone()).or_default().extend(nearest_kept(operation, deleted));
         }
         // The delete before a replacement is followed by a create of its own type.
         let is_removal = operation.plan().step(query.step)?.action != (Action::Delete { replacing: true });
         if is_removal && queue.removed.insert(type_name.clone()) {
-            queue.unread.entry(type_name.clone()).or_default().extend(of_other_types(operation, doomed));
+            queue.unread.entry(type_name.clone()).or_default().extend(of_other_types(operation, deleted));
         }
         let this = Arc::clone(self);
         Some(Box::pin(async move { this.read_queued(&type_name).await }))
     }
 
+    /// Reads the bystanders that are queued for a type, and stores their baselines.
     async fn read_queued(&self, type_name: &TypeName) {
         let mut before = self.before.lock().await;
         let ids = self.queue().unread.remove(type_name).unwrap_or_default();
@@ -126,10 +130,10 @@ impl Bystanders {
         for id in ids {
             rows.extend(reader.row(&id).await.ok().flatten().filter(|row| row.intent.is_none()));
         }
-        let sights = self.read_all(&rows).await;
-        for (row, sight) in rows.iter().zip(sights) {
-            let known = before.get(&row.id).is_some_and(|it| it.generation == row.generation);
-            if let (Ok(Some(drifted)), false) = (sight, known) {
+        let results = self.read_all(&rows).await;
+        for (row, read) in rows.iter().zip(results) {
+            let known = before.get(&row.id).is_some_and(|baseline| baseline.generation == row.generation);
+            if !known && let Ok(Some(drifted)) = read {
                 before.insert(row.id.clone(), Baseline::of(row, drifted));
             }
         }
@@ -146,6 +150,7 @@ impl Bystanders {
         Box::pin(async move { this.damage(remaining).await })
     }
 
+    /// Reads the `remaining` bystanders again, and compares them with their baselines.
     async fn damage(&self, remaining: BTreeSet<RowId>) -> Option<Failure> {
         let mut before = std::mem::take(&mut *self.before.lock().await);
         before.retain(|id, _| remaining.contains(id));
@@ -158,13 +163,14 @@ impl Bystanders {
                 Err(error) => return Some(unchecked("the other objects", &error.to_string())),
             }
         }
-        let sights = self.read_all(&rows).await;
+        let results = self.read_all(&rows).await;
         let mut damaged = Vec::new();
         let mut unread = None;
-        for (row, sight) in rows.iter().zip(sights) {
+        for (row, read) in rows.iter().zip(results) {
             let label = row.label.as_str();
-            let is_new = |path: &&Path| before.get(&row.id).is_some_and(|it| !it.drifted.contains(*path));
-            match sight {
+            let is_new =
+                |path: &&Path| before.get(&row.id).is_some_and(|baseline| !baseline.drifted.contains(*path));
+            match read {
                 Ok(None) => damaged.push((label, format!("`{label}` is gone"))),
                 Ok(Some(drifted)) => {
                     let changed = drifted.iter().find(is_new);
@@ -176,24 +182,24 @@ impl Bystanders {
         if damaged.is_empty() { unread } else { Some(report(&damaged)) }
     }
 
-    async fn read_all(&self, rows: &[Row]) -> Vec<Sight> {
-        let mut sights = Vec::with_capacity(rows.len());
+    async fn read_all(&self, rows: &[Row]) -> Vec<DriftRead> {
+        let mut results = Vec::with_capacity(rows.len());
         for batch in rows.chunks(PARALLEL) {
             let reads: Vec<_> = batch.iter().map(|row| self.read(row)).collect();
-            sights.extend(join_all(reads).await);
+            results.extend(join_all(reads).await);
         }
-        sights
+        results
     }
 
-    async fn read(&self, row: &Row) -> Sight {
+    async fn read(&self, row: &Row) -> DriftRead {
         let Some(object) = &row.current else { return Ok(None) };
         let Some(pinned) = self.search.plan.types.get(&object.type_name) else { return Ok(None) };
-        let held = Held { row, object };
+        let held = RowObject { row, object };
         match self.search.observe(pinned, held, held).await.map_err(|error| error.to_string())? {
             Observation::Present { properties, .. } => {
                 let ignored = formwork_planner::IgnoredChanges::of(row.declared_metadata());
-                let quiet =
-                    ignored.map(|it| it.as_answered(Some(&*pinned.schema), &properties, &object.echo));
+                let quiet = ignored
+                    .map(|ignored| ignored.as_answered(Some(&*pinned.schema), &properties, &object.echo));
                 let seen = observed_as_declared(object, quiet.as_ref().unwrap_or(&properties));
                 let changes = drift(&pinned.schema, &pinned.capabilities, object, &seen, Some(&object.sent));
                 Ok(Some(changes.into_iter().map(|change| change.path).collect()))
@@ -209,14 +215,18 @@ impl Bystanders {
 }
 
 /// The rows of the plan's stacks that keep an object of this one's type at its target, the most similar first.
-fn nearest_kept(operation: &Operation, doomed: &Object) -> Vec<RowId> {
+fn nearest_kept(operation: &Operation, deleted: &Object) -> Vec<RowId> {
     let plan = operation.plan();
-    let removals = plan.steps.iter().filter(|it| matches!(it.action, Action::Delete { .. } | Action::Forget));
-    let going: BTreeSet<&RowId> = removals.filter_map(|it| Some(&operation.row_for(&it.row)?.id)).collect();
-    let own = doomed.echo.comparable();
+    let removals =
+        plan.steps.iter().filter(|step| matches!(step.action, Action::Delete { .. } | Action::Forget));
+    let going: BTreeSet<&RowId> =
+        removals.filter_map(|step| Some(&operation.row_for(&step.row)?.id)).collect();
+    let own = deleted.echo.comparable();
     let mut kept = Vec::new();
     for row in operation.rows().filter(|row| !going.contains(&row.id)) {
-        let is_near = |it: &&Object| it.type_name == doomed.type_name && it.target.name == doomed.target.name;
+        let is_near = |object: &&Object| {
+            object.type_name == deleted.type_name && object.target.name == deleted.target.name
+        };
         if let Some(object) = row.current.as_ref().filter(is_near)
             && plan.stacks.iter().any(|stack| stack.id == row.stack)
         {
@@ -229,32 +239,32 @@ fn nearest_kept(operation: &Operation, doomed: &Object) -> Vec<RowId> {
 
 /// The rows that may have an object of this one's type under another type of its provider: all that have the label or the
 /// id of such an object that is removed, and the most similar of those that the operation has written.
-fn of_other_types(operation: &Operation, doomed: &Object) -> Vec<RowId> {
+fn of_other_types(operation: &Operation, deleted: &Object) -> Vec<RowId> {
     let plan = operation.plan();
     let mut going = BTreeSet::new();
     let mut labels = BTreeSet::new();
-    let mut ids = BTreeSet::from([provider_id(doomed)]);
+    let mut ids = BTreeSet::from([provider_id(deleted)]);
     let mut written = BTreeSet::new();
     for step in &plan.steps {
         let Some(row) = operation.row_for(&step.row) else { continue };
         if matches!(step.action, Action::Delete { replacing: false } | Action::Forget) {
             going.insert(&row.id);
         }
-        if step.deletes_object() && step.type_name == doomed.type_name {
+        if step.deletes_object() && step.type_name == deleted.type_name {
             labels.insert((&step.stack, &step.label));
             let objects = row.current.iter().chain(&row.deposed);
-            ids.extend(objects.filter(|object| object.type_name == doomed.type_name).map(provider_id));
+            ids.extend(objects.filter(|object| object.type_name == deleted.type_name).map(provider_id));
         }
         written.extend(operation.written_by(step).map(|row| &row.id));
     }
     ids.remove("");
-    let own = doomed.echo.comparable();
+    let own = deleted.echo.comparable();
     let mut suspects = Vec::new();
     let mut others = Vec::new();
     for row in operation.rows().filter(|row| !going.contains(&row.id)) {
         let Some(object) = &row.current else { continue };
-        if object.type_name == doomed.type_name
-            || namespace_of(&object.type_name) != namespace_of(&doomed.type_name)
+        if object.type_name == deleted.type_name
+            || namespace_of(&object.type_name) != namespace_of(&deleted.type_name)
             || !plan.types.get(&object.type_name).is_some_and(may_overlap)
             || plan.stacks.iter().all(|stack| stack.id != row.stack)
         {
@@ -279,7 +289,9 @@ fn equal_members(one: &Json, other: &Json) -> usize {
 fn report(damaged: &[(&str, String)]) -> Failure {
     let named = &damaged[..damaged.len().min(MAX_NAMED)];
     let mut facts: Vec<String> = named.iter().map(|(_, fact)| fact.clone()).collect();
-    facts.extend((damaged.len() > MAX_NAMED).then(|| format!("and {} more", damaged.len() - MAX_NAMED)));
+    if damaged.len() > MAX_NAMED {
+        facts.push(format!("and {} more", damaged.len() - MAX_NAMED));
+    }
     let flags: Vec<String> =
         named.iter().map(|(label, _)| format!("--force={}", shell_word(label))).collect();
     failure(format!(

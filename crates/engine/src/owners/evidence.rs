@@ -29,7 +29,8 @@ pub(super) fn are_alike(pinned: &PinnedType, one: &Json, other: &Json) -> bool {
 /// the earlier one. Only another id or another place does.
 pub(super) fn compare_records(
     pinned: &PinnedType,
-    [one, other]: [&Object; 2],
+    one: &Object,
+    other: &Object,
     share_place: bool,
 ) -> Likeness {
     let left = one.echo.comparable();
@@ -52,10 +53,11 @@ pub(super) fn provider_id(object: &Object) -> String {
 /// Whether an id says something about its object: it looks generated, or repeats one of the other properties. A
 /// constant such as `none` does neither.
 pub(super) fn is_specific(id: &str, properties: &Json) -> bool {
-    let is_generated = id.len() >= GENERATED_ID_BYTES && id.contains(|it: char| it.is_ascii_digit());
+    let is_generated =
+        id.len() >= GENERATED_ID_BYTES && id.contains(|character: char| character.is_ascii_digit());
     let others = properties.as_object().into_iter().flatten().filter(|(key, _)| *key != "id");
     is_generated
-        || others.filter_map(|(_, value)| value.as_str()).any(|it| is_in_id(it, id) || is_in_id(id, it))
+        || others.filter_map(|(_, value)| value.as_str()).any(|text| is_in_id(text, id) || is_in_id(id, text))
 }
 
 /// A digest that is equal for two reads of one object in one place; `None` if the properties are no evidence.
@@ -71,14 +73,18 @@ pub(super) fn mark(pinned: &PinnedType, properties: &Json) -> Option<String> {
         return None;
     }
     let is_optional = |key: &str| {
-        pinned.schema.property(key).is_some_and(|it| !(it.hint.required || it.hint.required_on_create))
+        pinned
+            .schema
+            .property(key)
+            .is_some_and(|property| !(property.hint.required || property.hint.required_on_create))
     };
     let counts =
         |key: &str| key != EXISTED && (!has_id || key == "id" || is_place_key(key) || !is_optional(key));
     let members = properties.as_object()?.iter().filter(|(key, _)| counts(key));
     let spelled = |key: &str, value: Json| if has_id && key != "id" { with_plain_path(value) } else { value };
-    let set: serde_json::Map<_, _> =
-        members.filter_map(|(key, it)| Some((key.clone(), spelled(key, without_zeros(it)?)))).collect();
+    let set: serde_json::Map<_, _> = members
+        .filter_map(|(key, member)| Some((key.clone(), spelled(key, without_zeros(member)?))))
+        .collect();
     (!set.is_empty()).then(|| sha256_hex(&canonical_bytes(&Json::Object(set))))
 }
 
@@ -91,7 +97,7 @@ fn without_zeros(value: &Json) -> Option<Json> {
         Json::Array(items) => (!items.is_empty())
             .then(|| items.iter().map(|item| without_zeros(item).unwrap_or_default()).collect()),
         Json::Object(members) => {
-            let set = members.iter().filter_map(|(key, it)| Some((key.clone(), without_zeros(it)?)));
+            let set = members.iter().filter_map(|(key, member)| Some((key.clone(), without_zeros(member)?)));
             Some(set.collect::<serde_json::Map<_, _>>()).filter(|set| !set.is_empty()).map(Json::Object)
         }
         other => Some(other.clone()),

@@ -1,6 +1,6 @@
-//! Finds the other rows that have an object, before it is deleted.
+//! Before an object is deleted, finds the other rows (state entries) that manage it too: its other *owners*.
 //!
-//! Two objects are one only on evidence: the same type, the same place (`places.rs`), and an equal native id or equal
+//! Two objects count as the same only on evidence: the same type, the same place (`places.rs`), and an equal native id or equal
 //! properties (`evidence.rs`). The rows come from the store, so a search gives the same result after a crash. It
 //! connects only to the targets that its caller may reach (`reach.rs`).
 //!
@@ -31,17 +31,17 @@ use formwork_store_core::{OwnedObject, StoreError, StoredObject};
 use futures_util::future::BoxFuture;
 use index::{Index, Key};
 use names::NameIndex;
-use namesakes::Changes;
+use namesakes::PlannedChanges;
 pub use namesakes::{DeclaredTargets, Namesake, NamesakeKind, may_take_over};
 pub use places::addresses_differ;
-use places::{KnownTargets, Relation};
+use places::{KnownTargets, PlaceRelation};
 pub use reach::Reach;
 pub(crate) use reach::{Asker, OUTSIDER};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::OnceCell;
 
-/// The most objects that are read because they share a key with a doomed one. An id that more share is no evidence.
+/// The most objects that are read because they share a key with one being deleted. An id that more share proves nothing.
 const MAX_CANDIDATES: usize = 16;
 /// How often a search is repeated while the store fails.
 const MAX_RETRIES: u32 = 7;
@@ -63,7 +63,7 @@ pub struct OwnerSearch {
     names: Mutex<NameIndex>,
     /// Locked while a plugin is asked for the names of the index.
     naming: tokio::sync::Mutex<()>,
-    changes: OnceLock<Changes>,
+    changes: OnceLock<PlannedChanges>,
     /// Set once the indexes have the rows of all stacks of the project, to whether any had an object of those namespaces.
     had_objects: OnceCell<bool>,
     targets: tokio::sync::Mutex<KnownTargets>,
@@ -72,33 +72,33 @@ pub struct OwnerSearch {
 
 /// An object, with the row that has it.
 #[derive(Clone, Copy)]
-struct Held<'a> {
+struct RowObject<'a> {
     row: &'a Row,
     object: &'a Object,
 }
 
-impl Held<'_> {
+impl RowObject<'_> {
     fn is_deposed(self) -> bool {
         self.row.current.as_ref().is_none_or(|current| !std::ptr::eq(current, self.object))
     }
 }
 
 /// Why a search has no result.
-enum Stopped {
+enum SearchError {
     Store(StoreError),
     /// An object could not be read, for this reason.
     Unread(String),
 }
 
-impl From<StoreError> for Stopped {
+impl From<StoreError> for SearchError {
     fn from(error: StoreError) -> Self {
         Self::Store(error)
     }
 }
 
-/// A doomed object. It is read at most once, and only if another row may have it.
-struct Doomed<'a> {
-    held: Held<'a>,
+/// An object that is about to be deleted. It is read at most once, and only if another row may have it.
+struct ObjectToDelete<'a> {
+    held: RowObject<'a>,
     pinned: &'a PinnedType,
     live: OnceCell<Result<Option<Json>, String>>,
 }
@@ -142,7 +142,9 @@ impl OwnerSearch {
         for row in rows {
             let Some(object) = &row.current else { continue };
             let pinned = self.plan.types.get(&object.type_name);
-            if let Some(pinned) = pinned.filter(|_| self.indexed.contains(&object.type_name)) {
+            if let Some(pinned) = pinned
+                && self.indexed.contains(&object.type_name)
+            {
                 index.add(pinned, &row.id, object);
             }
             if self.namespaces.contains(namespace_of(&object.type_name)) {
@@ -167,18 +169,18 @@ impl OwnerSearch {
         Box::pin(async move {
             let object = self.plan.step(step).and_then(|step| object_for_step(row, step, native_id));
             let Some((object, pinned)) =
-                object.and_then(|it| Some((it, self.plan.types.get(&it.type_name)?)))
+                object.and_then(|object| Some((object, self.plan.types.get(&object.type_name)?)))
             else {
                 return Ok(Vec::new());
             };
-            let doomed = Doomed { held: Held { row, object }, pinned, live: OnceCell::new() };
+            let deleted = ObjectToDelete { held: RowObject { row, object }, pinned, live: OnceCell::new() };
             let mut retries = 0;
             let (code, reason) = loop {
-                match self.owners(&doomed).await {
+                match self.owners(&deleted).await {
                     Ok(owners) => return Ok(owners),
-                    Err(Stopped::Store(StoreError::Fault { .. })) if retries < MAX_RETRIES => {}
-                    Err(Stopped::Store(error)) => break (WireCode::InternalError, error.to_string()),
-                    Err(Stopped::Unread(reason)) => break (WireCode::PluginUnavailable, reason),
+                    Err(SearchError::Store(StoreError::Fault { .. })) if retries < MAX_RETRIES => {}
+                    Err(SearchError::Store(error)) => break (WireCode::InternalError, error.to_string()),
+                    Err(SearchError::Unread(reason)) => break (WireCode::PluginUnavailable, reason),
                 }
                 tokio::time::sleep(BACKOFF.delay(retries)).await;
                 retries += 1;
@@ -190,50 +192,52 @@ impl OwnerSearch {
         })
     }
 
-    async fn owners(&self, doomed: &Doomed<'_>) -> Result<Vec<OtherOwner>, Stopped> {
-        let Held { row: own, object } = doomed.held;
+    /// One attempt of [`find`](Self::find): collects candidates by native id and by properties, then compares each.
+    async fn owners(&self, deleted: &ObjectToDelete<'_>) -> Result<Vec<OtherOwner>, SearchError> {
+        let RowObject { row: own, object } = deleted.held;
         let reader = self.observer.store.reader();
         let mut candidates = BTreeSet::new();
         if !object.native_id.as_str().is_empty() {
             let owned =
                 OwnedObject { native_id: object.native_id.clone(), type_name: object.type_name.clone() };
             candidates.extend(reader.owners(&owned).await?);
-            if !doomed.held.is_deposed() {
+            if !deleted.held.is_deposed() {
                 candidates.remove(&own.id);
             }
         }
         if self.indexed.contains(&object.type_name) {
-            candidates.extend(self.similar(doomed).await?);
+            candidates.extend(self.similar(deleted).await?);
         }
-        if !candidates.is_empty() && self.is_unshared(doomed).await {
+        if !candidates.is_empty() && self.is_unshared(deleted).await {
             return Ok(Vec::new());
         }
         let mut owners = Vec::new();
         for id in candidates {
             let Some(row) = reader.row(&id).await? else { continue };
-            let Some(other) = row.current.as_ref().filter(|it| it.type_name == object.type_name) else {
+            let Some(other) = row.current.as_ref().filter(|current| current.type_name == object.type_name)
+            else {
                 continue;
             };
-            owners.extend(self.owner(doomed, Held { row: &row, object: other }).await?);
+            owners.extend(self.owner(deleted, RowObject { row: &row, object: other }).await?);
         }
         if self.indexed.contains(&object.type_name) && !self.plan.is_group(&object.type_name) {
-            owners.extend(Box::pin(self.owners_of_other_types(doomed)).await?);
+            owners.extend(Box::pin(self.owners_of_other_types(deleted)).await?);
         }
         if owners.is_empty()
-            && let Some(successor) = doubtful_successor(doomed)
+            && let Some(successor) = doubtful_successor(deleted)
         {
-            owners.push(self.other_owner(doomed.held, successor, None, false));
+            owners.push(self.other_owner(deleted.held, successor, None, false));
         }
         Ok(owners)
     }
 
     /// The rows that may have the object under another native id.
-    async fn similar(&self, doomed: &Doomed<'_>) -> Result<Vec<RowId>, Stopped> {
-        let Held { row, object } = doomed.held;
+    async fn similar(&self, deleted: &ObjectToDelete<'_>) -> Result<Vec<RowId>, SearchError> {
+        let RowObject { row, object } = deleted.held;
         let echo = object.echo.comparable();
-        let Some(stored) = mark(doomed.pinned, &echo) else { return Ok(Vec::new()) };
+        let Some(stored) = mark(deleted.pinned, &echo) else { return Ok(Vec::new()) };
         self.loaded().await?;
-        let is_deposed = doomed.held.is_deposed();
+        let is_deposed = deleted.held.is_deposed();
         let others = |key: Key| -> Vec<RowId> {
             let index = self.index();
             let rows = index.rows(&object.type_name, key).filter(|id| is_deposed || **id != row.id);
@@ -246,7 +250,7 @@ impl OwnerSearch {
             return Ok(namesakes);
         }
         // Another row's create may have changed the object since its own last write.
-        let live = self.live(doomed).await?.ok().flatten().and_then(|live| mark(doomed.pinned, &live));
+        let live = self.live(deleted).await?.ok().flatten().and_then(|live| mark(deleted.pinned, &live));
         Ok(live.into_iter().chain([stored]).flat_map(|mark| others(Key::Mark(mark))).collect())
     }
 
@@ -272,32 +276,40 @@ impl OwnerSearch {
         Ok(!self.names().types.is_empty())
     }
 
-    /// The row of `other` as an owner of the doomed object, unless the two are known to differ.
-    async fn owner(&self, doomed: &Doomed<'_>, other: Held<'_>) -> Result<Option<OtherOwner>, Stopped> {
-        let own = doomed.held;
-        let plans = doomed.pinned.abilities.plans;
-        let is_made_up =
-            |held: Held<'_>| plans && without_id_suffix(held.object.native_id.as_str()).is_some();
+    /// The row of `other` as an owner of the object being deleted, unless the two are known to differ.
+    async fn owner(
+        &self,
+        deleted: &ObjectToDelete<'_>,
+        other: RowObject<'_>,
+    ) -> Result<Option<OtherOwner>, SearchError> {
+        let own = deleted.held;
+        let plans = deleted.pinned.abilities.plans;
+        let has_synthetic_id =
+            |held: RowObject<'_>| plans && without_id_suffix(held.object.native_id.as_str()).is_some();
         let has_same_id = own.object.native_id == other.object.native_id;
-        if !(has_same_id || is_made_up(own) || is_made_up(other)) {
+        if !(has_same_id || has_synthetic_id(own) || has_synthetic_id(other)) {
             return Ok(None);
         }
         let record = self.observer.store.reader().object(other.row.stack.as_str()).await?;
-        let project =
-            record.as_ref().and_then(|it| it.project.clone()).unwrap_or_else(|| self.plan.project.clone());
+        let project = record
+            .as_ref()
+            .and_then(|record| record.project.clone())
+            .unwrap_or_else(|| self.plan.project.clone());
         let is_foreign = project != self.plan.project;
         let is_open = !is_foreign && self.reaches(other.row).await?;
-        let is_certain = match self.relation(own, (other, is_open), &project).await? {
-            Relation::Apart => return Ok(None),
-            Relation::Same if has_same_id && !has_constant_id(doomed, other.object) => true,
-            Relation::Same if !doomed.pinned.capabilities.read => return Ok(None),
+        let is_certain = match self.relation(own, other, is_open, &project).await? {
+            PlaceRelation::Apart => return Ok(None),
+            PlaceRelation::Same if has_same_id && !has_constant_id(deleted, other.object) => true,
+            PlaceRelation::Same if !deleted.pinned.capabilities.read => return Ok(None),
             // Another project's objects are not read, and a doubt about them must not block this one.
             _ if is_foreign => return Ok(None),
-            relation => match (self.likeness(doomed, (other, is_open), relation).await?, relation) {
+            relation => match (self.likeness(deleted, other, is_open, relation).await?, relation) {
                 (Likeness::Different, _) => return Ok(None),
-                (Likeness::Alike, Relation::Same) => true,
+                (Likeness::Alike, PlaceRelation::Same) => true,
                 // An identity includes the part of the place, if its object has one.
-                (Likeness::Alike, Relation::Overlapping) => plans && !is_made_up(own) && has_same_id,
+                (Likeness::Alike, PlaceRelation::Overlapping) => {
+                    plans && !has_synthetic_id(own) && has_same_id
+                }
                 _ => false,
             },
         };
@@ -307,8 +319,8 @@ impl OwnerSearch {
     /// The row of `other` as an owner of the object of `own`. `record` is that of its stack.
     fn other_owner(
         &self,
-        own: Held<'_>,
-        other: Held<'_>,
+        own: RowObject<'_>,
+        other: RowObject<'_>,
         record: Option<&StoredObject>,
         is_certain: bool,
     ) -> OtherOwner {
@@ -333,22 +345,24 @@ impl OwnerSearch {
     /// Compares two objects. `is_open` says whether the search may connect to the other one's target.
     async fn likeness(
         &self,
-        doomed: &Doomed<'_>,
-        (other, is_open): (Held<'_>, bool),
-        relation: Relation,
-    ) -> Result<Likeness, Stopped> {
-        let own = doomed.held;
-        let is_alike = if !doomed.pinned.capabilities.read {
-            !has_constant_id(doomed, other.object)
+        deleted: &ObjectToDelete<'_>,
+        other: RowObject<'_>,
+        is_open: bool,
+        relation: PlaceRelation,
+    ) -> Result<Likeness, SearchError> {
+        let own = deleted.held;
+        let is_alike = if !deleted.pinned.capabilities.read {
+            !has_constant_id(deleted, other.object)
         } else if is_open {
-            self.look_alike(doomed, other, other).await?
+            self.look_alike(deleted, other, other).await?
         } else if self.have_one_configuration(own, other).await? {
-            self.look_alike(doomed, other, own).await?
+            self.look_alike(deleted, other, own).await?
         } else {
             return Ok(compare_records(
-                doomed.pinned,
-                [own.object, other.object],
-                relation == Relation::Same,
+                deleted.pinned,
+                own.object,
+                other.object,
+                relation == PlaceRelation::Same,
             ));
         };
         Ok(if is_alike { Likeness::Alike } else { Likeness::Different })
@@ -356,32 +370,37 @@ impl OwnerSearch {
 
     /// Whether reads of two objects fail to tell them apart. One that is gone is not the other. `other` is read at the
     /// target of `at`.
-    async fn look_alike(&self, doomed: &Doomed<'_>, other: Held<'_>, at: Held<'_>) -> Result<bool, Stopped> {
-        let pinned = doomed.pinned;
-        let own_echo = &doomed.held.object.echo;
+    async fn look_alike(
+        &self,
+        deleted: &ObjectToDelete<'_>,
+        other: RowObject<'_>,
+        at: RowObject<'_>,
+    ) -> Result<bool, SearchError> {
+        let pinned = deleted.pinned;
+        let own_echo = &deleted.held.object.echo;
         let other_echo = &other.object.echo;
-        match (self.live(doomed).await?, self.read(pinned, other, at).await?) {
+        match (self.live(deleted).await?, self.read(pinned, other, at).await?) {
             (Ok(Some(own)), Ok(Some(other))) => Ok(are_alike(pinned, &own, &other)),
             (Ok(None), _) | (_, Ok(None)) => Ok(false),
             _ if are_alike(pinned, &own_echo.comparable(), &other_echo.comparable()) => Ok(true),
             (Ok(_), Err(reason)) if !self.may_name(other.row) => {
                 tracing::warn!(row = %other.row.id, reason, "cannot read an object that may be the deleted one");
-                Err(Stopped::Unread(format!("{OUTSIDER} could not be read")))
+                Err(SearchError::Unread(format!("{OUTSIDER} could not be read")))
             }
-            (Err(reason), _) | (_, Err(reason)) => Err(Stopped::Unread(reason)),
+            (Err(reason), _) | (_, Err(reason)) => Err(SearchError::Unread(reason)),
         }
     }
 
-    async fn live(&self, doomed: &Doomed<'_>) -> Result<Result<Option<Json>, String>, StoreError> {
-        doomed.live.get_or_try_init(|| self.read(doomed.pinned, doomed.held, doomed.held)).await.cloned()
+    async fn live(&self, deleted: &ObjectToDelete<'_>) -> Result<Result<Option<Json>, String>, StoreError> {
+        deleted.live.get_or_try_init(|| self.read(deleted.pinned, deleted.held, deleted.held)).await.cloned()
     }
 
     /// An object's properties at the target of `at`, `None` if it is gone, or why it could not be read.
     async fn read(
         &self,
         pinned: &PinnedType,
-        held: Held<'_>,
-        at: Held<'_>,
+        held: RowObject<'_>,
+        at: RowObject<'_>,
     ) -> Result<Result<Option<Json>, String>, StoreError> {
         Ok(match self.observe(pinned, held, at).await? {
             Observation::Present { properties, .. } => Ok(Some(properties.comparable())),
@@ -393,18 +412,30 @@ impl OwnerSearch {
     async fn observe(
         &self,
         pinned: &PinnedType,
-        held: Held<'_>,
-        at: Held<'_>,
+        held: RowObject<'_>,
+        at: RowObject<'_>,
     ) -> Result<Observation, StoreError> {
         let target = self.target_of(at, &self.plan.project).await?;
         Ok(self.observe_at(pinned, held, target.as_ref()).await)
     }
 
-    async fn observe_at(&self, pinned: &PinnedType, held: Held<'_>, target: Option<&Row>) -> Observation {
+    async fn observe_at(
+        &self,
+        pinned: &PinnedType,
+        held: RowObject<'_>,
+        target: Option<&Row>,
+    ) -> Observation {
         let context =
             CallContext::observing(self.plan.project.clone(), self.actor.clone(), self.observer.clock.now());
-        let target = (target, &self.configs);
-        let reading = self.observer.observe_one(held.row, held.object, target, &pinned.capabilities, context);
+
+        let reading = self.observer.observe_one(
+            held.row,
+            held.object,
+            target,
+            &self.configs,
+            &pinned.capabilities,
+            context,
+        );
         Box::pin(reading).await
     }
 
@@ -414,13 +445,13 @@ impl OwnerSearch {
 }
 
 /// The current object of a deposed one's row, if it has the same id and a delete might reach it.
-fn doubtful_successor<'a>(doomed: &Doomed<'a>) -> Option<Held<'a>> {
-    let Held { row, object: old } = doomed.held;
+fn doubtful_successor<'a>(deleted: &ObjectToDelete<'a>) -> Option<RowObject<'a>> {
+    let RowObject { row, object: old } = deleted.held;
     let new =
-        row.current.as_ref().filter(|new| doomed.held.is_deposed() && new.native_id == old.native_id)?;
+        row.current.as_ref().filter(|new| deleted.held.is_deposed() && new.native_id == old.native_id)?;
     let is_doubtful = if new.type_name == old.type_name {
         // The row has one slot of private bytes for both, and that holds the new object's.
-        doomed.pinned.abilities.keeps_private()
+        deleted.pinned.abilities.keeps_private()
     } else {
         // A plugin's create takes over no object without saying so. But two versions of an API may serve one kind, and a
         // handler, which has no target, promises nothing.
@@ -430,15 +461,15 @@ fn doubtful_successor<'a>(doomed: &Doomed<'a>) -> Option<Held<'a>> {
                 || new.target.name.as_str().is_empty()
                 || new.echo.at(&Path::of([EXISTED])).is_some())
     };
-    is_doubtful.then_some(Held { row, object: new })
+    is_doubtful.then_some(RowObject { row, object: new })
 }
 
 /// Whether an id that two objects share may be the same for all of their type. A type that is read by its id has no
 /// such id, but a handler may return any text.
-fn has_constant_id(doomed: &Doomed<'_>, other: &Object) -> bool {
-    let own = doomed.held.object;
+fn has_constant_id(deleted: &ObjectToDelete<'_>, other: &Object) -> bool {
+    let own = deleted.held.object;
     let sent = own.sent.comparable();
-    !doomed.pinned.capabilities.read
+    !deleted.pinned.capabilities.read
         && !is_specific(own.native_id.as_str(), &sent)
         && !same(&sent, &other.sent.comparable())
 }

@@ -4,7 +4,7 @@
 //! A name comes from the plugin, or from the declared properties that an object's id consists of.
 
 use super::places::config;
-use super::{Doomed, OwnerSearch};
+use super::{ObjectToDelete, OwnerSearch};
 use formwork_core_model::{
     Json, Object, Path, PinnedType, Planned, PlannedLeaf, Row, RowId, Schema, StackId, Stored, StoredLeaf,
     TargetName, Tree, TypeAbilities, TypeCapabilities, TypeName, TypeRules, canonical, same,
@@ -23,7 +23,7 @@ const MAX_PATH_SETS: usize = 16;
 
 /// The range in which no two objects have one name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Extent {
+pub(super) enum NameExtent {
     /// All targets of a machine, as for an absolute path.
     Everywhere,
     /// The directory of a command, which the state does not record.
@@ -37,11 +37,11 @@ pub(super) enum Extent {
 /// A name, as a text that is equal for all resources that have its object.
 pub(super) struct Name {
     pub(super) key: String,
-    pub(super) extent: Extent,
+    pub(super) extent: NameExtent,
 }
 
-/// An object that exists or is planned, as far as its names go.
-pub(super) struct Subject {
+/// The parts of an existing or planned object from which its names are computed.
+pub(super) struct NamedObject {
     pub(super) type_name: TypeName,
     /// An [`outline`] of its properties.
     pub(super) properties: Json,
@@ -77,7 +77,7 @@ impl NameIndex {
     pub(super) fn add(&mut self, row: &Row, object: &Object, pinned: Option<&PinnedType>) {
         let type_name = &object.type_name;
         self.types.insert(type_name.clone());
-        if let Some(name) = pinned.and_then(|pinned| ObjectName::of(&Rules(pinned), object)) {
+        if let Some(name) = pinned.and_then(|pinned| ObjectName::of(&PinnedTypeRules(pinned), object)) {
             let key = derived_key(type_name, &name.paths, &name.values);
             self.rows.entry(key).or_default().insert(row.id.clone());
             let sets = self.paths.entry(type_name.clone()).or_default();
@@ -100,11 +100,11 @@ impl NameIndex {
     }
 
     /// The names that the ids of a subject's type suggest for it.
-    fn derived_names(&self, subject: &Subject) -> Vec<Name> {
+    fn derived_names(&self, subject: &NamedObject) -> Vec<Name> {
         let value = |path: &Path| path.get(&subject.properties).filter(|value| !value.is_null()).cloned();
         let name = |paths: &Vec<Path>| {
             let key = derived_key(&subject.type_name, paths, &ObjectName::values_at(paths, value)?);
-            Some(Name { key, extent: Extent::Derived })
+            Some(Name { key, extent: NameExtent::Derived })
         };
         self.paths.get(&subject.type_name).into_iter().flatten().filter_map(name).collect()
     }
@@ -138,12 +138,12 @@ impl OwnerSearch {
         let mut subjects = Vec::with_capacity(unnamed.len());
         for Unnamed { row, stack, target, type_name, properties } in unnamed {
             rows.push(row);
-            subjects.push(Subject { type_name, properties, target: targets[&(stack, target)].clone() });
+            subjects.push(NamedObject { type_name, properties, target: targets[&(stack, target)].clone() });
         }
         let all = self.names_of(&Vec::from_iter(&subjects)).await;
         let mut index = self.names();
         for (row, names) in rows.into_iter().zip(all) {
-            for name in names.into_iter().filter(|name| name.extent != Extent::Derived) {
+            for name in names.into_iter().filter(|name| name.extent != NameExtent::Derived) {
                 index.rows.entry(name.key).or_default().insert(row.clone());
             }
         }
@@ -151,7 +151,7 @@ impl OwnerSearch {
     }
 
     /// The names of each of some subjects of one namespace. The plugin's own take the place of derived ones.
-    pub(super) async fn names_of(&self, subjects: &[&Subject]) -> Vec<Vec<Name>> {
+    pub(super) async fn names_of(&self, subjects: &[&NamedObject]) -> Vec<Vec<Name>> {
         let mut given: Vec<Option<Vec<Name>>> = subjects.iter().map(|_| None).collect();
         for identity in self.identities(subjects).await {
             let subject = subjects[identity.resource];
@@ -164,22 +164,22 @@ impl OwnerSearch {
 
     /// Whether a plugin says that no other resource has an object, whatever its id is. Two timers that start in the same
     /// second have one id, and are two objects.
-    pub(super) async fn is_unshared(&self, doomed: &Doomed<'_>) -> bool {
-        let object = doomed.held.object;
-        if !doomed.pinned.abilities.plans || self.plan.is_group(&object.type_name) {
+    pub(super) async fn is_unshared(&self, deleted: &ObjectToDelete<'_>) -> bool {
+        let object = deleted.held.object;
+        if !deleted.pinned.abilities.plans || self.plan.is_group(&object.type_name) {
             return false;
         }
         let subject =
-            Subject { type_name: object.type_name.clone(), properties: described(object), target: None };
+            NamedObject { type_name: object.type_name.clone(), properties: described(object), target: None };
         let identities = self.identities(&[&subject]).await;
         !identities.is_empty()
             && identities.iter().all(|identity| identity.has_generated_name && identity.attributes.is_empty())
     }
 
-    async fn identities(&self, subjects: &[&Subject]) -> Vec<ObjectIdentity> {
+    async fn identities(&self, subjects: &[&NamedObject]) -> Vec<ObjectIdentity> {
         let plugin = subjects.iter().find_map(|subject| self.observer.registry.plugin(&subject.type_name));
         let Some(plugin) = plugin else { return Vec::new() };
-        let resource = |subject: &&Subject| {
+        let resource = |subject: &&NamedObject| {
             ResourceProperties::new(subject.type_name.clone(), subject.properties.clone())
         };
         let resources = subjects.iter().map(resource).collect();
@@ -193,7 +193,7 @@ impl OwnerSearch {
 }
 
 /// The name in a plugin's identity of a subject.
-fn given_name(subject: &Subject, identity: &ObjectIdentity) -> Option<Name> {
+fn given_name(subject: &NamedObject, identity: &ObjectIdentity) -> Option<Name> {
     if identity.has_generated_name || identity.has_unknown_name || identity.attributes.is_empty() {
         return None;
     }
@@ -202,18 +202,18 @@ fn given_name(subject: &Subject, identity: &ObjectIdentity) -> Option<Name> {
         .iter()
         .map(|attribute| (attribute.name.clone(), attribute.value.clone()))
         .collect();
-    let mut extent = Extent::Place;
+    let mut extent = NameExtent::Place;
     if let Some(key) = &identity.relative_to {
         let config = config(subject.target.as_ref()?);
         let directory = config[key].as_str().unwrap_or(".");
-        extent = if directory.starts_with('/') { Extent::Everywhere } else { Extent::Directory };
+        extent = if directory.starts_with('/') { NameExtent::Everywhere } else { NameExtent::Directory };
         // Providers start in the directory of this process. For a stack that was applied elsewhere, a read corrects this.
         let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.into());
         for value in values.values_mut() {
             *value = resolved_path(&format!("{}/{}", directory.display(), value.as_str()?));
         }
     } else if identity.global_id.is_some() {
-        extent = Extent::Everywhere;
+        extent = NameExtent::Everywhere;
         for value in values.values_mut() {
             *value = match value.as_str() {
                 Some(path) if path.starts_with('/') => resolved_path(path),
@@ -243,7 +243,7 @@ fn derived_key(type_name: &TypeName, paths: &[Path], values: &str) -> String {
 /// Whether a declaration that repeats the name in an object's id has no other value that could tell the two apart. An id
 /// may be unique only within a parent, and a schema does not say which properties name one.
 pub(super) fn is_named_alike(pinned: &PinnedType, declared: &Json, object: &Object) -> bool {
-    let Some(name) = ObjectName::of(&Rules(pinned), object) else { return false };
+    let Some(name) = ObjectName::of(&PinnedTypeRules(pinned), object) else { return false };
     let sent = stored_outline(&object.sent);
     let members = |value: &Json| value.as_object().cloned().unwrap_or_default();
     let identity: Option<Json> = serde_json::from_str(object.native_id.as_str()).ok();
@@ -287,14 +287,14 @@ pub(super) fn overlaid(mut outline: Json, over: Json) -> Json {
 
 pub(super) fn stored_outline(properties: &Stored) -> Json {
     outline(properties, &|leaf| match leaf {
-        StoredLeaf::Resolved { sent, .. } => short(sent),
-        _ => opaque(),
+        StoredLeaf::Resolved { sent, .. } => shortened(sent),
+        _ => placeholder(),
     })
 }
 
 pub(super) fn planned_outline(properties: &Planned) -> Json {
     outline(properties, &|leaf| {
-        if matches!(leaf, PlannedLeaf::Unknown { .. }) { Json::Null } else { opaque() }
+        if matches!(leaf, PlannedLeaf::Unknown { .. }) { Json::Null } else { placeholder() }
     })
 }
 
@@ -302,43 +302,43 @@ pub(super) fn planned_outline(properties: &Planned) -> Json {
 fn outline<L>(properties: &Tree<L>, leaf: &dyn Fn(&L) -> Json) -> Json {
     fn value<L>(tree: &Tree<L>, leaf: &dyn Fn(&L) -> Json) -> Json {
         match tree {
-            Tree::Plain(plain) => short(plain),
+            Tree::Plain(plain) => shortened(plain),
             Tree::Leaf(special) => leaf(special),
             Tree::Array(items) => items.iter().map(|item| value(item, leaf)).collect(),
-            Tree::Object(_) => opaque(),
+            Tree::Object(_) => placeholder(),
         }
     }
     match properties {
         Tree::Plain(Json::Object(members)) => {
             let set = members.iter().filter(|(_, member)| !member.is_null());
-            set.map(|(key, member)| (key.clone(), short(member))).collect()
+            set.map(|(key, member)| (key.clone(), shortened(member))).collect()
         }
         Tree::Object(members) => {
             let set = members.iter().filter(|(_, member)| !matches!(member, Tree::Plain(Json::Null)));
             set.map(|(key, member)| (key.to_string(), value(member, leaf))).collect()
         }
-        _ => opaque(),
+        _ => placeholder(),
     }
 }
 
-fn short(value: &Json) -> Json {
+fn shortened(value: &Json) -> Json {
     match value {
-        Json::String(text) if text.len() > MAX_NAME_BYTES => opaque(),
-        Json::Array(items) => items.iter().map(short).collect(),
-        Json::Object(_) => opaque(),
+        Json::String(text) if text.len() > MAX_NAME_BYTES => placeholder(),
+        Json::Array(items) => items.iter().map(shortened).collect(),
+        Json::Object(_) => placeholder(),
         scalar => scalar.clone(),
     }
 }
 
 /// The stand-in for a value that an outline leaves out.
-fn opaque() -> Json {
+fn placeholder() -> Json {
     Json::Object(serde_json::Map::new())
 }
 
-/// A pinned type, as the planner's rules for names take it.
-struct Rules<'a>(&'a PinnedType);
+/// Adapts a type that is pinned in a plan to [`TypeRules`], which the planner's naming functions take.
+struct PinnedTypeRules<'a>(&'a PinnedType);
 
-impl TypeRules for Rules<'_> {
+impl TypeRules for PinnedTypeRules<'_> {
     fn schema(&self) -> &Arc<Schema> {
         &self.0.schema
     }
@@ -418,7 +418,7 @@ mod tests {
             let mut target = Row::new("t".into(), "s".into(), "t".into(), "target".into(), 0);
             target.current = Some(object("t", json!({ "config": { "in": directory } })));
             let subject =
-                Subject { type_name: "P::T".into(), properties: Json::Null, target: Some(target.into()) };
+                NamedObject { type_name: "P::T".into(), properties: Json::Null, target: Some(target.into()) };
             let mut identity = ObjectIdentity::new(0, "p".to_owned(), "file".to_owned());
             identity.attributes.push(IdentifyingAttribute::new(
                 "path".to_owned(),
@@ -435,6 +435,6 @@ mod tests {
         assert_eq!(name(json!("/srv/dev"), "../a"), name(Json::Null, "/srv//a"));
         assert_ne!(name(json!("/srv/dev"), "a"), name(json!("/srv/prod"), "a"));
         assert_eq!(name(Json::Null, "./out/a"), name(json!("out"), "a"));
-        assert_eq!(name(Json::Null, "a").1, Extent::Directory);
+        assert_eq!(name(Json::Null, "a").1, NameExtent::Directory);
     }
 }

@@ -1,4 +1,5 @@
-//! Finds the rows whose objects have the name of one that a plan creates, or of one of another type that it deletes.
+//! Finds name conflicts. A *namesake* is a resource whose object has the same name as one that a plan creates, or as
+//! one of another type that the plan deletes.
 //!
 //! A provider's create may overwrite an object of the same name. The safety check looks for its owner where the name and
 //! the place are known, and the operation does just before the call where they are not. So does a resumed operation,
@@ -6,10 +7,10 @@
 
 use super::evidence::Likeness;
 use super::names::{
-    Extent, Name, Subject, described, is_named_alike, overlaid, planned_outline, stored_outline,
+    Name, NameExtent, NamedObject, described, is_named_alike, overlaid, planned_outline, stored_outline,
 };
-use super::places::Side;
-use super::{Doomed, Held, OUTSIDER, OwnerSearch};
+use super::places::ComparedObject;
+use super::{OUTSIDER, ObjectToDelete, OwnerSearch, RowObject};
 use crate::Endpoint;
 use crate::answer::CallNotMade;
 use crate::driver::StartMode;
@@ -65,7 +66,7 @@ pub struct DeclaredTargets {
 
 /// The facts about a plan's steps that a search for namesakes needs.
 #[derive(Default)]
-pub(super) struct Changes {
+pub(super) struct PlannedChanges {
     /// The rows that give up their objects.
     leaving: BTreeSet<RowId>,
     /// The rows whose objects exist, and are deleted or replaced.
@@ -79,7 +80,7 @@ pub(super) struct Changes {
     new_targets: BTreeSet<TargetName>,
 }
 
-impl Changes {
+impl PlannedChanges {
     fn of(plan: &Plan) -> Self {
         let mut changes = Self::default();
         for step in &plan.steps {
@@ -117,7 +118,7 @@ impl Changes {
     }
 
     /// The part that a row has as a namesake of a create; `None` if its object is free.
-    fn kind_of(&self, Held { row, object }: Held<'_>, create: &Step) -> Option<NamesakeKind> {
+    fn kind_of(&self, RowObject { row, object }: RowObject<'_>, create: &Step) -> Option<NamesakeKind> {
         if !self.gives_up(&row.id, create) {
             return Some(NamesakeKind::Remaining);
         }
@@ -135,9 +136,9 @@ impl Changes {
 }
 
 /// A create, with the object that it is to make.
-struct Claim<'a> {
+struct PlannedCreate<'a> {
     step: &'a Step,
-    side: Side<'a>,
+    side: ComparedObject<'a>,
 }
 
 /// Whether a step may create an object, and take over an existing one without saying so. One that resolves an earlier
@@ -179,9 +180,9 @@ impl OwnerSearch {
     ) -> BoxFuture<'a, Result<Option<StepId>, StoreError>> {
         Box::pin(async move {
             for claims in self.claims(declared, |_| true).await?.values() {
-                let subjects: Vec<&Subject> = claims.iter().map(|claim| &claim.side.subject).collect();
+                let subjects: Vec<&NamedObject> = claims.iter().map(|claim| &claim.side.subject).collect();
                 for (claim, names) in claims.iter().zip(self.names_of(&subjects).await) {
-                    if names.iter().any(|name| name.extent == Extent::Directory) {
+                    if names.iter().any(|name| name.extent == NameExtent::Directory) {
                         return Ok(Some(claim.step.id));
                     }
                 }
@@ -195,9 +196,9 @@ impl OwnerSearch {
         &'a self,
         declared: &'a DeclaredTargets,
         is_wanted: fn(&Step) -> bool,
-    ) -> Result<BTreeMap<&'a str, Vec<Claim<'a>>>, StoreError> {
+    ) -> Result<BTreeMap<&'a str, Vec<PlannedCreate<'a>>>, StoreError> {
         let mut targets = BTreeMap::new();
-        let mut by_namespace: BTreeMap<&str, Vec<Claim<'_>>> = BTreeMap::new();
+        let mut by_namespace: BTreeMap<&str, Vec<PlannedCreate<'_>>> = BTreeMap::new();
         for step in &self.plan.steps {
             if !is_wanted(step) || !may_take_over(&self.plan, step) {
                 continue;
@@ -212,9 +213,10 @@ impl OwnerSearch {
             };
             targets.insert(key, target.clone());
             let subject =
-                Subject { type_name: step.type_name.clone(), properties: planned_outline(after), target };
-            let side = Side { stack: &step.stack, subject, endpoint, may_connect: declared.may_connect };
-            by_namespace.entry(namespace_of(&step.type_name)).or_default().push(Claim { step, side });
+                NamedObject { type_name: step.type_name.clone(), properties: planned_outline(after), target };
+            let side =
+                ComparedObject { stack: &step.stack, subject, endpoint, may_connect: declared.may_connect };
+            by_namespace.entry(namespace_of(&step.type_name)).or_default().push(PlannedCreate { step, side });
         }
         Ok(by_namespace)
     }
@@ -289,9 +291,11 @@ impl OwnerSearch {
         }
         let target =
             self.target_named(&step.stack, &step.target.name, &self.plan.project).await?.map(Arc::new);
-        let subject = Subject { type_name: step.type_name.clone(), properties, target };
-        let claim =
-            Claim { step, side: Side { stack: &step.stack, subject, endpoint: None, may_connect: true } };
+        let subject = NamedObject { type_name: step.type_name.clone(), properties, target };
+        let claim = PlannedCreate {
+            step,
+            side: ComparedObject { stack: &step.stack, subject, endpoint: None, may_connect: true },
+        };
         let found = self.namesakes(namespace_of(&step.type_name), &[claim]).await?;
         Ok(found.into_iter().find(|namesake| namesake.is_certain && namesake.kind != NamesakeKind::Inherited))
     }
@@ -313,13 +317,17 @@ impl OwnerSearch {
     }
 
     /// The namesakes of some creates of one namespace.
-    async fn namesakes(&self, namespace: &str, claims: &[Claim<'_>]) -> Result<Vec<Namesake>, StoreError> {
+    async fn namesakes(
+        &self,
+        namespace: &str,
+        claims: &[PlannedCreate<'_>],
+    ) -> Result<Vec<Namesake>, StoreError> {
         self.loaded().await?;
         self.complete_names(namespace).await?;
-        let subjects: Vec<&Subject> = claims.iter().map(|claim| &claim.side.subject).collect();
+        let subjects: Vec<&NamedObject> = claims.iter().map(|claim| &claim.side.subject).collect();
         let all_names = self.names_of(&subjects).await;
         let changes = self.changes();
-        let mut claimed: HashMap<&str, Vec<&Claim<'_>>> = HashMap::new();
+        let mut claimed: HashMap<&str, Vec<&PlannedCreate<'_>>> = HashMap::new();
         let mut found = Vec::new();
         for (claim, names) in claims.iter().zip(&all_names) {
             let mut namesakes = Vec::new();
@@ -332,7 +340,7 @@ impl OwnerSearch {
                     namesakes.extend(self.existing_namesake(claim, name, row).await?);
                 }
                 // Only an object's id shows which of its properties make up a derived name.
-                if name.extent != Extent::Derived {
+                if name.extent != NameExtent::Derived {
                     let earlier = claimed.entry(&name.key).or_default();
                     for other in &*earlier {
                         namesakes.extend(self.new_namesake(claim, name, other).await?);
@@ -340,9 +348,9 @@ impl OwnerSearch {
                     earlier.push(claim);
                 }
             }
-            let mildness =
+            let severity_order =
                 |namesake: &Namesake| (namesake.kind == NamesakeKind::Inherited, !namesake.is_certain);
-            found.extend(namesakes.into_iter().min_by_key(mildness));
+            found.extend(namesakes.into_iter().min_by_key(severity_order));
         }
         Ok(found)
     }
@@ -350,15 +358,15 @@ impl OwnerSearch {
     /// A row as the namesake of a create, unless their objects differ.
     async fn existing_namesake(
         &self,
-        claim: &Claim<'_>,
+        claim: &PlannedCreate<'_>,
         name: &Name,
         id: &RowId,
     ) -> Result<Option<Namesake>, StoreError> {
-        let Claim { step, side } = claim;
+        let PlannedCreate { step, side } = claim;
         let Some(row) = self.observer.store.reader().row(id).await? else { return Ok(None) };
         let Some(object) = &row.current else { return Ok(None) };
         let Some(pinned) = self.plan.types.get(&step.type_name) else { return Ok(None) };
-        let other = Held { row: &row, object };
+        let other = RowObject { row: &row, object };
         let changes = self.changes();
         let Some(kind) = changes.kind_of(other, step) else { return Ok(None) };
         let mut properties = described(object);
@@ -372,7 +380,7 @@ impl OwnerSearch {
             repeats |= update.action == Action::Replace && declare_the_same(step, update);
         }
         if repeats
-            || name.extent == Extent::Derived && !is_named_alike(pinned, &side.subject.properties, object)
+            || name.extent == NameExtent::Derived && !is_named_alike(pinned, &side.subject.properties, object)
         {
             return Ok(None);
         }
@@ -381,7 +389,7 @@ impl OwnerSearch {
         // Another stack's relative path was read in this command's directory. If the plan replaces or deletes a file
         // there, the read has found that one.
         if likeness == Likeness::Alike
-            && extent == Extent::Directory
+            && extent == NameExtent::Directory
             && !self.has_stack(&row.stack)
             && self.names().rows(name).iter().any(|holder| changes.outgoing.contains(holder))
         {
@@ -410,9 +418,9 @@ impl OwnerSearch {
     /// An earlier create of the plan as the namesake of another, unless their objects differ.
     async fn new_namesake(
         &self,
-        claim: &Claim<'_>,
+        claim: &PlannedCreate<'_>,
         name: &Name,
-        other: &Claim<'_>,
+        other: &PlannedCreate<'_>,
     ) -> Result<Option<Namesake>, StoreError> {
         let [own, theirs] = [claim, other].map(|claim| &claim.side.subject.properties);
         let has_same_type = claim.step.type_name == other.step.type_name;
@@ -423,7 +431,7 @@ impl OwnerSearch {
             return Ok(None);
         }
         let mut is_certain = true;
-        if name.extent == Extent::Place && claim.step.target.name != other.step.target.name {
+        if name.extent == NameExtent::Place && claim.step.target.name != other.step.target.name {
             let here = self.scope_of_side(&claim.side).await?;
             let there = self.scope_of_side(&other.side).await?;
             is_certain = !here.is_empty() && !there.is_empty();
@@ -441,13 +449,13 @@ impl OwnerSearch {
         }))
     }
 
-    /// The rows of other types that have a doomed object. A resource that has several objects is deleted unless all of
+    /// The rows of other types that have an object being deleted. A resource that has several objects is deleted unless all of
     /// them have such an owner.
     pub(super) async fn owners_of_other_types(
         &self,
-        doomed: &Doomed<'_>,
+        deleted: &ObjectToDelete<'_>,
     ) -> Result<Vec<OtherOwner>, StoreError> {
-        let own = doomed.held;
+        let own = deleted.held;
         let type_name = &own.object.type_name;
         let namespace = namespace_of(type_name);
         self.loaded().await?;
@@ -459,10 +467,10 @@ impl OwnerSearch {
         self.complete_names(namespace).await?;
         let subject = self.subject(own, described(own.object)).await?;
         let names = self.names_of(&[&subject]).await.pop().unwrap_or_default();
-        let side = Side { stack: &own.row.stack, subject, endpoint: None, may_connect: true };
+        let side = ComparedObject { stack: &own.row.stack, subject, endpoint: None, may_connect: true };
         let reader = self.observer.store.reader();
         let mut owners = Vec::new();
-        for name in names.iter().filter(|name| name.extent != Extent::Derived) {
+        for name in names.iter().filter(|name| name.extent != NameExtent::Derived) {
             let earlier = owners.len();
             let rows = self.names().rows(name);
             for id in rows {
@@ -471,11 +479,11 @@ impl OwnerSearch {
                 else {
                     continue;
                 };
-                let other = Held { row: &row, object };
+                let other = RowObject { row: &row, object };
                 if self.extent_of_name(other, described(object), name).await?.is_none() {
                     continue;
                 }
-                let likeness = self.compare_places(doomed.pinned, &side, other, name.extent).await?;
+                let likeness = self.compare_places(deleted.pinned, &side, other, name.extent).await?;
                 if likeness != Likeness::Different {
                     let record = reader.object(row.stack.as_str()).await?;
                     owners.push(self.other_owner(own, other, record.as_ref(), likeness == Likeness::Alike));
@@ -492,26 +500,26 @@ impl OwnerSearch {
     /// names that it had earlier.
     async fn extent_of_name(
         &self,
-        held: Held<'_>,
+        held: RowObject<'_>,
         properties: Json,
         name: &Name,
-    ) -> Result<Option<Extent>, StoreError> {
+    ) -> Result<Option<NameExtent>, StoreError> {
         let subject = self.subject(held, properties).await?;
         let names = self.names_of(&[&subject]).await;
         Ok(names.iter().flatten().find(|own| own.key == name.key).map(|own| own.extent))
     }
 
-    async fn subject(&self, held: Held<'_>, properties: Json) -> Result<Subject, StoreError> {
+    async fn subject(&self, held: RowObject<'_>, properties: Json) -> Result<NamedObject, StoreError> {
         let target = self.target_of(held, &self.plan.project).await?.map(Arc::new);
-        Ok(Subject { type_name: held.object.type_name.clone(), properties, target })
+        Ok(NamedObject { type_name: held.object.type_name.clone(), properties, target })
     }
 
     fn has_stack(&self, id: &StackId) -> bool {
         self.plan.stacks.iter().any(|stack| stack.id == *id)
     }
 
-    fn changes(&self) -> &Changes {
-        self.changes.get_or_init(|| Changes::of(&self.plan))
+    fn changes(&self) -> &PlannedChanges {
+        self.changes.get_or_init(|| PlannedChanges::of(&self.plan))
     }
 }
 
@@ -522,7 +530,7 @@ fn declare_the_same(one: &Step, other: &Step) -> bool {
 
 /// Whether a create only repeats a resource of its own stack, as two records that validate one certificate do. It then
 /// overwrites nothing, and only the last of the two deletes the object.
-fn is_repetition(Claim { step, side }: &Claim<'_>, row: &Row, object: &Object) -> bool {
+fn is_repetition(PlannedCreate { step, side }: &PlannedCreate<'_>, row: &Row, object: &Object) -> bool {
     let declared = || step.after.as_ref().and_then(Planned::comparable);
     row.stack == step.stack
         && object.type_name == step.type_name

@@ -1,8 +1,9 @@
-//! Compares the places of two objects by their targets.
+//! Decides whether two objects are in the same *place*, such as one cluster or account, by comparing their targets.
+//! A target's *scope* is its plugin's id for that place.
 
 use super::evidence::Likeness;
-use super::names::{Extent, Subject, described};
-use super::{Held, OwnerSearch};
+use super::names::{NameExtent, NamedObject, described};
+use super::{OwnerSearch, RowObject};
 use crate::rate::Share;
 use crate::targets::target_row;
 use crate::{Endpoint, ScopeRecord};
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 
 /// The relation of two places.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Relation {
+pub(super) enum PlaceRelation {
     Same,
     /// They share some objects, as the regions of an account do.
     Overlapping,
@@ -26,9 +27,9 @@ pub(super) enum Relation {
 }
 
 /// An object that is created or deleted, which is compared with one of the same name.
-pub(super) struct Side<'a> {
+pub(super) struct ComparedObject<'a> {
     pub(super) stack: &'a StackId,
-    pub(super) subject: Subject,
+    pub(super) subject: NamedObject,
     /// Its target, if the store does not have that in this form yet.
     pub(super) endpoint: Option<&'a Endpoint>,
     /// Whether the search may connect to that endpoint.
@@ -46,50 +47,52 @@ pub(super) struct KnownTargets {
 }
 
 impl OwnerSearch {
-    /// The relation of the place of a doomed object to that of an object of `project`. `is_open` says whether the
+    /// The relation of the place of an object being deleted to that of an object of `project`. `is_open` says whether the
     /// search may connect to that one's target.
     pub(super) async fn relation(
         &self,
-        own: Held<'_>,
-        (other, is_open): (Held<'_>, bool),
+        own: RowObject<'_>,
+        other: RowObject<'_>,
+        is_open: bool,
         project: &ProjectId,
-    ) -> Result<Relation, StoreError> {
+    ) -> Result<PlaceRelation, StoreError> {
         let is_foreign = *project != self.plan.project;
         let name = &own.object.target.name;
         let shares_name = *name == other.object.target.name;
         if !is_foreign && shares_name && (own.row.stack == other.row.stack || name.as_str().is_empty()) {
-            return Ok(Relation::Same);
+            return Ok(PlaceRelation::Same);
         }
-        let targets = (self.target_of(own, &self.plan.project).await?, self.target_of(other, project).await?);
-        let (Some(first), Some(second)) = targets else { return Ok(Relation::Unknown) };
+        let first = self.target_of(own, &self.plan.project).await?;
+        let second = self.target_of(other, project).await?;
+        let (Some(first), Some(second)) = (first, second) else { return Ok(PlaceRelation::Unknown) };
         if first.id == second.id {
-            return Ok(Relation::Same);
+            return Ok(PlaceRelation::Same);
         }
         let here = self.scope_of(&first, true).await?;
         let there = self.scope_of(&second, is_open).await?;
         if !here.is_empty() && !there.is_empty() {
             return Ok(if here == there {
-                Relation::Same
+                PlaceRelation::Same
             } else if here.is_apart_from(&there) {
-                Relation::Apart
+                PlaceRelation::Apart
             } else {
-                Relation::Overlapping
+                PlaceRelation::Overlapping
             });
         }
         let here = config(&first);
         let there = config(&second);
         if same(&here, &there) {
-            return Ok(Relation::Same);
+            return Ok(PlaceRelation::Same);
         }
         // Environments that were deployed independently to different addresses often use the same names. Within one
         // apply, another address may as well be another spelling.
         let is_independent = self.plan.kind == OperationKind::Delete
             || self.plan.stacks.iter().all(|stack| stack.id != other.row.stack);
-        let plans = self.plan.types.get(&own.object.type_name).is_some_and(|it| it.abilities.plans);
+        let plans = self.plan.types.get(&own.object.type_name).is_some_and(|pinned| pinned.abilities.plans);
         Ok(if is_independent && addresses_differ(&here, &there, plans) {
-            Relation::Apart
+            PlaceRelation::Apart
         } else {
-            Relation::Unknown
+            PlaceRelation::Unknown
         })
     }
 
@@ -97,17 +100,17 @@ impl OwnerSearch {
     pub(super) async fn compare_places(
         &self,
         pinned: &PinnedType,
-        own: &Side<'_>,
-        other: Held<'_>,
-        extent: Extent,
+        own: &ComparedObject<'_>,
+        other: RowObject<'_>,
+        extent: NameExtent,
     ) -> Result<Likeness, StoreError> {
         let is_one_stack = *own.stack == other.row.stack;
-        if extent == Extent::Everywhere && is_one_stack {
+        if extent == NameExtent::Everywhere && is_one_stack {
             return Ok(Likeness::Alike);
         }
         let theirs = self.target_of(other, &self.plan.project).await?;
         let (Some(first), Some(second)) = (own.subject.target.as_deref(), theirs.as_ref()) else {
-            return Ok(if extent == Extent::Everywhere { Likeness::Alike } else { Likeness::Unknown });
+            return Ok(if extent == NameExtent::Everywhere { Likeness::Alike } else { Likeness::Unknown });
         };
         // Its scope may still be asked for, which is better evidence than a read.
         let is_unasked = own.endpoint.is_some() && !own.may_connect;
@@ -128,7 +131,7 @@ impl OwnerSearch {
             return Ok(Likeness::Alike);
         }
         let is_open = self.reaches(other.row).await?;
-        let is_path = matches!(extent, Extent::Everywhere | Extent::Directory);
+        let is_path = matches!(extent, NameExtent::Everywhere | NameExtent::Directory);
         if !is_path {
             let there = self.scope_of(second, is_open || is_one_target).await?;
             let here = if is_one_target { there.clone() } else { self.scope_of_side(own).await? };
@@ -141,7 +144,8 @@ impl OwnerSearch {
                 return Ok(Likeness::Unknown);
             }
         }
-        let [here, there] = [first, second].map(config);
+        let here = config(first);
+        let there = config(second);
         let is_interchangeable = same(&here, &there);
         let is_alike = is_interchangeable || is_one_target || is_path;
         if !is_alike && addresses_differ(&here, &there, true) {
@@ -168,7 +172,7 @@ impl OwnerSearch {
     }
 
     /// The scope of a side's target; empty if it is not known.
-    pub(super) async fn scope_of_side(&self, side: &Side<'_>) -> Result<Scope, StoreError> {
+    pub(super) async fn scope_of_side(&self, side: &ComparedObject<'_>) -> Result<Scope, StoreError> {
         let endpoint = match (side.endpoint, &side.subject.target) {
             (Some(endpoint), _) if side.may_connect => endpoint,
             (None, Some(target)) => return self.scope_of(target, true).await,
@@ -187,8 +191,8 @@ impl OwnerSearch {
     /// Whether the targets of two objects of the plan's project are interchangeable, their secrets included.
     pub(super) async fn have_one_configuration(
         &self,
-        own: Held<'_>,
-        other: Held<'_>,
+        own: RowObject<'_>,
+        other: RowObject<'_>,
     ) -> Result<bool, StoreError> {
         let project = &self.plan.project;
         Ok(match (self.target_of(own, project).await?, self.target_of(other, project).await?) {
@@ -200,7 +204,7 @@ impl OwnerSearch {
     /// The row of an object's target.
     pub(super) async fn target_of(
         &self,
-        held: Held<'_>,
+        held: RowObject<'_>,
         project: &ProjectId,
     ) -> Result<Option<Row>, StoreError> {
         self.target_named(&held.row.stack, &held.object.target.name, project).await
@@ -291,12 +295,14 @@ pub(super) fn config(target: &Row) -> Json {
 pub fn addresses_differ(one: &Json, other: &Json, plans: bool) -> bool {
     let mut keys = one.as_object().into_iter().flatten().filter(|(key, _)| !plans || is_place_key(key));
     keys.any(|(key, value)| {
-        spelling(value).zip(spelling(&other[key])).is_some_and(|(one, other)| one != other)
+        normalised_address(value)
+            .zip(normalised_address(&other[key]))
+            .is_some_and(|(one, other)| one != other)
     })
 }
 
 /// The usual spelling of an address; `None` for a value that is unset, secret or no address.
-fn spelling(value: &Json) -> Option<String> {
+fn normalised_address(value: &Json) -> Option<String> {
     let text = match value {
         Json::String(text) => text.to_lowercase(),
         Json::Number(number) => number.to_string(),

@@ -6,8 +6,8 @@ use formwork_store_core::StoreError;
 use std::collections::BTreeSet;
 use tokio::sync::OnceCell;
 
-/// Stands for a resource outside an operation's stacks. Whoever may see those stacks may read its events, whoever
-/// started it.
+/// The name shown for a resource outside an operation's stacks. Anyone who may see those stacks may read the operation's
+/// events, so these must not name other stacks' resources.
 pub(crate) const OUTSIDER: &str = "a resource of another stack";
 
 /// The stacks outside a plan whose targets a search may connect to. Of the others it uses only the stored records.
@@ -29,7 +29,7 @@ impl Reach {
     }
 }
 
-/// Whoever gets the results of a search.
+/// The recipient of a search's results.
 pub(crate) enum Asker {
     /// The caller of a plan.
     Plan(Reach),

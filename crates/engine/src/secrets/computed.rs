@@ -57,7 +57,7 @@ pub(crate) fn compute(
             SecretPiece::Operand(operand) => (operand.clone(), false),
             SecretPiece::Slot(slot) => {
                 let plaintext = slots.get(slot).or_else(|| own.get(slot));
-                (plaintext.map_or(Operand::Pending, |it| Operand::Known(it.expose().clone())), true)
+                (plaintext.map_or(Operand::Pending, |secret| Operand::Known(secret.expose().clone())), true)
             }
             _ => (Operand::Pending, true),
         };

@@ -20,7 +20,7 @@ use formwork_store_core::{Store, StoreError};
 const TIMEOUT_MILLIS: u64 = 30_000;
 
 /// The dependencies for fetching secrets from providers.
-pub(crate) struct Providers<'a> {
+pub(crate) struct SecretFetcher<'a> {
     pub(crate) store: &'a dyn Store,
     pub(crate) key: &'a InstanceKey,
     pub(crate) registry: &'a Registry,
@@ -32,7 +32,7 @@ pub(crate) struct Providers<'a> {
     pub(crate) depth: u8,
 }
 
-impl Providers<'_> {
+impl SecretFetcher<'_> {
     /// Resolves a reference to a row's secret: from the ledger if it has the plaintext, or else from the provider.
     ///
     /// # Errors
@@ -50,7 +50,7 @@ impl Providers<'_> {
         }
         let location = self.locate(row, object).await?;
         let choice = self.versions().for_reading(&row.stack).await;
-        let properties = choice.scope(self.read_unredacted((&row.id, object), &location, reference)).await?;
+        let properties = choice.scope(self.read_unredacted(&row.id, object, &location, reference)).await?;
         match path.get(&properties) {
             Some(value) if !value.is_null() => part_of(value.clone(), reference),
             _ => match self.stored_write_only(row, object, &path).await? {
@@ -74,7 +74,8 @@ impl Providers<'_> {
         let Some(Stored::Leaf(StoredLeaf::Sealed { slot, .. })) = object.sent.at(path) else {
             return Ok(None);
         };
-        let opened = crate::slots::open_row_slots(self.store, self.key, &row.id, |it| *it == slot).await;
+        let opened =
+            crate::slots::open_row_slots(self.store, self.key, &row.id, |stored| *stored == slot).await;
         Ok(opened.map_err(|error| error.failure())?.remove(&slot))
     }
 
@@ -89,18 +90,19 @@ impl Providers<'_> {
         Ok(TargetLocation::new(&object.target, target_row(rows.iter(), &row.stack, &object.target.name)))
     }
 
-    /// Fails unless the target of an object that supplies a secret leads to its recorded place. A namesake elsewhere has
-    /// another secret, which must not be sent to this one's recipient.
-    pub(super) async fn demand_place(
+    /// Fails unless the target of an object that supplies a secret leads to its recorded place. An object of the same
+    /// name elsewhere has another secret, which must not be sent in its place.
+    pub(super) async fn ensure_expected_place(
         &self,
         plugin: &dyn ResourcePlugin,
         location: &TargetLocation,
         config: &Config,
         reference: &Ref,
     ) -> Result<(), Failure> {
-        let (TargetLocation::Target(target), true) = (location, Law::Place.is_enforced()) else {
+        if !Law::Place.is_enforced() {
             return Ok(());
-        };
+        }
+        let TargetLocation::Target(target) = location else { return Ok(()) };
         let record = ScopeRecord::read(&*self.store.reader(), &target.row).await;
         let record = record.map_err(|error| unreadable(&error))?.for_properties(&target.sent);
         if record.scope.is_none() {
@@ -119,14 +121,15 @@ impl Providers<'_> {
     /// Reads an object's properties, including its secrets.
     pub(super) async fn read_unredacted(
         &self,
-        (row, object): (&RowId, &Object),
+        row: &RowId,
+        object: &Object,
         location: &TargetLocation,
         reference: &Ref,
     ) -> Result<Json, Failure> {
         let type_name = &object.type_name;
         let plugin = self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))?;
         let config = location.lenders_config(self).await?;
-        self.demand_place(&*plugin, location, &config, reference).await?;
+        self.ensure_expected_place(&*plugin, location, &config, reference).await?;
         let request = ReadRequest {
             resource_type: type_name.clone(),
             native_id: object.native_id.clone(),
@@ -136,7 +139,7 @@ impl Providers<'_> {
         };
         let mut private = None;
         if plugin.abilities(type_name).keeps_private() {
-            let stored = crate::private::stored(self.store, self.key, row, (type_name, &object.native_id));
+            let stored = crate::private::stored(self.store, self.key, row, type_name, &object.native_id);
             private = stored.await.map_err(|error| error.failure())?;
         }
         let _turn = Requester::turn().await;

@@ -48,7 +48,11 @@ impl Recogniser {
                 stored.for_each_leaf(&mut |_, leaf| {
                     let digest = leaf.digest().filter(|digest| digest.key_id == key.digest_id());
                     digests.extend(digest);
-                    shown.extend(digest.filter(|_| is_shown(leaf)).map(|digest| digest.hex()));
+                    if let Some(digest) = digest
+                        && is_shown(leaf)
+                    {
+                        shown.insert(digest.hex());
+                    }
                 });
             }
         }

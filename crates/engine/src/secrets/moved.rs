@@ -33,7 +33,9 @@ impl DigestsByKeys {
 pub(crate) fn follow_moved(echo: &Stored, properties: &Json, key: &InstanceKey, places: &mut SecretPlaces) {
     let mut listed = DigestsByKeys::default();
     echo.for_each_leaf(&mut |path, leaf| {
-        if let Some(digest) = leaf.digest().filter(|_| keys_of(path) != *path) {
+        if let Some(digest) = leaf.digest()
+            && keys_of(path) != *path
+        {
             listed.add(path, digest);
         }
     });
@@ -56,6 +58,7 @@ pub(crate) fn follow_moved(echo: &Stored, properties: &Json, key: &InstanceKey, 
     }
 }
 
+/// A path without its list indices.
 fn keys_of(path: &Path) -> Path {
     path.segments().iter().filter(|segment| matches!(segment, Segment::Key(_))).cloned().collect()
 }

@@ -101,7 +101,7 @@ impl Calls {
             redact_sensitive: false,
             prior_properties: None,
         };
-        let private = self.private_of(&*plugin, &output.row, (&output.type_name, &output.native_id)).await?;
+        let private = self.private_of(&*plugin, &output.row, &output.type_name, &output.native_id).await?;
         self.rates.of(&*plugin).acquire(Share::Whole).await;
         let context = self.context(not_after);
         // The provider's error message is dropped, because it may contain the requested secret.
@@ -124,7 +124,7 @@ impl Calls {
         // A provider never returns a write-only value, so fall back to the copy that the row stores.
         let sealed = match &output.sealed {
             Some((row, slot)) if returned.is_none() => {
-                let opened = open_row_slots(&*self.store, &self.key, row, |it| it == slot).await;
+                let opened = open_row_slots(&*self.store, &self.key, row, |stored| stored == slot).await;
                 opened.map_err(|error| CallNotMade::Unsent(error.failure()))?.remove(slot)
             }
             _ => None,

@@ -203,7 +203,8 @@ impl KnownSecrets {
         step: StepId,
         fills: &[SecretFill],
         filled: &Json,
-        (slots, own): (&SecretSlots, &SecretSlots),
+        slots: &SecretSlots,
+        own: &SecretSlots,
     ) {
         let is_known = |piece: &SecretPiece| match piece {
             SecretPiece::Slot(slot) => slots.contains_key(slot),
@@ -218,8 +219,10 @@ impl KnownSecrets {
             if let Some(traces) = own.get(&super::computed::traces_slot(&fill.path)) {
                 redactor.add(traces.expose());
             }
-            let pieces = fill.pieces.iter().filter(|_| fill.pieces.len() > 1);
-            for piece in pieces {
+            if fill.pieces.len() <= 1 {
+                continue;
+            }
+            for piece in &fill.pieces {
                 if let SecretPiece::Slot(slot) = piece
                     && let Some(secret) = own.get(slot)
                 {

@@ -3,7 +3,7 @@
 //!
 //! Only credentials are renewed. A new address or file needs a plan, which checks where the target then leads.
 
-use super::fetch::{Providers, part_of, path_of};
+use super::fetch::{SecretFetcher, part_of, path_of};
 use crate::answer::answered;
 use crate::calls::bounded;
 use crate::concurrency::Requester;
@@ -39,10 +39,10 @@ pub(crate) type Renewed = BTreeMap<Path, Secret<Json>>;
 struct Setting {
     path: Path,
     reference: Ref,
-    origin: Origin,
+    origin: SettingOrigin,
 }
 
-enum Origin {
+enum SettingOrigin {
     /// It is a secret of this row.
     Held(RowId),
     /// It is stored in the clear.
@@ -50,14 +50,15 @@ enum Origin {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Role {
+enum SettingRole {
     Credential,
     /// A user name is renewed only together with a credential.
     User,
     Fixed,
 }
 
-fn role(path: &Path, is_secret: bool) -> Role {
+/// Guesses from the last key of a path whether a setting is a credential, and so may be renewed.
+fn role(path: &Path, is_secret: bool) -> SettingRole {
     let key = path.segments().iter().rev().find_map(|segment| match segment {
         Segment::Key(key) => Some(key.to_ascii_lowercase()),
         Segment::Index(_) => None,
@@ -66,13 +67,13 @@ fn role(path: &Path, is_secret: bool) -> Role {
     let has = |words: &[&str]| words.iter().any(|word| key.contains(word));
     let ends = |words: &[&str]| words.iter().any(|word| key.ends_with(word));
     if has(&PLACES) && !ends(&["password", "secret", "token"]) || ends(&["uri"]) || key == "port" {
-        Role::Fixed
+        SettingRole::Fixed
     } else if is_secret || has(&CREDENTIALS) || ends(&KEYS) {
-        Role::Credential
+        SettingRole::Credential
     } else if has(&["user"]) {
-        Role::User
+        SettingRole::User
     } else {
-        Role::Fixed
+        SettingRole::Fixed
     }
 }
 
@@ -81,8 +82,8 @@ impl Setting {
         let mut all = Vec::new();
         sent.for_each_leaf(&mut |path, leaf| {
             let (reference, origin) = match leaf {
-                StoredLeaf::Held { reference, row, .. } => (reference, Origin::Held(row.clone())),
-                StoredLeaf::Resolved { reference, sent } => (reference, Origin::Shown(sent.clone())),
+                StoredLeaf::Held { reference, row, .. } => (reference, SettingOrigin::Held(row.clone())),
+                StoredLeaf::Resolved { reference, sent } => (reference, SettingOrigin::Shown(sent.clone())),
                 StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => return,
             };
             all.push(Self { path: path.clone(), reference: Ref::clone(reference), origin });
@@ -90,40 +91,44 @@ impl Setting {
         all
     }
 
-    fn role(&self) -> Role {
-        role(&self.path, matches!(self.origin, Origin::Held(_)))
+    fn role(&self) -> SettingRole {
+        role(&self.path, matches!(self.origin, SettingOrigin::Held(_)))
     }
 
     /// The one of the rows that it refers to; `None` if that is not certain.
     fn source<'r>(&self, rows: &'r [Row]) -> Option<&'r Row> {
-        let is_it = |row: &&Row| match (&self.origin, &self.reference.to) {
-            (Origin::Held(id), _) => row.id == *id,
-            (Origin::Shown(_), RefTarget::Resource { type_name, label, .. }) => {
+        let is_source = |row: &&Row| match (&self.origin, &self.reference.to) {
+            (SettingOrigin::Held(id), _) => row.id == *id,
+            (SettingOrigin::Shown(_), RefTarget::Resource { type_name, label, .. }) => {
                 row.label == *label && type_name.as_ref().is_none_or(|name| *name == row.type_name)
             }
-            (Origin::Shown(_), _) => false,
+            (SettingOrigin::Shown(_), _) => false,
         };
-        let mut found = rows.iter().filter(is_it);
-        found.next().filter(|_| found.next().is_none())
+        let mut found = rows.iter().filter(is_source);
+        let first = found.next()?;
+        found.next().is_none().then_some(first)
     }
 }
 
-impl Providers<'_> {
+impl SecretFetcher<'_> {
     /// The current credentials that a target takes from data sources. Each is read once, so values that belong together,
     /// such as a key and its secret, stay together. If one cannot be read, the stored values remain: they may still work.
     pub(crate) fn renewed<'s>(&'s self, target: &'s StoredTarget) -> BoxFuture<'s, Renewed> {
         Box::pin(async move {
             let mut renewed = Renewed::new();
             let settings = Setting::all(&target.sent);
-            if self.depth >= MAX_DEPTH || settings.iter().all(|it| it.role() != Role::Credential) {
+            if self.depth >= MAX_DEPTH
+                || settings.iter().all(|setting| setting.role() != SettingRole::Credential)
+            {
                 return renewed;
             }
             let rows = self.referred_rows(target, &settings).await;
             for source in &rows {
-                let is_its = |it: &&Setting| it.source(&rows).is_some_and(|row| row.id == source.id);
-                let own: Vec<&Setting> = settings.iter().filter(is_its).collect();
+                let is_from_source =
+                    |setting: &&Setting| setting.source(&rows).is_some_and(|row| row.id == source.id);
+                let own: Vec<&Setting> = settings.iter().filter(is_from_source).collect();
                 if self.registry.abilities(&source.type_name).is_none_or(|abilities| !abilities.data_source)
-                    || own.iter().all(|it| it.role() != Role::Credential)
+                    || own.iter().all(|setting| setting.role() != SettingRole::Credential)
                 {
                     continue;
                 }
@@ -147,7 +152,7 @@ impl Providers<'_> {
         let mut ids =
             reader.row(&target.row).await.ok().flatten().map(|row| row.references).unwrap_or_default();
         for setting in settings {
-            if let Origin::Held(id) = &setting.origin {
+            if let SettingOrigin::Held(id) = &setting.origin {
                 ids.push(id.clone());
             }
         }
@@ -168,15 +173,17 @@ impl Providers<'_> {
         let values = choice.scope(self.read_again(source, &first.reference)).await?;
         for setting in settings {
             let Some(path) = path_of(&setting.reference) else { continue };
-            let value = path.get(values.expose()).filter(|it| !it.is_null()).cloned();
+            let value = path.get(values.expose()).filter(|value| !value.is_null()).cloned();
             let now = value.and_then(|value| part_of(value, &setting.reference).ok());
             let before = match (setting.role(), &setting.origin) {
-                (Role::Credential | Role::User, _) => {
+                (SettingRole::Credential | SettingRole::User, _) => {
                     renewed.extend(now.map(|now| (setting.path.clone(), now)));
                     continue;
                 }
-                (Role::Fixed, Origin::Held(row)) => self.secret_of(row, &setting.reference).await?,
-                (Role::Fixed, Origin::Shown(sent)) => Secret::new(sent.clone()),
+                (SettingRole::Fixed, SettingOrigin::Held(row)) => {
+                    self.secret_of(row, &setting.reference).await?
+                }
+                (SettingRole::Fixed, SettingOrigin::Shown(sent)) => Secret::new(sent.clone()),
             };
             if !same(before.expose(), now.as_ref().map_or(&Json::Null, Secret::expose)) {
                 return Err(unusable(&format!(
@@ -193,10 +200,10 @@ impl Providers<'_> {
         let object = source.current.as_ref().ok_or_else(|| unusable("it is no longer stored"))?;
         let type_name = &object.type_name;
         let plugin = self.registry.plugin(type_name).ok_or_else(|| self.registry.missing(type_name))?;
-        let further = Providers { depth: self.depth + 1, ..*self };
+        let further = SecretFetcher { depth: self.depth + 1, ..*self };
         let location = self.locate(source, object).await?;
         let config = location.config(&further, &SecretSlots::new()).await?;
-        self.demand_place(&*plugin, &location, &config, reference).await?;
+        self.ensure_expected_place(&*plugin, &location, &config, reference).await?;
         // Its arguments are stored like a target's properties.
         let stored = StoredTarget {
             row: source.id.clone(),
@@ -229,16 +236,16 @@ mod tests {
     fn a_value_that_says_where_a_target_leads_is_never_renewed() {
         let of = |key: &str, is_secret| role(&Path::of(["config", key]), is_secret);
         for key in ["Host", "Root", "Kubeconfig", "Endpoint", "config_path", "token_file", "sts_region"] {
-            assert_eq!([of(key, false), of(key, true)], [Role::Fixed; 2], "{key}");
+            assert_eq!([of(key, false), of(key, true)], [SettingRole::Fixed; 2], "{key}");
         }
         for key in ["cluster_ca_certificate", "CertificateAuthority", "connection_string", "uri"] {
-            assert_eq!([of(key, false), of(key, true)], [Role::Fixed; 2], "{key}");
+            assert_eq!([of(key, false), of(key, true)], [SettingRole::Fixed; 2], "{key}");
         }
-        assert_eq!([of("keyspace", false), of("key_vault_id", false)], [Role::Fixed; 2]);
+        assert_eq!([of("keyspace", false), of("key_vault_id", false)], [SettingRole::Fixed; 2]);
         for key in ["token", "Password", "project_token", "access_key", "client_certificate"] {
-            assert_eq!(of(key, false), Role::Credential, "{key}");
+            assert_eq!(of(key, false), SettingRole::Credential, "{key}");
         }
-        assert_eq!([of("auth", true), of("auth", false)], [Role::Credential, Role::Fixed]);
-        assert_eq!([of("username", false), of("Port", false)], [Role::User, Role::Fixed]);
+        assert_eq!([of("auth", true), of("auth", false)], [SettingRole::Credential, SettingRole::Fixed]);
+        assert_eq!([of("username", false), of("Port", false)], [SettingRole::User, SettingRole::Fixed]);
     }
 }

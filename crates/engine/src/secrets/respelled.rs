@@ -1,4 +1,4 @@
-//! Gives the secrets in a response the spelling that reads will have.
+//! Replaces the digests of secrets in a write's response with those that later reads will produce, to avoid false drift.
 //!
 //! A plugin hides its back end's normalisation by answering in the caller's spelling: a write in that of the request, and a
 //! read in that of the prior properties. Those have no secrets, so a read returns a secret's normal form, whose digest would

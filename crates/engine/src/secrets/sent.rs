@@ -1,22 +1,22 @@
 //! Finds the plaintexts of secrets that were sent for an object, so that a restore can send them again.
 
-use super::fetch::Providers;
+use super::fetch::SecretFetcher;
 use crate::slots::open_row_slots;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::{Digest, InstanceKey, Json, Ref, Row, Secret, digest_of};
 
 /// The search for values with certain digests.
-struct Search<'a> {
+struct DigestSearch<'a> {
     key: &'a InstanceKey,
     missing: Vec<Digest>,
     found: Vec<(Digest, Secret<Json>)>,
 }
 
-impl Providers<'_> {
+impl SecretFetcher<'_> {
     /// The `wanted` secrets that a row stores, or that a read of its object returns.
     pub(crate) async fn sent_secrets(&self, row: &Row, wanted: Vec<Digest>) -> Vec<(Digest, Secret<Json>)> {
-        let mut search = Search { key: self.key, missing: wanted, found: Vec::new() };
+        let mut search = DigestSearch { key: self.key, missing: wanted, found: Vec::new() };
         let stored = open_row_slots(self.store, self.key, &row.id, |_| true).await.unwrap_or_default();
         for secret in stored.values() {
             search.offer(secret.expose());
@@ -34,11 +34,11 @@ impl Providers<'_> {
         let location = self.locate(row, object).await.ok()?;
         let reference = Ref::native_id(row.label.clone());
         let choice = self.versions().for_reading(&row.stack).await;
-        choice.scope(self.read_unredacted((&row.id, object), &location, &reference)).await.ok()
+        choice.scope(self.read_unredacted(&row.id, object, &location, &reference)).await.ok()
     }
 }
 
-impl Search<'_> {
+impl DigestSearch<'_> {
     /// Offers every part of a value. A provider may return a secret at another path than it was sent at, and encoded.
     fn look_through(&mut self, value: &Json) {
         if self.missing.is_empty() {
@@ -77,7 +77,7 @@ mod tests {
     fn a_secret_is_found_at_any_path_and_in_base64() {
         let key = InstanceKey::from_bytes([7; 32]);
         let missing = ["plain", "hunter2", "absent"].map(|text| digest_of(&key, &text.into())).to_vec();
-        let mut search = Search { key: &key, missing, found: Vec::new() };
+        let mut search = DigestSearch { key: &key, missing, found: Vec::new() };
         search.look_through(&json!({ "list": [{ "a": "plain" }], "data": { "b": "aHVudGVyMg==" } }));
         let mut found: Vec<_> =
             search.found.iter().filter_map(|(_, secret)| secret.expose().as_str()).collect();

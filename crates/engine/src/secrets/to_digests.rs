@@ -126,8 +126,9 @@ impl Secrecy<'_> {
             return false;
         }
         // A read outside an operation conceals every secret of a target, and the two must agree.
-        let Some(declared) = self.declared.filter(|_| !self.redactor.finds_of_target(text)) else {
-            return true;
+        let declared = match self.declared {
+            Some(declared) if !self.redactor.finds_of_target(text) => declared,
+            _ => return true,
         };
         let mut rest = text.to_owned();
         formwork_secret::for_each_text(&public_part(declared), &mut |public| {

@@ -50,7 +50,11 @@ async fn an_outage_of_a_shared_store_loses_no_answer_even_if_the_lease_runs_out(
         assert_eq!(handle.finished().await, succeeded());
         assert_eq!(world.provider.calls(Operation::Create), 3, "{first:?} and {more} more");
         let journal = world.store.reader().journal(&"op".into()).await.expect("the store reads");
-        assert!(!journal.iter().any(|it| matches!(it.entry, formwork_core_model::Entry::Ambiguous { .. })));
+        assert!(
+            !journal
+                .iter()
+                .any(|record| matches!(record.entry, formwork_core_model::Entry::Ambiguous { .. }))
+        );
     }
 }
 

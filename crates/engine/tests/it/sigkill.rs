@@ -312,7 +312,9 @@ fn desired(mut value: impl FnMut(u32) -> Option<u64>) -> Desired {
         let Some(value) = value(number) else { continue };
         let label = format!("r{number}");
         let mut members = vec![("name", Expr::Plain(json!(label))), ("value", Expr::Plain(json!(value)))];
-        if let Some(earlier) = resources.last().filter(|_| number % 3 == 2) {
+        if number % 3 == 2
+            && let Some(earlier) = resources.last()
+        {
             members.push(("other", Expr::Leaf(ExprLeaf::Ref(Ref::native_id(earlier.label.clone())))));
         }
         let properties =

@@ -13,7 +13,7 @@ use std::collections::HashMap;
 use std::convert::Infallible;
 
 /// The rows and secrets by which the references of one stack are resolved.
-pub(super) struct Reading {
+pub(super) struct ReferenceResolver {
     /// The label of the exported stack.
     pub(super) label: String,
     /// Its live rows, in the order of the snapshot, and the rows of the other stacks that the caller may list.
@@ -24,7 +24,7 @@ pub(super) struct Reading {
     pub(super) failures: Vec<String>,
 }
 
-impl Reading {
+impl ReferenceResolver {
     pub(super) fn new(label: &str, rows: &[Row]) -> Self {
         let stacks = StackRows::from([(label.to_owned(), rows.to_vec())]);
         Self { label: label.to_owned(), stacks, revealed: HashMap::new(), failures: Vec::new() }

@@ -12,7 +12,7 @@ use super::secret_outputs::is_sealed;
 use super::stacks::NamedStack;
 use crate::deploy::{Clearance, Effect, Effects, Purpose};
 use crate::{ControlError, Principal, access, blocking};
-use declarations::Reading;
+use declarations::ReferenceResolver;
 use formwork_core_model::{
     Catalog as _, Certainty, Expr, Object, Path, ProjectId, Ref, RefTarget, Row, RowId, Secret, SecretSlots,
     StoredLeaf, TypeName, Visibility, WireCode, as_text, is_target_stack, target_stack,
@@ -27,7 +27,7 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeSet, HashMap};
 
 /// The stored records that an export is made of.
-struct Records {
+struct ExportRecords {
     stack: NamedStack,
     /// Its live rows.
     rows: Vec<Row>,
@@ -35,7 +35,7 @@ struct Records {
     targets: Vec<Row>,
 }
 
-impl Records {
+impl ExportRecords {
     fn revisions(&self) -> Vec<(&RowId, u64)> {
         self.rows.iter().chain(&self.targets).map(|row| (&row.id, row.revision)).collect()
     }
@@ -87,7 +87,7 @@ impl State {
         p: &Clearance,
         project: &ProjectId,
         label: &str,
-    ) -> Result<Records, ControlError> {
+    ) -> Result<ExportRecords, ControlError> {
         let stack = self.stacks.known_stack(project, label).await?;
         let Some(record) = &stack.record else {
             return Err(ControlError::new(
@@ -106,7 +106,7 @@ impl State {
             .collect();
         let mut targets = self.reader.rows(&target_stack(project)).await?;
         targets.retain(|target| target.current.is_some() && used.contains(target.label.as_str()));
-        Ok(Records { stack, rows, targets })
+        Ok(ExportRecords { stack, rows, targets })
     }
 
     /// Whether a type's objects may have private bytes. Those of a missing plugin may.
@@ -116,7 +116,11 @@ impl State {
 
     /// Authorises the targets, and the secrets that came from other stacks. Returns the targets whose secrets the caller may
     /// read.
-    async fn cover_export(&self, p: &Clearance, records: &Records) -> Result<BTreeSet<RowId>, ControlError> {
+    async fn cover_export(
+        &self,
+        p: &Clearance,
+        records: &ExportRecords,
+    ) -> Result<BTreeSet<RowId>, ControlError> {
         let label = &records.stack.label;
         let mut effects = Effects::default();
         let mut readable = BTreeSet::new();
@@ -139,7 +143,9 @@ impl State {
                     continue;
                 }
                 let Some(source) = self.reader.row(&id).await? else { continue };
-                if is_target_stack(&source.stack) || source.stack == row.stack || !lends_secret(row, &source)
+                if is_target_stack(&source.stack)
+                    || source.stack == row.stack
+                    || !holds_secret_of(row, &source)
                 {
                     continue;
                 }
@@ -155,11 +161,11 @@ impl State {
         &self,
         p: &Clearance,
         project: &ProjectId,
-        records: &Records,
+        records: &ExportRecords,
         readable_targets: &BTreeSet<RowId>,
     ) -> Result<StackSnapshot, ControlError> {
         let label = &records.stack.label;
-        let mut reading = Reading::new(label, &records.rows);
+        let mut resolver = ReferenceResolver::new(label, &records.rows);
         let provider_versions = self.pipeline.versions.used_by(&records.stack.id, &records.rows).await?;
         let mut snapshot =
             StackSnapshot { label: label.clone(), provider_versions, ..StackSnapshot::default() };
@@ -174,11 +180,11 @@ impl State {
                 opened = self.pipeline.observer.open_row(p, row).await?;
                 let properties = self.stacks.properties_of(project, row, &mut known).await?;
                 let declared = super::from_rows::expression(&properties);
-                self.stacks.load_referred(p, project, &declared, &mut reading.stacks).await?;
-                resource.declaration = reading.of_row(row, &properties, &opened.secrets);
+                self.stacks.load_referred(p, project, &declared, &mut resolver.stacks).await?;
+                resource.declaration = resolver.of_row(row, &properties, &opened.secrets);
                 let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
                 let dependencies = lifecycle.depends_on.into_iter();
-                resource.depends_on = dependencies.map(|on| reading.reference(&Ref::to(on))).collect();
+                resource.depends_on = dependencies.map(|on| resolver.reference(&Ref::to(on))).collect();
                 resource.ignore_changes = lifecycle.ignore_changes;
             }
             for (object, private) in
@@ -191,13 +197,13 @@ impl State {
         for row in &records.targets {
             let properties = self.stacks.properties_of(project, row, &mut Rows::new()).await?;
             let declared = super::from_rows::expression(&properties);
-            self.stacks.load_referred(p, project, &declared, &mut reading.stacks).await?;
+            self.stacks.load_referred(p, project, &declared, &mut resolver.stacks).await?;
             let mut secrets = SecretSlots::new();
             if readable_targets.contains(&row.id) {
                 secrets = self.pipeline.observer.open_row(p, row).await?.secrets;
-                self.reveal_lent(p, project, &declared, &mut reading).await?;
+                self.fetch_referenced_secrets(p, project, &declared, &mut resolver).await?;
             }
-            let declaration = reading.of_row(row, &properties, &secrets);
+            let declaration = resolver.of_row(row, &properties, &secrets);
             let member = |name| declaration.at(&Path::of([name])).unwrap_or_default();
             snapshot.targets.push(SnapshotTarget {
                 label: row.label.to_string(),
@@ -218,28 +224,28 @@ impl State {
                 let message = format!("The output '{name}' cannot be read. Apply its stack again.");
                 return Err(ControlError::new(WireCode::SecretUnavailable, message));
             };
-            self.stacks.load_referred(p, project, &declared, &mut reading.stacks).await?;
-            self.reveal_lent(p, project, &declared, &mut reading).await?;
-            snapshot.outputs.push((name, reading.of_output(&declared, is_secret)));
+            self.stacks.load_referred(p, project, &declared, &mut resolver.stacks).await?;
+            self.fetch_referenced_secrets(p, project, &declared, &mut resolver).await?;
+            snapshot.outputs.push((name, resolver.of_output(&declared, is_secret)));
         }
-        snapshot.failures = reading.failures;
+        snapshot.failures = resolver.failures;
         Ok(snapshot)
     }
 
     /// Fetches the secrets that a value refers to and that no private bytes of the export have. One that the caller may not
     /// read, or that its provider does not give, is left out, and the exporter names it.
-    async fn reveal_lent(
+    async fn fetch_referenced_secrets(
         &self,
         p: &Clearance,
         project: &ProjectId,
         value: &Expr,
-        reading: &mut Reading,
+        resolver: &mut ReferenceResolver,
     ) -> Result<(), ControlError> {
         for reference in references(value) {
             let RefTarget::Resource { stack: Some(stack), .. } = &reference.to else { continue };
-            let Some(row) = row_of(&reading.stacks, &reference) else { continue };
+            let Some(row) = row_of(&resolver.stacks, &reference) else { continue };
             let is_exported =
-                row.stack == stack_id(project, &reading.label) && self.may_keep_private(&row.type_name);
+                row.stack == stack_id(project, &resolver.label) && self.may_keep_private(&row.type_name);
             let is_public = reference.visibility == Visibility::Clear && shown_by(row, &reference).is_some();
             let effect = secret_of(&stack.name, reference.to_string());
             if is_exported
@@ -252,8 +258,8 @@ impl State {
             p.cover(effect.into()).await?;
             p.audit_secrets().await?;
             match self.pipeline.observer.reveal(p, project, row, &reference).await {
-                Ok(secret) => _ = reading.revealed.insert(reference.clone(), secret),
-                Err(error) => reading.failures.push(error.message),
+                Ok(secret) => _ = resolver.revealed.insert(reference.clone(), secret),
+                Err(error) => resolver.failures.push(error.message),
             }
         }
         Ok(())
@@ -286,8 +292,8 @@ fn secret_sources(row: &Row) -> BTreeSet<RowId> {
     sources
 }
 
-/// Whether a row may have a secret of one of its sources. A public value that went into a secret property is none.
-fn lends_secret(row: &Row, source: &Row) -> bool {
+/// Whether a row may hold a secret of `source`. A public value that went into a secret property does not count.
+fn holds_secret_of(row: &Row, source: &Row) -> bool {
     secret_leaves(row).iter().any(|leaf| match leaf {
         StoredLeaf::Held { row: id, reference, .. } => {
             *id == source.id && shown_by(source, reference).is_none()

@@ -1,4 +1,4 @@
-//! A rotation never replaces an object, so no rotating value may be in a create-only property.
+//! Rejects a rotating value in a create-only property, because a rotation must never replace an object.
 
 use super::rotating::scheduled;
 use super::{key_of_resource, locate, referent};
@@ -24,8 +24,8 @@ pub(super) fn demand_no_replacement(
     plan: &Plan,
     catalog: &TypeCatalog,
 ) -> Result<(), ControlError> {
-    let mut findings = drawn(plan, catalog);
-    findings.extend(on_schedule(input, catalog));
+    let mut findings = rotated_in_plan(plan, catalog);
+    findings.extend(rotated_on_schedule(input, catalog));
     if findings.is_empty() {
         return Ok(());
     }
@@ -50,7 +50,7 @@ pub(super) fn demand_no_replacement(
 }
 
 /// The declared create-only properties that have the value of a generator with a schedule.
-fn on_schedule(input: &FormaPlanInput, catalog: &TypeCatalog) -> Findings {
+fn rotated_on_schedule(input: &FormaPlanInput, catalog: &TypeCatalog) -> Findings {
     let mut rotating = scheduled(input);
     let mut findings = Findings::new();
     if rotating.is_empty() {
@@ -72,14 +72,17 @@ fn on_schedule(input: &FormaPlanInput, catalog: &TypeCatalog) -> Findings {
 
 /// Follows the plan's rotations through its steps. This also finds the properties of which only a provider knows that they
 /// are create-only. Replacing a generator on request is no rotation.
-fn drawn(plan: &Plan, catalog: &TypeCatalog) -> Findings {
+fn rotated_in_plan(plan: &Plan, catalog: &TypeCatalog) -> Findings {
     let mut reached: BTreeMap<ResourceKey, Label> = BTreeMap::new();
     let mut findings = Findings::new();
     for step in plan.steps.iter().filter(|step| matches!(step.action, Action::Update | Action::Replace)) {
         if draws_again(step) && step.action == Action::Update {
             reached.insert(key_of(step), step.label.clone());
         }
-        let Some(after) = step.after.as_ref().filter(|_| !reached.is_empty()) else { continue };
+        if reached.is_empty() {
+            continue;
+        }
+        let Some(after) = step.after.as_ref() else { continue };
         after.for_each_leaf(&mut |path, leaf| {
             let PlannedLeaf::Unknown { from, secret: true } = leaf else { return };
             let generator = from.iter().find_map(|reference| reached.get(&referent(&step.stack, reference)?));

@@ -41,7 +41,7 @@ impl FormaPlanner {
         Ok(followers.into_values().collect())
     }
 
-    /// The users of a generator's value that have an older one. The planner tells, from the state alone.
+    /// The rows that use a generator but still hold an older value of it. They are found by planning from the state alone.
     pub(super) async fn rows_behind(
         &self,
         p: &Clearance,
@@ -97,7 +97,7 @@ impl FormaPlanner {
         Ok(behind)
     }
 
-    /// Some rows, and all that were sent their secrets, at any distance. Those of a reaped target cannot be reached.
+    /// The `sources`, and all rows that were sent their secrets, directly or not. Rows on a reaped target are skipped.
     async fn with_users(
         &self,
         project: &ProjectId,
@@ -121,7 +121,7 @@ impl FormaPlanner {
                     inbound: self.reader.inbound(&source.stack).await?,
                 }),
             };
-            // A target lends no secret, and all of its resources refer to it.
+            // A target passes no secret on, although all of its resources refer to it.
             if source.current.as_ref().is_some_and(Object::lends_secrets) {
                 open.extend(near.rows.iter().filter(|row| row.takes_secret_of(&source.id)).cloned());
                 for (referrer, referred) in &near.inbound {

@@ -1,4 +1,4 @@
-//! The properties that are bound to a generator and keep their first value: by `setOnce` or `ignoreChanges`.
+//! Finds the properties that are bound to a generator but keep their first value, by `setOnce` or `ignoreChanges`.
 
 use super::{locate, references, referent};
 use crate::deploy::key_of;

@@ -1,4 +1,7 @@
-//! Decides which generators draw in a plan, and brings the resources that use their values into it.
+//! Decides which generators draw in a plan, and adds the resources that use their values to that plan.
+//!
+//! A *generator* is a resource that produces a random secret, such as a password. It *draws* when it produces a new
+//! value; a *rotation* is a draw together with the updates of all resources that use the value.
 
 mod create_only;
 mod followers;

@@ -1,4 +1,5 @@
-//! A target has a generator's new value as soon as it is drawn. So it could never log in to set that value.
+//! Rejects a rotation that would lock a target out. A target that logs in with a generated password switches to the new
+//! one as soon as it is generated, so it cannot log in to set that password.
 
 use super::rotating::{Rotating, drawn, generator_of, scheduled};
 use super::{key_of_resource, locate, references};
@@ -16,15 +17,17 @@ use std::collections::BTreeMap;
 /// # Errors
 /// `VALIDATION_FAILED`, with the location of each such property.
 pub(super) fn demand_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<(), ControlError> {
-    for (rotating, is_drawn) in [(drawn(input, plan), true), (scheduled(input), false)] {
+    for (rotating, rotates_in_plan) in [(drawn(input, plan), true), (scheduled(input), false)] {
         if rotating.is_empty() {
             continue;
         }
         let logins = logins(input, &rotating);
         let mut found = Diagnostics::default();
         for stack in &input.desired.stacks {
-            for resource in
-                stack.resources.iter().filter(|resource| is_drawn || resource.handling.follows.is_none())
+            for resource in stack
+                .resources
+                .iter()
+                .filter(|resource| rotates_in_plan || resource.handling.follows.is_none())
             {
                 let Some(target) = &resource.target else { continue };
                 let Some(generators) = logins.get(target.as_str()) else { continue };

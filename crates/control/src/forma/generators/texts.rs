@@ -1,4 +1,5 @@
-//! The declarations of the strings with references, such as a connection string, in a resource that uses a generated value.
+//! Stores and restores *texts*: the declarations of strings built from references, such as a connection string, in a
+//! resource that uses a generated value.
 //!
 //! A row's properties have only the digest of a secret one, and a rotation has no source. So the row keeps these
 //! declarations in a slot of their own, encrypted, since their other parts may be secret too.
@@ -23,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// One string of a resource.
 #[derive(Serialize, Deserialize)]
-struct Text {
+struct StoredText {
     path: Path,
     /// The plain members of the list element that has it. A reordered set is not sent again, so its index may differ.
     beside: BTreeMap<String, Json>,
@@ -31,7 +32,7 @@ struct Text {
     declared: Json,
 }
 
-impl Text {
+impl StoredText {
     /// Whether it can be the string at a path of the sent properties.
     fn fits(&self, path: &Path, sent: &Stored) -> bool {
         let is_alike = |(own, other): (&Segment, &Segment)| {
@@ -56,7 +57,7 @@ fn beside<L: Clone>(properties: &Tree<L>, path: &Path) -> BTreeMap<String, Json>
 
 /// Names the texts of each desired resource in its metadata, and returns their slots.
 pub(super) fn record(desired: &mut Desired, rows: &[Row], key: &InstanceKey) -> SecretSlots {
-    let carriers = Carriers::of(desired, rows);
+    let carriers = SecretCarriers::of(desired, rows);
     let mut slots = SecretSlots::new();
     for stack in &mut desired.stacks {
         for resource in &mut stack.resources {
@@ -66,7 +67,7 @@ pub(super) fn record(desired: &mut Desired, rows: &[Row], key: &InstanceKey) -> 
                 resource.properties.for_each_leaf(&mut |path, leaf| {
                     if matches!(leaf, ExprLeaf::Template(_) | ExprLeaf::Formula(..)) {
                         let declared = wire::write_value(&Expr::Leaf(leaf.clone()));
-                        texts.push(Text {
+                        texts.push(StoredText {
                             path: path.clone(),
                             beside: beside(&resource.properties, path),
                             declared,
@@ -90,9 +91,9 @@ pub(super) fn record(desired: &mut Desired, rows: &[Row], key: &InstanceKey) -> 
 }
 
 /// The resources whose secrets may be generated values, each with the paths that it declares as expressions.
-struct Carriers(BTreeMap<ResourceKey, Vec<Path>>);
+struct SecretCarriers(BTreeMap<ResourceKey, Vec<Path>>);
 
-impl Carriers {
+impl SecretCarriers {
     fn of(desired: &Desired, rows: &[Row]) -> Self {
         let mut carriers = Self(BTreeMap::new());
         let mut declared = BTreeSet::new();
@@ -108,11 +109,14 @@ impl Carriers {
             let has_texts = texts_slot(row.declared_metadata()).is_some();
             open.push((key_of_row(row), expression(&from_stored(&object.sent)), has_texts));
         }
+        // A resource that refers to a carrier is one too. Repeat until a pass finds no more.
         loop {
             let before = open.len();
             open.retain(|(key, properties, has_texts)| {
                 if !has_texts
-                    && !references(properties).iter().any(|reference| carriers.gives(&key.0, reference))
+                    && !references(properties)
+                        .iter()
+                        .any(|reference| carriers.may_be_generated(&key.0, reference))
                 {
                     return true;
                 }
@@ -128,7 +132,7 @@ impl Carriers {
     }
 
     /// Whether a reference in a stack may give a generated value.
-    fn gives(&self, within: &StackId, reference: &Ref) -> bool {
+    fn may_be_generated(&self, within: &StackId, reference: &Ref) -> bool {
         let (Some(key), RefPath::Property(path)) = (referent(within, reference), &reference.path) else {
             return false;
         };
@@ -151,7 +155,7 @@ impl FormaPlanner {
         input: &mut FormaPlanInput,
         matched: &[Option<usize>],
     ) -> Result<bool, ControlError> {
-        let addresses = Addresses::of(input, matched);
+        let addresses = PlannedAddresses::of(input, matched);
         let FormaPlanInput { desired, rows, rotations, .. } = input;
         let project = desired.project.clone();
         let mut is_restored = false;
@@ -189,15 +193,16 @@ impl FormaPlanner {
         &self,
         project: &ProjectId,
         row: &Row,
-        addresses: &Addresses,
-    ) -> Result<Option<Vec<(Text, Expr)>>, ControlError> {
+        addresses: &PlannedAddresses,
+    ) -> Result<Option<Vec<(StoredText, Expr)>>, ControlError> {
         let wanted = texts_slot(row.declared_metadata());
         let slots = self.reader.row_slots(&row.id).await?;
         let found = slots.iter().find(|(slot, _)| Some(slot) == wanted.as_ref());
         let opened = found.and_then(|(slot, sealed)| {
             self.key.open(format!("row:{}:{slot}", row.id).as_bytes(), sealed).ok()
         });
-        let Some(texts) = opened.and_then(|bytes| serde_json::from_slice::<Vec<Text>>(bytes.expose()).ok())
+        let Some(texts) =
+            opened.and_then(|bytes| serde_json::from_slice::<Vec<StoredText>>(bytes.expose()).ok())
         else {
             return Ok(None);
         };
@@ -212,7 +217,7 @@ impl FormaPlanner {
         }
         let referred: Vec<(StackKey, &Row)> =
             referred.iter().map(|(stack, row)| (stack.clone(), row)).collect();
-        let read = |mut text: Text| {
+        let read = |mut text: StoredText| {
             let mut declared = wire::read_value(text.declared.take(), project).ok()?;
             let Expr::Leaf(ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = &mut declared else {
                 return None;
@@ -229,13 +234,13 @@ impl FormaPlanner {
 }
 
 /// The names of rows in a plan.
-struct Addresses {
+struct PlannedAddresses {
     declared: BTreeMap<RowId, RefTarget>,
     /// The stacks whose other rows are deleted.
     reconciled: BTreeSet<StackId>,
 }
 
-impl Addresses {
+impl PlannedAddresses {
     fn of(input: &FormaPlanInput, matched: &[Option<usize>]) -> Self {
         let stacks = &input.desired.stacks;
         let resources =
@@ -279,7 +284,7 @@ fn is_kept(leaf: &ExprLeaf) -> bool {
 }
 
 /// A value at a path, with the texts in the places of its kept secrets.
-fn restored(value: &Expr, at: &Path, texts: &[(Text, Expr)], sent: &Stored) -> Expr {
+fn restored(value: &Expr, at: &Path, texts: &[(StoredText, Expr)], sent: &Stored) -> Expr {
     rewritten(value, at, &mut |path, part| {
         if !matches!(part, Expr::Leaf(leaf) if is_kept(leaf)) {
             return None;

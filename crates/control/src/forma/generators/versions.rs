@@ -1,5 +1,7 @@
-//! A provider that plans may ignore a new value. It sends a write-only one, such as `password_wo`, only when the attribute
-//! with its version changes too. A rotation would then succeed and leave the old value in force.
+//! Rejects a rotation whose new value a provider would ignore.
+//!
+//! A provider sends a write-only attribute, such as `password_wo`, only when its version attribute changes too. Otherwise
+//! the rotation would succeed and leave the old value in force.
 
 use super::rotating::{Rotating, drawn, scheduled};
 use super::{key_of_resource, locate};

@@ -83,8 +83,10 @@ pub(in crate::forma) fn demand_no_loss_by_guess(
     Ok(())
 }
 
-/// Rejects a plan that deletes an object which a source leaves out only because it exists. The client finds a source's own
-/// objects by the names of their stack and target, so it takes one that has moved, or that it may not list, for another's.
+/// Rejects a plan that deletes an object which a source omits only because it already exists.
+///
+/// The client recognises a source's own objects by the names of their stack and target. So it mistakes an object that has
+/// moved, or that it may not list, for one that belongs to something else.
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
