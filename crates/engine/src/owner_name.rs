@@ -23,7 +23,7 @@ mod tests {
 
     #[test]
     fn an_owner_is_shown_by_its_host_and_process() {
-        assert_eq!(server_of(&owner_id("d1", (42, 7), "web-2")), "web-2 (process 42)");
+        assert_eq!(server_of(&owner_id("d1", 42, 7, "web-2")), "web-2 (process 42)");
         assert_eq!(server_of(&"d1/42@7".into()), "d1/42@7");
     }
 }

@@ -4,8 +4,8 @@ use crate::{PlanChange, ShownAction};
 use formwork_core_model::{Action, Plan, RowRef, Step, TARGET_TYPE};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The steps of the changes that can lose data. A plugin tells that of an update, such as one that drops a column, by a
-/// warning.
+/// The steps of the changes that can lose data. An update counts if its plugin warns about it, as for one that drops a
+/// column.
 pub(super) fn destroying_steps<'p>(plan: &'p Plan, changes: &[PlanChange]) -> Vec<&'p Step> {
     let destroying = changes.iter().filter(|change| {
         let details = &change.details;

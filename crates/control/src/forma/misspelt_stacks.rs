@@ -32,7 +32,9 @@ impl FormaStacks {
         found: &mut [Diagnostic],
     ) -> Result<(), ControlError> {
         let StackLabels { declared: mut known, mut referred } = labels;
-        referred.retain(|label| !known.contains(label) && found.iter().any(|it| is_about(it, label)));
+        referred.retain(|label| {
+            !known.contains(label) && found.iter().any(|diagnostic| is_about(diagnostic, label))
+        });
         if referred.is_empty() {
             return Ok(());
         }
@@ -41,7 +43,7 @@ impl FormaStacks {
         let mut suggest = Suggest::default();
         for label in referred.difference(&known) {
             let Some(nearest) = suggest.nearest(label, known.iter().map(String::as_str)) else { continue };
-            for diagnostic in found.iter_mut().filter(|it| is_about(it, label)) {
+            for diagnostic in found.iter_mut().filter(|diagnostic| is_about(diagnostic, label)) {
                 diagnostic.hint = Some(format!("did you mean the stack `{nearest}`?"));
             }
         }

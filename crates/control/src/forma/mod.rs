@@ -1,4 +1,5 @@
-//! Formae: infrastructure declared in typed code, across any number of stacks.
+//! Plans, applies and destroys formae. A *forma* is a Pkl file that declares resources, across any number of stacks.
+//! A *stack* is a group of resources that is applied and locked together; a *row* is the state entry of one resource.
 //!
 //! Each stack has its own record, which is created with its first resource and deleted with its last. Targets
 //! belong to the project: they are the rows of one special stack, which every other stack may refer to.

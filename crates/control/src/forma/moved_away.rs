@@ -33,7 +33,7 @@ struct MovedRow {
 }
 
 impl FormaPlanner {
-    /// `forma` is the whole one.
+    /// Checks that no new declaration has the former label of a moved object. `forma` must not be narrowed by `--only`.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for a declaration without a row or an alias that has such an object's former label.

@@ -41,10 +41,12 @@ impl FormaPlanner {
         relocations.take_over = request.options.take_over;
         relocations.may_connect = p.may_connect();
 
-        let is_empty = |stack: &&NamedStack| desired.stacks.iter().all(|it| it.id != stack.id);
-        for stack in stacks.iter().filter(is_empty).filter(|_| request.mode == Mode::Reconcile) {
-            relocations.facts.sources.insert(stack.id.clone());
-            cascade.known.insert(StackKey::new(project.clone(), stack.label.as_str()), stack.id.clone());
+        let is_empty = |stack: &&NamedStack| desired.stacks.iter().all(|declared| declared.id != stack.id);
+        if request.mode == Mode::Reconcile {
+            for stack in stacks.iter().filter(is_empty) {
+                relocations.facts.sources.insert(stack.id.clone());
+                cascade.known.insert(StackKey::new(project.clone(), stack.label.as_str()), stack.id.clone());
+            }
         }
         let aliases = forma.resources.iter().filter_map(|resource| Some(resource.alias.as_ref()?.as_str()));
         // Stack labels may contain slashes, so the text before any slash may name a stack.

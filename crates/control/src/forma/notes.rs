@@ -1,4 +1,4 @@
-//! The history's notes on the plan of a forma.
+//! Builds the notes that the history stores with a forma's plan: the source lines of properties, and the variables.
 
 use super::FormaPlanner;
 use crate::deploy::history::{Notes, shown_variables};
@@ -23,8 +23,11 @@ impl FormaPlanner {
             resources.insert((stack.clone(), &resource.type_name, &resource.label), &resource.path);
         }
         let path_of = |step: &Step| {
+            if is_target_stack(&step.stack) {
+                return None;
+            }
             let key = (step.stack.clone(), &step.type_name, &step.label);
-            resources.get(&key).filter(|_| !is_target_stack(&step.stack)).map(|path| properties_path(path))
+            resources.get(&key).map(|path| properties_path(path))
         };
         notes.locate(plan, &forma.source_map, &path_of);
         notes
@@ -49,7 +52,7 @@ impl FormaPlanner {
                 target.secret_keys.iter().filter_map(|keys| target.config.at(&path(keys))?.into_plain());
             settings.extend(values.map(|value| Expr::Leaf(ExprLeaf::Secret(Secret::new(value)))));
         }
-        let more: Vec<&Expr> = forma.all_outputs().map(|it| it.value).chain(&settings).collect();
+        let more: Vec<&Expr> = forma.all_outputs().map(|output| output.value).chain(&settings).collect();
         shown_variables(
             forma.properties.iter().map(variable).collect(),
             (&desired(forma, &request), catalog),

@@ -75,7 +75,7 @@ impl Origin {
         };
         let stacks: Vec<StackDoc> = stacks.iter().filter(owned).cloned().collect();
         let hint = "this plan changes resources of that stack; pass `--take-over` to allow it";
-        self.findings(Mode::Reconcile, &stacks, None, [hint; 2])
+        self.findings(Mode::Reconcile, &stacks, None, hint, hint)
     }
 
     /// Warnings for the stacks that were last applied from somewhere else. A destroy counts as a reconcile.
@@ -89,7 +89,7 @@ impl Origin {
         stacks: &[StackDoc],
         forma: Option<&Forma>,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let hints = if forma.is_some() {
+        let [project_hint, environment_hint] = if forma.is_some() {
             [
                 "give this stack another label, or pass `--take-over` if it is the same stack",
                 "make the stack's label depend on a variable that differs between the environments, or pass \
@@ -101,16 +101,17 @@ impl Origin {
                 "run this command in that environment, or pass `--take-over`",
             ]
         };
-        self.findings(mode, stacks, forma, hints)
+        self.findings(mode, stacks, forma, project_hint, environment_hint)
     }
 
-    /// The hints are for a stack of another project, and for one of another environment.
+    /// Compares this origin with each stack's, and returns the differences as warnings or as an error.
     fn findings(
         &self,
         mode: Mode,
         stacks: &[StackDoc],
         forma: Option<&Forma>,
-        [project_hint, environment_hint]: [&str; 2],
+        project_hint: &str,
+        environment_hint: &str,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let mut errors = Diagnostics::default();
         let mut warnings = Vec::new();
@@ -156,7 +157,10 @@ impl Origin {
     /// neither a project nor an environment is not restricted.
     fn other_environment<'s>(&self, stack: &'s StackDoc) -> Option<&'s EnvironmentName> {
         let is_restricted = (self.project.is_some() || self.environment.is_some()) && !self.is_foreign(stack);
-        stack.source_environment.as_ref().filter(|it| is_restricted && self.environment.as_ref() != Some(it))
+        stack
+            .source_environment
+            .as_ref()
+            .filter(|environment| is_restricted && self.environment.as_ref() != Some(environment))
     }
 
     /// The environment that a stack has after this origin has applied it. The first apply for an environment claims the
@@ -165,7 +169,7 @@ impl Origin {
         if self.take_over && mode == Mode::Reconcile {
             return self.environment.clone();
         }
-        let claimed = self.environment.as_ref().filter(|_| !self.is_foreign(stack));
+        let claimed = if self.is_foreign(stack) { None } else { self.environment.as_ref() };
         stack.source_environment.as_ref().or(claimed).cloned()
     }
 
@@ -248,10 +252,13 @@ pub(super) struct Owners {
 impl Owners {
     /// `None` for a project without an id, which ownership does not restrict.
     pub(super) fn of(origin: &Origin, stacks: Vec<StackDoc>) -> Option<Self> {
-        let stacks = stacks.into_iter().filter_map(|it| Some((it.label, it.source_project?))).collect();
+        let stacks =
+            stacks.into_iter().filter_map(|stack| Some((stack.label, stack.source_project?))).collect();
         Some(Self { project: origin.project.clone()?, stacks })
     }
 
+    /// Compares the saved owners with the present ones.
+    ///
     /// # Errors
     /// `PLAN_OUTDATED` if another project has become the owner of a stack since.
     pub(super) fn demand_unchanged(&self, now: &[StackDoc]) -> Result<(), ControlError> {
@@ -278,7 +285,7 @@ impl FormaStacks {
         cascaded: &[CascadedChange],
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let sources = plan.steps.iter().filter_map(|step| step.move_source()?.stack);
-        let reached = sources.chain(cascaded.iter().map(|it| it.stack.as_str()));
+        let reached = sources.chain(cascaded.iter().map(|change| change.stack.as_str()));
         let mut labels: BTreeSet<String> = reached.map(str::to_owned).collect();
         if request.mode == Mode::Reconcile {
             labels = &labels - &stack_labels(&request.forma);
@@ -345,7 +352,9 @@ impl Formae {
 /// Where a forma declares a stack, or else its first resource in it.
 fn declared_at<'f>(forma: &'f Forma, label: &str) -> Option<&'f Path> {
     let stack = forma.stacks.iter().find(|stack| *stack.label == *label).map(|stack| &stack.path);
-    stack.or_else(|| forma.resources.iter().find(|it| *it.stack == *label).map(|it| &it.path))
+    stack.or_else(|| {
+        forma.resources.iter().find(|resource| *resource.stack == *label).map(|resource| &resource.path)
+    })
 }
 
 #[cfg(test)]

@@ -48,8 +48,8 @@ pub struct StackOutputs {
 
 /// The outputs that a forma declares for a stack and that are not secret.
 pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
-    let public = forma.all_outputs().filter(|it| it.stack == Some(stack) && !is_secret(it.value));
-    public.map(|it| (it.name.to_owned(), wire::write_value(it.value))).collect()
+    let public = forma.all_outputs().filter(|output| output.stack == Some(stack) && !is_secret(output.value));
+    public.map(|output| (output.name.to_owned(), wire::write_value(output.value))).collect()
 }
 
 /// Rejects the removal of a stack's outputs by a forma whose top-level `outputs` is ignored: it may still declare them.
@@ -112,9 +112,11 @@ pub(crate) fn readable(stored: &Json) -> Json {
     }
     let value = wire::read_value(stored.clone(), &ProjectId::from("")).ok();
     let marked = |name: &str| format!("${{{name}}}");
-    let value = value.map(|it| with_previews(&it, &marked));
+    let value = value.map(|value| with_previews(&value, &marked));
     value
-        .and_then(|it| resolved(&it, &|reference| Operand::Known(marked(&reference.to_string()).into())))
+        .and_then(|value| {
+            resolved(&value, &|reference| Operand::Known(marked(&reference.to_string()).into()))
+        })
         .unwrap_or_default()
 }
 
@@ -167,7 +169,7 @@ pub(super) fn follow(
     let relabel = |reference: &mut Ref| {
         if let RefTarget::Resource { stack: Some(stack), type_name, label } = &mut reference.to
             && (&*stack.name, label.as_str()) == (from.stack, from.label)
-            && type_name.as_ref().is_none_or(|it| it.as_str() == from.type_name)
+            && type_name.as_ref().is_none_or(|name| name.as_str() == from.type_name)
         {
             stack.name = to.stack.into();
             *label = to.label.into();
@@ -215,10 +217,12 @@ pub(super) fn references(value: &Expr) -> Vec<Ref> {
 /// The rows of stacks, by the stack's label.
 pub(super) type StackRows = BTreeMap<String, Vec<Row>>;
 
+/// The row that a reference names, if it is loaded and has an object.
 pub(super) fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row> {
     let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else { return None };
-    let is_it = |row: &&Row| row.label == *label && type_name.as_ref().is_none_or(|it| *it == row.type_name);
-    rows.get(&*stack.name)?.iter().filter(|row| row.current.is_some()).find(is_it)
+    let is_referred =
+        |row: &&Row| row.label == *label && type_name.as_ref().is_none_or(|name| *name == row.type_name);
+    rows.get(&*stack.name)?.iter().filter(|row| row.current.is_some()).find(is_referred)
 }
 
 impl FormaStacks {
@@ -256,9 +260,11 @@ impl FormaStacks {
             let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else {
                 return false;
             };
-            let mut of_label =
-                forma.resources.iter().filter(|it| it.label == *label && it.stack == stack.name);
-            of_label.any(|it| type_name.as_ref().is_none_or(|name| *name == it.type_name))
+            let mut of_label = forma
+                .resources
+                .iter()
+                .filter(|resource| resource.label == *label && resource.stack == stack.name);
+            of_label.any(|resource| type_name.as_ref().is_none_or(|name| *name == resource.type_name))
         };
         let mut found = Diagnostics::default();
         let mut rows = StackRows::new();
@@ -274,11 +280,12 @@ impl FormaStacks {
                     .push(warning.at(place).hint("refer to the resource's property instead, with `.opaque`"));
                 continue;
             }
-            let elsewhere: Vec<Ref> = references(value).into_iter().filter(|it| !is_declared(it)).collect();
+            let elsewhere: Vec<Ref> =
+                references(value).into_iter().filter(|reference| !is_declared(reference)).collect();
             if !elsewhere.is_empty() {
                 self.load_referred(p, project, value, &mut rows).await?;
             }
-            if let Some(missing) = elsewhere.iter().find(|it| row_of(&rows, it).is_none()) {
+            if let Some(missing) = elsewhere.iter().find(|reference| row_of(&rows, reference).is_none()) {
                 let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
                 // A top-level `outputs` may be a helper value of a forma that is older than outputs.
                 let report: fn(DiagnosticCode, Path, String) -> Diagnostic =
@@ -323,12 +330,13 @@ impl FormaStacks {
         let mut others = Vec::new();
         let mut rows = StackRows::new();
         for (name, value) in stored {
-            let value =
-                Some(value).filter(|it| !is_sealed(it)).and_then(|it| wire::read_value(it, project).ok());
+            let value = if is_sealed(&value) { None } else { wire::read_value(value, project).ok() };
             if let Some(value) = &value {
                 self.load_referred(p, project, value, &mut rows).await?;
             }
-            match value.filter(|value| references(value).iter().all(|it| row_of(&rows, it).is_some())) {
+            match value
+                .filter(|value| references(value).iter().all(|reference| row_of(&rows, reference).is_some()))
+            {
                 Some(value) => outputs.push((name.into(), value)),
                 None => others.push(name),
             }

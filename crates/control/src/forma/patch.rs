@@ -49,13 +49,16 @@ impl FormaPlanner {
         let mut known = Rows::new();
         let mut warnings = Vec::new();
         let mut own = BTreeMap::new();
-        for row in rows.iter().filter(|row| row.current.is_some() && imports.is_empty()) {
-            own.insert((row.stack.clone(), row.type_name.clone(), row.label.clone()), row);
-        }
-        for moved in relocations.moves.iter().filter(|_| imports.is_empty()) {
-            let stack = stack_id(&desired.project, &moved.stack.name);
-            let row = rows.iter().find(|row| row.id == moved.row && row.current.is_some());
-            own.extend(row.map(|row| ((stack, row.type_name.clone(), moved.label.clone()), row)));
+        // Once imports have been read, only the resources that adopt an object are completed.
+        if imports.is_empty() {
+            for row in rows.iter().filter(|row| row.current.is_some()) {
+                own.insert((row.stack.clone(), row.type_name.clone(), row.label.clone()), row);
+            }
+            for moved in &relocations.moves {
+                let stack = stack_id(&desired.project, &moved.stack.name);
+                let row = rows.iter().find(|row| row.id == moved.row && row.current.is_some());
+                own.extend(row.map(|row| ((stack, row.type_name.clone(), moved.label.clone()), row)));
+            }
         }
         for stack in desired.stacks.iter_mut().filter(|stack| stack.ownership == Ownership::Additive) {
             for resource in &mut stack.resources {
@@ -100,10 +103,10 @@ impl FormaPlanner {
         before: &Expr,
         seen: Option<&Observation>,
     ) -> Vec<Arc<str>> {
-        let mut by_hand = Vec::new();
+        let mut drifted = Vec::new();
         let (Some(rules), Some(named)) = (self.catalog.get(&patch.type_name), patch.properties.members())
         else {
-            return by_hand;
+            return drifted;
         };
         Annotations::of_row(row).patch(patch);
         let mut members: IndexMap<_, _> = named.into_iter().collect();
@@ -116,28 +119,36 @@ impl FormaPlanner {
             {
                 keep_write_only(own, &before, &property.hint, within, false);
             }
-            let Some(declared) = before.child(&key).filter(|_| !members.contains_key(name)) else { continue };
+            if members.contains_key(name) {
+                continue;
+            }
+            let Some(declared) = before.child(&key) else { continue };
             // References are preserved. A secret is never taken from a read, which hides it.
             let is_literal = declared.as_plain().is_some() && !property.hint.write_only;
-            match changed(rules.schema(), row, seen, &key).filter(|_| is_literal) {
+            let live = if is_literal { changed(rules.schema(), row, seen, &key) } else { None };
+            match live {
                 None => drop(members.insert(name.clone(), declared)),
                 Some(now) => {
-                    members.extend((!now.is_null()).then(|| (name.clone(), Expr::Plain(now))));
-                    by_hand.push(name.clone());
+                    if !now.is_null() {
+                        members.insert(name.clone(), Expr::Plain(now));
+                    }
+                    drifted.push(name.clone());
                 }
             }
         }
         if let (Some(object), Some(Observation::Present { properties, .. })) = (&row.current, seen) {
             for name in appeared(rules.schema(), object, properties) {
                 let live = properties.child(&Segment::Key(name.clone())).and_then(Stored::into_plain);
-                if let Some(live) = live.filter(|_| !members.contains_key(name)) {
+                if let Some(live) = live
+                    && !members.contains_key(name)
+                {
                     members.insert(name.clone(), Expr::Plain(live));
-                    by_hand.push(name.clone());
+                    drifted.push(name.clone());
                 }
             }
         }
         patch.properties = Expr::object(members);
-        by_hand
+        drifted
     }
 }
 
@@ -176,7 +187,10 @@ fn changed(schema: &Schema, row: &Row, seen: Option<&Observation>, key: &Segment
         formwork_planner::without_foreign(schema, properties, &[&object.sent]).child(key)
     };
     let now = own(properties);
-    (now != own(&object.echo)).then(|| now.map_or(Some(Json::Null), Stored::into_plain))?
+    if now == own(&object.echo) {
+        return None;
+    }
+    now.map_or(Some(Json::Null), Stored::into_plain)
 }
 
 fn kept_drift_warning(resource: &ResourceDesired, name: &str) -> Diagnostic {

@@ -56,7 +56,7 @@ pub(crate) fn demand_resumed(stack: &StackRecord) -> Result<(), ControlError> {
 /// A warning for each stack whose declared policies will not act.
 pub(super) fn warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagnostic> {
     let warning = |stack: &NamedStack| {
-        let declared = forma.stacks.iter().find(|it| *it.label == *stack.label)?;
+        let declared = forma.stacks.iter().find(|declared| *declared.label == *stack.label)?;
         declared.policies.as_ref().filter(|policies| !policies.is_empty())?;
         stack.doc().or(stack.inherited.as_ref()).filter(|doc| doc.policies_paused)?;
         let message = format!("The policies of stack `{}` are paused since a restore", stack.label);

@@ -253,38 +253,40 @@ impl FormaPlanner {
         let ApplyForma { mode, on_failure, .. } = *request;
         let mut desired =
             desired(&request.forma, &DesireRequest { project, mode, on_failure, catalog: &*self.catalog });
-        let mut kept = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
+        let mut warnings = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
         requests::apply(&request.forma, &request.options.decisions, &mut desired)?;
         let imports = |name: &_| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
+        // Authorise and validate the declarations before any object is read.
         let targets = self.reader.rows(&target_stack(project)).await?;
         p.cover_declared(&desired, &targets).await?;
         self.pipeline.versions.check_declared(&desired).await?;
         self.stacks.cover_policies(p, project, PolicyEdits::of(&request.forma, request.mode)).await?;
-        kept.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
+        warnings.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
         let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
         safeguards::add_stack_flags(&whole.forma, &mut stacks);
-        self.demand_stacks(p, project, request, &stacks).await?;
-        kept.extend(request.origin().check(
+        self.check_stacks_exist(p, project, request, &stacks).await?;
+        warnings.extend(request.origin().check(
             request.mode,
             &NamedStack::docs(&stacks),
             Some(&request.forma),
         )?);
         let doubtful = self.stacks.add_emptied(request, &stacks, &mut desired).await?;
         let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
+        // Load the rows, pair them with the declarations, and read their objects.
         let mut input = FormaPlanInput::new(desired);
         input.consultation = self.consultation(p, project, whole);
         self.allow_moves(p, request, &stacks, &mut input).await?;
-        kept.extend(super::stack_alias::check_origins(request, &renames)?);
+        warnings.extend(super::stack_alias::check_origins(request, &renames)?);
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
-        kept.extend(self.exclude(&request.forma.selection, &mut input).await?);
+        warnings.extend(self.exclude(&request.forma.selection, &mut input).await?);
         self.load_with_former_rows(p, &whole.forma, &stacks, &mut input).await?;
         safeguards::extend_gained(request, &stacks, &mut input)?;
         let replacements = still_replaced(replacements, &input.desired);
-        kept.extend(safeguards::inherit(request, &stacks, &mut input));
+        warnings.extend(safeguards::inherit(request, &stacks, &mut input));
         if request.mode == Mode::Patch {
             self.read_partly_declared(p, &mut input).await?;
-            kept.extend(self.complete_patch(&mut input).await?);
+            warnings.extend(self.complete_patch(&mut input).await?);
             self.load(p, &mut input).await?;
         }
         self.drop_spent_create_options(&mut input);
@@ -299,6 +301,7 @@ impl FormaPlanner {
         if is_whole && instances.is_empty() {
             Box::pin(self.add_due_rotations(p, &mut input, self.stacks.clock.now())).await?;
         }
+        // Plan, add the cascade, and check the complete plan.
         let mut planning = self.plan_adopting_found(p, &mut input).await?;
         self.demand_portable(p, &request.forma, &replacements, &planning.plan, &input.rows).await?;
         planning = self.without_unchanged_targets(p, &mut input, planning).await?;
@@ -317,19 +320,21 @@ impl FormaPlanner {
         let adopt_unchanged = forced.adopt_unchanged(&input.desired);
         let FormaPlanInput { mut rows, observed, exclusion, mut consultation, relocations, .. } = input;
         rows.extend(exclusion.into_rows());
+        // Add the changes to the records of stacks and policies, which have no steps.
         let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
-        kept.extend(self.stacks.follow_renames(p, &renames, (&stacks, &planning.plan), &mut changes).await?);
+        warnings
+            .extend(self.stacks.follow_renames(p, &renames, &stacks, &planning.plan, &mut changes).await?);
         let RecordChanges { writes: records, mut settings } = changes;
-        kept.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
-        kept.extend(self.stacks.earlier_versions(project, &stacks).await?);
-        kept.extend(super::paused::warnings(&request.forma, &stacks));
+        warnings.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
+        warnings.extend(self.stacks.earlier_versions(project, &stacks).await?);
+        warnings.extend(super::paused::warnings(&request.forma, &stacks));
         // A takeover has no step, and a review needs a change.
         if self.pipeline.approvals.guards_takeover(&planning.plan, &relocations.places).await? {
             settings.extend(SettingChange::of_takeovers(&planning.plan, &relocations.places));
         }
         settings::attach(&mut planning.plan, settings);
-        kept.extend(self.stacks.emptied_stacks(request, &stacks, &doubtful, &planning.plan).await?);
-        kept.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
+        warnings.extend(self.stacks.emptied_stacks(request, &stacks, &doubtful, &planning.plan).await?);
+        warnings.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
         planning.plan.restore = request.options.restores.then_some(RestoreRole::Apply);
         let mut prepared = self.pipeline.assessor.prepare(planning, rows).await?;
         self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
@@ -339,7 +344,7 @@ impl FormaPlanner {
         prepared.target_consent = target_consent(whole);
         Ok((
             prepared,
-            ApplyChecks { planner: self, request: whole, narrowed, scope: named, forced, warnings: kept },
+            ApplyChecks { planner: self, request: whole, narrowed, scope: named, forced, warnings },
         ))
     }
 
@@ -500,11 +505,11 @@ impl FormaPlanner {
             .relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, reads)
             .await?;
         let desired = &input.desired;
-        let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|it| &it.row).collect();
+        let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|row_move| &row_move.row).collect();
         let declares: BTreeSet<&StackId> = (desired.stacks.iter())
             .filter(|stack| {
                 stack.mode == Mode::Reconcile
-                    || stack.resources.iter().any(|it| it.handling.follows.is_none())
+                    || stack.resources.iter().any(|resource| resource.handling.follows.is_none())
             })
             .map(|stack| &stack.id)
             .collect();
@@ -536,7 +541,7 @@ impl FormaPlanner {
     }
 
     /// Rejects a forma that refers to, or patches, a stack that does not exist.
-    async fn demand_stacks(
+    async fn check_stacks_exist(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -546,8 +551,8 @@ impl FormaPlanner {
         let mut found = Diagnostics::default();
         let source = &request.forma.source_map;
         for named in &request.forma.known_stacks {
-            let exists = stacks.iter().any(|it| it.label == *named.label && it.record.is_some());
-            if !exists && stacks.iter().any(|it| it.label == *named.label) {
+            let exists = stacks.iter().any(|stack| stack.label == *named.label && stack.record.is_some());
+            if !exists && stacks.iter().any(|stack| stack.label == *named.label) {
                 let message = format!("The stack `{}` does not exist", named.label);
                 let place = source.place(&named.path);
                 let path = named.path.clone();
@@ -558,8 +563,8 @@ impl FormaPlanner {
         }
         if request.mode == Mode::Patch {
             for stack in stacks.iter().filter(|stack| stack.record.is_none()) {
-                let declared = request.forma.stacks.iter().find(|it| *it.label == *stack.label);
-                let path = declared.map(|it| it.path.clone()).unwrap_or_default();
+                let declared = request.forma.stacks.iter().find(|declared| *declared.label == *stack.label);
+                let path = declared.map(|stack| stack.path.clone()).unwrap_or_default();
                 let place = source.place(&path);
                 let message = format!("The stack `{}` does not exist, so it can't be patched", stack.label);
                 let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message)
@@ -572,7 +577,7 @@ impl FormaPlanner {
             return Ok(());
         }
         let mut error = ControlError::invalid_template(&found);
-        let referred = request.forma.known_stacks.iter().map(|it| it.label.to_string()).collect();
+        let referred = request.forma.known_stacks.iter().map(|stack| stack.label.to_string()).collect();
         let labels = StackLabels { declared: BTreeSet::new(), referred };
         self.stacks.suggest_stacks(p, project, labels, &mut error.diagnostics).await?;
         Err(error)

@@ -367,7 +367,7 @@ impl Formae {
             for stack in &rest.stacks {
                 rows.extend(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?);
             }
-            demand_rows_unchanged(&public.plan, &rest.used, &rows)?;
+            check_rows_unchanged(&public.plan, &rest.used, &rows)?;
             self.demand_lookups_unchanged(&public.plan, &public.lookups).await?;
             self.demand_answers_unchanged(p, &project, &rest.reads, request.simulate).await?;
             let mut prepared = PreparedPlan {
@@ -529,7 +529,7 @@ fn used(plan: &Plan, rows: &[Row]) -> BTreeMap<RowId, u64> {
 }
 
 /// Rejects a plan if a row that it changes or uses has changed since planning.
-fn demand_rows_unchanged(plan: &Plan, used: &BTreeMap<RowId, u64>, rows: &[Row]) -> Result<(), ControlError> {
+fn check_rows_unchanged(plan: &Plan, used: &BTreeMap<RowId, u64>, rows: &[Row]) -> Result<(), ControlError> {
     let states = |stack: &StackId| {
         let of_stack = rows.iter().filter(|row| row.stack == *stack);
         let state =

@@ -24,7 +24,7 @@ pub(super) struct PolicyDoc {
     pub(super) label: String,
     /// The policy in a forma's wire format.
     pub(super) policy: Json,
-    /// Whoever last changed it. Earlier releases did not record that.
+    /// The caller who last changed it. Earlier releases did not record that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) author: Option<Author>,
     /// The latest version whose author could apply every stack that referred to it.
@@ -71,7 +71,8 @@ impl FormaStacks {
     /// The writes that create or update a forma's named policies. Undeclared policies stay, since the stacks of other
     /// formae may refer to them.
     async fn policy_writes(&self, project: &ProjectId, forma: &Forma) -> Result<RecordChanges, ControlError> {
-        let RecordChanges { mut writes, mut settings } = RecordChanges::default();
+        let mut writes = Vec::new();
+        let mut settings = Vec::new();
         for policy in &forma.policies {
             let id = id_of(project, &policy.label);
             let after = PolicyDoc {
@@ -114,7 +115,8 @@ impl FormaStacks {
             .filter(|stack| remains(&stack.doc.label))
             .flat_map(|stack| stack.doc.shared_policies())
             .collect();
-        let RecordChanges { mut writes, mut settings } = RecordChanges::default();
+        let mut writes = Vec::new();
+        let mut settings = Vec::new();
         for policy in forma.policies.iter().filter(|policy| !used.contains(&*policy.label)) {
             let id = id_of(project, &policy.label);
             if let Some(record) = PolicyDoc::load(&*self.reader, &id).await? {

@@ -50,8 +50,8 @@ impl FormaPlanner {
 }
 
 fn has_several_targets(prepared: &PreparedPlan, namespace: &str) -> bool {
-    let is_its =
+    let is_in_namespace =
         |type_name: &str| type_name.split("::").next().is_some_and(|own| own.eq_ignore_ascii_case(namespace));
-    let rows = prepared.rows.iter().filter(|row| is_its(row.type_name.as_str()));
+    let rows = prepared.rows.iter().filter(|row| is_in_namespace(row.type_name.as_str()));
     rows.filter_map(Row::target).collect::<BTreeSet<_>>().len() > 1
 }

@@ -1,4 +1,5 @@
-//! Reaped targets. Their rows stay in the state and are skipped until a forma declares the target again.
+//! Reaped targets: those that were unreachable for so long that Formwork stopped managing their resources. Their rows
+//! stay in the state and are skipped until a forma declares the target again.
 
 use super::FormaStacks;
 use crate::ControlError;
@@ -36,7 +37,7 @@ impl ReapedTargets {
             forma.targets.iter().all(|target| target.label != *name)
                 && forma.resources.iter().any(|resource| resource.target == *name)
         });
-        self.demand_none()
+        self.check_empty()
     }
 
     /// Fails if any of these targets is reaped.
@@ -44,10 +45,10 @@ impl ReapedTargets {
         self,
         targets: impl IntoIterator<Item = &'t TargetName>,
     ) -> Result<(), ControlError> {
-        Self(targets.into_iter().filter(|target| self.contains(target)).cloned().collect()).demand_none()
+        Self(targets.into_iter().filter(|target| self.contains(target)).cloned().collect()).check_empty()
     }
 
-    fn demand_none(self) -> Result<(), ControlError> {
+    fn check_empty(self) -> Result<(), ControlError> {
         let Some(first) = self.0.first() else { return Ok(()) };
         let message = format!(
             "The target '{first}' was reaped: it was unreachable for too long. Apply a forma that declares \

@@ -27,11 +27,12 @@ pub(super) fn inherit(
 ) -> Vec<Diagnostic> {
     let forma = &request.forma;
     let is_patch = request.mode == Mode::Patch;
-    let declared: HashMap<&Path, _> = forma.resources.iter().map(|it| (&it.path, it)).collect();
+    let declared: HashMap<&Path, _> =
+        forma.resources.iter().map(|resource| (&resource.path, resource)).collect();
     let mut warnings = Vec::new();
     for stack in &mut input.desired.stacks {
         let Some(known) = stacks.iter().find(|known| known.id == stack.id) else { continue };
-        let own = forma.stacks.iter().find(|it| *it.label == *known.label);
+        let own = forma.stacks.iter().find(|declaration| *declaration.label == *known.label);
         if own.is_some() && !is_patch {
             continue;
         }
@@ -45,15 +46,17 @@ pub(super) fn inherit(
             let row = labels.find_map(|label| rows.remove(&(&declaration.type_name, label.clone())));
             let row = row.or_else(|| {
                 let moves = input.relocations.moves.iter();
-                let here = moves.filter(|it| is_patch && it.stack == stack.key && it.label == resource.label);
-                here.filter_map(|it| input.rows.iter().find(|row| row.id == it.row))
+                let here = moves.filter(|row_move| {
+                    is_patch && row_move.stack == stack.key && row_move.label == resource.label
+                });
+                here.filter_map(|row_move| input.rows.iter().find(|row| row.id == row_move.row))
                     .find(|row| row.type_name == declaration.type_name)
             });
             let object = row.and_then(|row| row.current.as_ref());
             let before = object.map(|object| Safeguards::from(object.deletion_policy).or(unconfirmed));
             resource.deletion_policy = forma.safeguards_of(declaration).or(before.unwrap_or(stored)).policy();
         }
-        if let Some(own) = own.filter(|it| it.safeguards.or(stored) != stored && !rows.is_empty()) {
+        if let Some(own) = own.filter(|own| own.safeguards.or(stored) != stored && !rows.is_empty()) {
             let message = format!(
                 "A patch changes `protect` and `retain` only for the resources that it declares, not for the other {} of stack `{}`",
                 rows.len(),
@@ -191,7 +194,13 @@ impl FormaPlanner {
         input: &mut FormaPlanInput,
         instances: &Instances,
     ) -> Result<bool, ControlError> {
-        if input.desired.stacks.iter().flat_map(|stack| &stack.resources).all(|it| it.import.is_none()) {
+        if input
+            .desired
+            .stacks
+            .iter()
+            .flat_map(|stack| &stack.resources)
+            .all(|resource| resource.import.is_none())
+        {
             return Ok(false);
         }
         let stored = input.rows.len();
@@ -225,7 +234,7 @@ impl FormaPlanner {
     fn new_targets(&self, desired: &Desired, rows: &[Row]) -> (Vec<Row>, Redactor) {
         let mut stand_ins = Vec::new();
         let mut redactor = Redactor::new();
-        let Some(stack) = desired.stacks.iter().find(|it| is_target_stack(&it.id)) else {
+        let Some(stack) = desired.stacks.iter().find(|stack| is_target_stack(&stack.id)) else {
             return (stand_ins, redactor);
         };
         for target in &stack.resources {
@@ -236,11 +245,12 @@ impl FormaPlanner {
                 continue;
             }
             let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-            let there = resources.filter(|it| {
-                it.import.is_some()
-                    && it.target.as_ref().is_some_and(|at| at.as_str() == target.label.as_str())
+            let there = resources.filter(|resource| {
+                resource.import.is_some()
+                    && resource.target.as_ref().is_some_and(|at| at.as_str() == target.label.as_str())
             });
-            let plugins: Vec<_> = there.filter_map(|it| self.registry.plugin(&it.type_name)).collect();
+            let plugins: Vec<_> =
+                there.filter_map(|resource| self.registry.plugin(&resource.type_name)).collect();
             let sent = target.properties.try_map(&mut |_, leaf| match leaf {
                 ExprLeaf::Secret(secret) => {
                     redactor.add_json(secret.expose());

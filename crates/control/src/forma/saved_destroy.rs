@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// The request of a saved destroy.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct SavedDestroy {
-    what: Doomed,
+    what: SavedSelector,
     cascade: bool,
     origin: Origin,
     /// The versions of providers that it was planned with, and must be planned with again.
@@ -25,7 +25,7 @@ impl SavedDestroy {
     pub(crate) fn of(request: DestroyForma, versions: Option<SavedVersions>) -> Self {
         Self {
             versions,
-            what: Doomed::of(request.what),
+            what: SavedSelector::of(request.what),
             cascade: request.options.cascade,
             origin: Origin::of(&request.options),
         }
@@ -45,13 +45,13 @@ impl SavedDestroy {
 /// A [`DestroySelector`] in its stored form. A forma may hold secrets, so it must be encrypted.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Doomed {
+enum SavedSelector {
     Declared { forma: Json, places: Json },
     Found(String),
     Stack(String),
 }
 
-impl Doomed {
+impl SavedSelector {
     fn of(selector: DestroySelector) -> Self {
         match selector {
             DestroySelector::Declared(forma) => {
@@ -67,7 +67,8 @@ impl Doomed {
         Some(match self {
             Self::Declared { forma, places } => {
                 let mut forma = wire::from_json(forma, project).ok()?;
-                let map = serde_json::from_value::<Places>(places).ok().and_then(|it| it.into_map().ok());
+                let map =
+                    serde_json::from_value::<Places>(places).ok().and_then(|places| places.into_map().ok());
                 forma.source_map = Arc::new(map.unwrap_or_default());
                 DestroySelector::Declared(Arc::new(forma))
             }

@@ -59,25 +59,29 @@ impl FormaStacks {
     pub(super) fn sealed_outputs(
         &self,
         forma: &Forma,
-        (label, stack): (&str, &StackId),
+        label: &str,
+        stack: &StackId,
         before: Option<&StackDoc>,
     ) -> OutputDeclarations {
-        let own = forma.all_outputs().filter(|it| it.stack == Some(label));
-        let sealed = own.filter(|it| is_secret(it.value) && is_storable(it.value)).map(|output| {
-            let declared = Secret::new(wire::write_value(output.value));
-            let stored = before.and_then(|doc| doc.outputs.get(output.name)).filter(|stored| {
-                self.opened(stack, output.name, stored).is_some_and(|it| same(it.expose(), declared.expose()))
+        let own = forma.all_outputs().filter(|output| output.stack == Some(label));
+        let sealed =
+            own.filter(|output| is_secret(output.value) && is_storable(output.value)).map(|output| {
+                let declared = Secret::new(wire::write_value(output.value));
+                let stored = before.and_then(|doc| doc.outputs.get(output.name)).filter(|stored| {
+                    self.opened(stack, output.name, stored)
+                        .is_some_and(|opened| same(opened.expose(), declared.expose()))
+                });
+                let stored = stored.cloned().unwrap_or_else(|| self.sealed(stack, output.name, &declared));
+                (output.name.to_owned(), stored)
             });
-            let stored = stored.cloned().unwrap_or_else(|| self.sealed(stack, output.name, &declared));
-            (output.name.to_owned(), stored)
-        });
         sealed.collect()
     }
 
     /// Points a stack's outputs, the secret ones too, at the new addresses of resources. Returns whether any changed.
     pub(super) fn follow_outputs(
         &self,
-        (project, stack): (&ProjectId, &StackId),
+        project: &ProjectId,
+        stack: &StackId,
         outputs: &mut OutputDeclarations,
         moves: &[[Address<'_>; 2]],
     ) -> bool {
@@ -103,7 +107,7 @@ impl FormaStacks {
 
     /// A stored output as another stack keeps it. A secret one is bound to its stack.
     pub(super) fn moved_output(&self, name: &str, stored: Json, [from, to]: [&StackId; 2]) -> Json {
-        let declared = is_sealed(&stored).then(|| self.opened(from, name, &stored)).flatten();
+        let declared = if is_sealed(&stored) { self.opened(from, name, &stored) } else { None };
         declared.map_or(stored, |declared| self.sealed(to, name, &declared))
     }
 
@@ -157,7 +161,7 @@ impl State {
             } else {
                 Some(Secret::new(stored.clone()))
             };
-            let declared = declared.and_then(|it| wire::read_value(it.into_exposed(), project).ok());
+            let declared = declared.and_then(|secret| wire::read_value(secret.into_exposed(), project).ok());
             let declared = declared.ok_or_else(|| unavailable("it cannot be decrypted"))?;
 
             let mut effects = Effects::default();
@@ -181,7 +185,9 @@ impl State {
                         reference: reference.to_string(),
                     });
                 }
-                hidden.extend(is_hidden.then_some(reference));
+                if is_hidden {
+                    hidden.push(reference);
+                }
             }
             if !is_sealed(stored) && !refers_to_secret(&rows, &declared) {
                 return Err(not_found());
@@ -195,7 +201,7 @@ impl State {
                     .ok_or_else(|| unavailable(&format!("`{reference}` does not exist")))?;
                 fetched.push((self.pipeline.observer.reveal(p, project, row, &reference).await?, reference));
             }
-            let operand = |reference: &Ref| match fetched.iter().find(|(_, it)| it == reference) {
+            let operand = |reference: &Ref| match fetched.iter().find(|(_, source)| source == reference) {
                 Some((value, _)) => Operand::Known(value.expose().clone()),
                 None => shown(&rows, reference),
             };

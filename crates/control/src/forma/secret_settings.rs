@@ -8,7 +8,7 @@ use formwork_forma_model::Forma;
 pub(super) fn seal(desired: &mut Desired, forma: &Forma, rows: &[Row]) {
     let stacks = desired.stacks.iter_mut().filter(|stack| is_target_stack(&stack.id));
     for declared in stacks.flat_map(|stack| &mut stack.resources) {
-        let target = forma.targets.iter().find(|it| it.label.as_str() == declared.label.as_str());
+        let target = forma.targets.iter().find(|target| target.label.as_str() == declared.label.as_str());
         let Some((target, members)) = target.zip(declared.properties.members()) else { continue };
         let object = rows.iter().find(|row| row.label == declared.label).and_then(|row| row.current.as_ref());
         let stored = object.and_then(|object| object.sent.at(&Path::of(["config"])));

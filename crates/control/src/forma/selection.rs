@@ -13,8 +13,8 @@ use std::collections::{BTreeSet, HashMap};
 
 /// The indices of the resources that `names` match.
 fn named(forma: &Forma, names: &[String], flag: &str) -> Result<BTreeSet<usize>, ControlError> {
-    let address = |it| {
-        let Resource { stack, type_name, label, .. }: &Resource = it;
+    let address = |resource| {
+        let Resource { stack, type_name, label, .. }: &Resource = resource;
         Address { stack, type_name: type_name.as_str(), label: label.as_str() }
     };
     let all: Vec<Address<'_>> = forma.resources.iter().map(address).collect();
@@ -81,7 +81,7 @@ pub(super) fn narrowed(forma: &Forma, decisions: &Decisions) -> Result<Option<Fo
         .resources
         .iter()
         .enumerate()
-        .map(|(at, it)| ((&*it.stack, &it.type_name, &it.label), at))
+        .map(|(at, resource)| ((&*resource.stack, &resource.type_name, &resource.label), at))
         .collect();
     let referred = |value: &Expr, found: &mut Vec<usize>| {
         referred_by(value, &mut |stack, type_name, label| {
@@ -96,8 +96,8 @@ pub(super) fn narrowed(forma: &Forma, decisions: &Decisions) -> Result<Option<Fo
         referred(&resource.properties, &mut found);
         referred(&as_references(resource.lifecycle.depends_on.iter().cloned()), &mut found);
         if targets.insert(&resource.target) {
-            let target = forma.targets.iter().filter(|it| it.label == resource.target);
-            target.for_each(|it| referred(&it.config, &mut found));
+            let target = forma.targets.iter().filter(|target| target.label == resource.target);
+            target.for_each(|target| referred(&target.config, &mut found));
         }
         open.extend(found.into_iter().filter(|at| resources.insert(*at)));
     }
@@ -108,7 +108,7 @@ pub(super) fn narrowed(forma: &Forma, decisions: &Decisions) -> Result<Option<Fo
     };
     Ok(Some(Forma {
         resources: resources.into_iter().map(with_stack_safeguards).collect(),
-        targets: forma.targets.iter().filter(|it| targets.contains(&it.label)).cloned().collect(),
+        targets: forma.targets.iter().filter(|target| targets.contains(&target.label)).cloned().collect(),
         known_stacks: forma.known_stacks.clone(),
         known_targets: forma.known_targets.clone(),
         selection: forma.selection.clone(),

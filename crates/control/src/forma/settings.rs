@@ -53,8 +53,8 @@ impl SettingChange {
             name: name(policy).to_owned(),
             before: before.cloned(),
             after: after.cloned(),
-            effect: effect.map(|it| if after.is_some() { it } else { format!("no longer {it}") }),
-            place: place.filter(|_| after.is_some()),
+            effect: effect.map(|text| if after.is_some() { text } else { format!("no longer {text}") }),
+            place: if after.is_some() { place } else { None },
         })
     }
 
@@ -72,7 +72,9 @@ impl SettingChange {
 
     /// Adds the stacks that already use a shared policy to the description of its effect.
     pub(super) fn name_users(&mut self, stacks: &[&str]) {
-        if let Some(effect) = self.effect.as_mut().filter(|_| !stacks.is_empty()) {
+        if !stacks.is_empty()
+            && let Some(effect) = &mut self.effect
+        {
             *effect = format!("{effect}{USED_BY}{}", stacks.join(", "));
         }
     }
@@ -111,7 +113,7 @@ impl SettingChange {
         }
         if before.source_environment != after.source_environment {
             let names =
-                [before, after].map(|doc| doc.source_environment.as_ref().map(|it| it.as_str().into()));
+                [before, after].map(|doc| doc.source_environment.as_ref().map(|name| name.as_str().into()));
             value("environment", "", names, None);
         }
         let old = before.safeguards;
@@ -125,12 +127,12 @@ impl SettingChange {
         for name in after.outputs.keys().chain(removed) {
             let values = [before, after].map(|doc| doc.outputs.get(name));
             if !matches!(values, [Some(old), Some(new)] if same(old, new)) {
-                value("output", name, values.map(|it| it.map(super::outputs::readable)), None);
+                value("output", name, values.map(|stored| stored.map(super::outputs::readable)), None);
             }
         }
         let mut removed: Vec<&Json> = before.policies.iter().collect();
-        let mut take = |is_it: &dyn Fn(&Json) -> bool| {
-            removed.iter().position(|old| is_it(old)).map(|at| removed.remove(at))
+        let mut take = |is_match: &dyn Fn(&Json) -> bool| {
+            removed.iter().position(|old| is_match(old)).map(|at| removed.remove(at))
         };
         // Pair identical policies first, so that reordering is not a change. Then pair the rest by type.
         let added: Vec<&Json> =
@@ -186,7 +188,7 @@ pub(super) fn planned_stack<'p>(plan: &'p mut Plan, label: &str) -> &'p mut Plan
 }
 
 fn name(policy: &Json) -> &str {
-    let shared = policy["$ref"].as_str().map(|it| it.trim_start_matches("policy://"));
+    let shared = policy["$ref"].as_str().map(|reference| reference.trim_start_matches("policy://"));
     shared.or(policy["Label"].as_str()).or(policy["Type"].as_str()).unwrap_or_default()
 }
 
@@ -231,7 +233,10 @@ mod tests {
         let shared =
             [("nightly".to_owned(), json!({ "Type": "auto-reconcile", "IntervalSeconds": 86_400 }))].into();
         let changes = SettingChange::of_stack(&doc(before), &doc(after), &shared, |_| None);
-        changes.into_iter().map(|it| format!("{}: {}", it.name, it.effect.unwrap_or_default())).collect()
+        changes
+            .into_iter()
+            .map(|change| format!("{}: {}", change.name, change.effect.unwrap_or_default()))
+            .collect()
     }
 
     fn ttl(seconds: u64) -> Json {

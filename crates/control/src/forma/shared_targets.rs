@@ -1,4 +1,4 @@
-//! Keeps an environment from changing a target at which another has resources.
+//! Prevents one environment from changing a target on which another environment has resources.
 //!
 //! Stacks share targets by label. If dev gave its own directory or user to a target of that label, prod's next destroy
 //! would use those.

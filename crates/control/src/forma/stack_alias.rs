@@ -30,7 +30,7 @@ impl StackRename {
 }
 
 impl FormaStacks {
-    /// The renames that a forma asks for. An alias that names no stack has done its work.
+    /// The renames that a forma asks for. An alias that names no existing stack is ignored.
     ///
     /// # Errors
     /// `FORBIDDEN`; `VALIDATION_FAILED` if both stacks exist, another project owns the old one, or the request covers
@@ -44,8 +44,10 @@ impl FormaStacks {
         let forma = &*request.forma;
         let mut renames = Vec::new();
         for stack in &forma.stacks {
-            let has_resources = || forma.resources.iter().any(|it| it.stack == stack.label);
-            let Some(alias) = stack.alias.as_deref().filter(|_| has_resources()) else { continue };
+            let Some(alias) = stack.alias.as_deref() else { continue };
+            if !forma.resources.iter().any(|resource| resource.stack == stack.label) {
+                continue;
+            }
             let Some(old) = self.known_stack(project, alias).await?.record else { continue };
             let rename = StackRename { from: old, to: stack.label.to_string() };
             let new = self.known_stack(project, &stack.label).await?.record;
@@ -84,14 +86,17 @@ impl FormaStacks {
     ) -> Result<(), ControlError> {
         for rename in renames {
             let old = &rename.from;
-            for stack in stacks.iter_mut().filter(|it| it.label == rename.to && it.record.is_none()) {
+            for stack in stacks.iter_mut().filter(|stack| stack.label == rename.to && stack.record.is_none())
+            {
                 stack.inherited = Some(StackDoc { renamed_from: Some(rename.former()), ..old.doc.clone() });
             }
             let rows = self.reader.rows(&old.id).await?;
             let live: BTreeSet<(&TypeName, &Label)> =
                 rows.iter().filter(|row| row.is_live()).map(|row| (&row.type_name, &row.label)).collect();
             let desired = &mut input.desired;
-            let Some(new) = desired.stacks.iter_mut().find(|it| *it.key.name == *rename.to) else { continue };
+            let Some(new) = desired.stacks.iter_mut().find(|stack| *stack.key.name == *rename.to) else {
+                continue;
+            };
             for resource in &mut new.resources {
                 let found = (std::iter::once(&resource.label).chain(&resource.alias))
                     .find(|label| live.contains(&(&resource.type_name, *label)))
@@ -118,14 +123,15 @@ impl FormaStacks {
         &self,
         p: &Clearance,
         renames: &[StackRename],
-        (named, plan): (&[NamedStack], &Plan),
+        named: &[NamedStack],
+        plan: &Plan,
         changes: &mut RecordChanges,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let mut warnings = Vec::new();
         if renames.is_empty() {
             return Ok(warnings);
         }
-        let is_renamed = |label: &str| renames.iter().any(|it| it.from.doc.label == label);
+        let is_renamed = |label: &str| renames.iter().any(|rename| rename.from.doc.label == label);
         let moves = plan.steps.iter().filter_map(|step| {
             let Action::Rename { from } = &step.action else { return None };
             let old = step.move_source()?.stack.filter(|label| is_renamed(label))?;
@@ -139,11 +145,14 @@ impl FormaStacks {
         let moves: Vec<[Address<'_>; 2]> = moves.collect();
         for StackRecord { id, mut doc, original, .. } in all_stacks(&*self.reader, &plan.project).await? {
             let label = doc.label.clone();
-            if doc.outputs.is_empty() || is_renamed(&label) || named.iter().any(|it| it.label == label) {
+            if doc.outputs.is_empty() || is_renamed(&label) || named.iter().any(|stack| stack.label == label)
+            {
                 continue;
             }
-            if self.follow_outputs((&plan.project, &id), &mut doc.outputs, &moves) {
-                warnings.extend(p.sees_stack(&label).then(|| outputs_follow(&label)));
+            if self.follow_outputs(&plan.project, &id, &mut doc.outputs, &moves) {
+                if p.sees_stack(&label) {
+                    warnings.push(outputs_follow(&label));
+                }
                 changes.writes.push(ObjectWrite::Update(doc.change(&original)));
             }
         }

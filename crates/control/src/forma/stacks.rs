@@ -1,4 +1,4 @@
-//! The records of stacks.
+//! Reads and writes the record of a stack: its label, policies, outputs and origin. Its rows are stored separately.
 
 use super::FormaStacks;
 use super::effects::Author;
@@ -49,7 +49,7 @@ pub(crate) struct StackDoc {
     /// When an operator discarded them. No schedule acts on a value that was drawn before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) rotations_discarded_at: Option<Timestamp>,
-    /// Whoever last changed its policies, if there were stacks that they could not destroy.
+    /// The caller who last changed its policies, if there were stacks that they could not destroy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) policy_author: Option<Author>,
     /// The named policies of which it is a guest, as they were when it became one.
@@ -110,7 +110,7 @@ impl StackDoc {
         let before = before.cloned().unwrap_or_default();
         let Some(stack) = declared else { return Self { label: label.to_owned(), ..before } };
         let mut guest_of = before.guest_of.clone();
-        guest_of.retain(|label, _| before.shared_policies().any(|it| it == label));
+        guest_of.retain(|label, _| before.shared_policies().any(|used| used == label));
         let own = stack.policies.clone().unwrap_or_default();
         let policies = match mode {
             Mode::Reconcile => own,
@@ -295,12 +295,14 @@ impl FormaStacks {
         for stack in desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             known.push(self.known_stack(&desired.project, &stack.key.name).await?);
         }
-        let with_outputs = forma.output_stack().filter(|_| !forma.outputs.is_empty());
+        let with_outputs = if forma.outputs.is_empty() { None } else { forma.output_stack() };
         let labels: Vec<&str> = forma.stacks.iter().map(|stack| &*stack.label).chain(with_outputs).collect();
         for label in labels {
             if known.iter().all(|known| known.label != label) {
                 let without_resources = self.known_stack(&desired.project, label).await?;
-                known.extend(Some(without_resources).filter(|stack| stack.record.is_some()));
+                if without_resources.record.is_some() {
+                    known.push(without_resources);
+                }
             }
         }
         Ok(known)
@@ -346,7 +348,8 @@ impl FormaStacks {
         known: &[NamedStack],
         shared: &BTreeMap<String, Json>,
     ) -> Result<RecordChanges, ControlError> {
-        let RecordChanges { mut writes, mut settings } = RecordChanges::default();
+        let mut writes = Vec::new();
+        let mut settings = Vec::new();
         let forma = &*request.forma;
         let mode = request.mode;
         for stack @ NamedStack { label, id, record, inherited, added_flags } in known {
@@ -356,7 +359,7 @@ impl FormaStacks {
             after.safeguards = added_flags.or(after.safeguards);
             let declared_outputs = super::outputs::declared(forma, label);
             after.outputs.extend(declared_outputs.clone());
-            after.outputs.extend(self.sealed_outputs(forma, (label, id), before.as_ref()));
+            after.outputs.extend(self.sealed_outputs(forma, label, id, before.as_ref()));
             let mut before = before.unwrap_or_default();
             super::outputs::demand_none_lost(forma, label, [&before.outputs, &after.outputs])?;
             super::unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);

@@ -75,7 +75,7 @@ pub(crate) fn find_row<'r>(name: &str, rows: &'r [Listed]) -> Result<&'r Listed,
     };
     among(name, rows.iter().collect()).or_else(|error| {
         let Some((name, target)) = name.rsplit_once('@') else { return Err(error) };
-        let is_there = |(_, row): &&Listed| row.target().is_some_and(|it| it.as_str() == target);
+        let is_there = |(_, row): &&Listed| row.target().is_some_and(|own| own.as_str() == target);
         among(name, rows.iter().filter(is_there).collect()).map_err(|_| error)
     })
 }
@@ -219,7 +219,11 @@ impl State {
             let may_plan = access::may(p, &stack_request(PLAN, &project, stack));
             Ok(vec![StateEntry {
                 properties: object.map(|object| shown_properties(object, &self.catalog)),
-                attributes: object.filter(|_| may_plan).map(|object| shown_attributes(object, &self.catalog)),
+                attributes: if may_plan {
+                    object.map(|object| shown_attributes(object, &self.catalog))
+                } else {
+                    None
+                },
                 ..entry(listed)
             }])
         })

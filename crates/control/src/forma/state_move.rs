@@ -104,7 +104,7 @@ impl State {
         let row = &source.1;
         let stack = stack_id(project, to.stack);
         let mut rows = self.reader.rows(&stack).await?;
-        demand_movable(source, to, &rows)?;
+        check_movable(source, to, &rows)?;
         let [from_key, to_key] = [from.stack, to.stack].map(|name| StackKey::new(project.clone(), name));
         let label = Label::from(to.label);
         let request =
@@ -114,7 +114,7 @@ impl State {
         let mut is_last = false;
         if stack != row.stack {
             let left = self.reader.rows(&row.stack).await?;
-            is_last = left.iter().all(|it| it.id == row.id || !it.is_live());
+            is_last = left.iter().all(|other| other.id == row.id || !other.is_live());
             rows.extend(left);
         }
         rows.extend(self.reader.rows(&target_stack(project)).await?);
@@ -141,7 +141,7 @@ impl State {
     ) -> Result<RecordChanges, ControlError> {
         let mut docs = BTreeMap::new();
         for mut record in self.stacks.stack_records(project, &Query::default(), "stack").await? {
-            if self.stacks.follow_outputs((project, &record.id), &mut record.doc.outputs, &[[from, to]])
+            if self.stacks.follow_outputs(project, &record.id, &mut record.doc.outputs, &[[from, to]])
                 || [from.stack, to.stack].contains(&record.doc.label.as_str())
             {
                 docs.insert(record.doc.label.clone(), record.doc);
@@ -187,7 +187,7 @@ impl State {
 }
 
 /// Rejects a move if the outcome of the resource's last call is unknown, or the destination is taken.
-fn demand_movable(source: &Listed, to: Address<'_>, neighbours: &[Row]) -> Result<(), ControlError> {
+fn check_movable(source: &Listed, to: Address<'_>, neighbours: &[Row]) -> Result<(), ControlError> {
     let from = address(source).full();
     let row = &source.1;
     if row.intent.is_some() {
@@ -196,7 +196,9 @@ fn demand_movable(source: &Listed, to: Address<'_>, neighbours: &[Row]) -> Resul
         );
         return Err(ControlError::new(WireCode::OutcomeUnknown, message));
     }
-    let is_there = |it: &&Row| it.is_live() && it.type_name == row.type_name && it.label.as_str() == to.label;
+    let is_there = |other: &&Row| {
+        other.is_live() && other.type_name == row.type_name && other.label.as_str() == to.label
+    };
     match neighbours.iter().find(is_there) {
         None => Ok(()),
         Some(other) if other.id == row.id => Err(ControlError::validation(format!(

@@ -65,7 +65,7 @@ impl FormaPlanner {
         let moved = self.replacements(forma, targets).unwrap_or_default();
         let severity = if origin.is_restricted() { Diagnostic::error } else { Diagnostic::warning };
         let mut found = Diagnostics::default();
-        for target in forma.targets.iter().filter(|it| used.contains(it.label.as_str())) {
+        for target in forma.targets.iter().filter(|target| used.contains(target.label.as_str())) {
             let Some(key) = moved.get(target.label.as_str()).and_then(|paths| paths.first()) else {
                 continue;
             };
@@ -110,7 +110,9 @@ pub(crate) fn mark(desired: &mut Desired, replacements: &TargetReplacements) {
 /// Drops the targets that turned out to change only their address.
 pub(super) fn still_replaced(mut replacements: TargetReplacements, desired: &Desired) -> TargetReplacements {
     let targets = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id));
-    for target in targets.flat_map(|stack| &stack.resources).filter(|it| it.handling.fixed.is_empty()) {
+    for target in
+        targets.flat_map(|stack| &stack.resources).filter(|resource| resource.handling.fixed.is_empty())
+    {
         replacements.remove(target.label.as_str());
     }
     replacements

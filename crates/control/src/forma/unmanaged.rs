@@ -259,16 +259,16 @@ fn created(plan: &Plan) -> BTreeSet<(StackId, TypeName, Label)> {
 fn without_rows(input: &FormaPlanInput) -> BTreeSet<(StackId, TypeName, Label)> {
     let taken: BTreeSet<_> =
         input.rows.iter().filter(|row| row.is_live()).map(|row| (&row.type_name, &row.label)).collect();
-    let is_new = |it: &&ResourceDesired| {
-        let mut names = std::iter::once(&it.label).chain(&it.alias);
-        it.import.is_none() && !names.any(|name| taken.contains(&(&it.type_name, name)))
+    let is_new = |resource: &&ResourceDesired| {
+        let mut names = std::iter::once(&resource.label).chain(&resource.alias);
+        resource.import.is_none() && !names.any(|name| taken.contains(&(&resource.type_name, name)))
     };
     let new = input.desired.stacks.iter().flat_map(|stack| {
         stack
             .resources
             .iter()
             .filter(is_new)
-            .map(|it| (stack.id.clone(), it.type_name.clone(), it.label.clone()))
+            .map(|resource| (stack.id.clone(), resource.type_name.clone(), resource.label.clone()))
     });
     new.collect()
 }

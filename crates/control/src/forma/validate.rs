@@ -78,7 +78,8 @@ impl FormaPlanner {
             }
         }
         let problems = rule_violations(desired, &namespaces(forma, targets), &*self.catalog);
-        found.extend(problems.iter().map(|it| it.clone().at(forma.source_map.place(&it.path))));
+        found
+            .extend(problems.iter().map(|problem| problem.clone().at(forma.source_map.place(&problem.path))));
         found.extend(forma.masks());
         found.extend(declared_twice(desired, &*self.catalog));
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
@@ -99,8 +100,10 @@ impl FormaPlanner {
             .map(|step| (&step.stack, &step.type_name, &step.label))
             .collect();
         let asked = desired.stacks.iter().flat_map(|stack| {
-            let is_sent = |it: &&ResourceDesired| sent.contains(&(&stack.id, &it.type_name, &it.label));
-            stack.resources.iter().filter(|it| it.handling.follows.is_none()).filter(is_sent)
+            let is_sent = |resource: &&ResourceDesired| {
+                sent.contains(&(&stack.id, &resource.type_name, &resource.label))
+            };
+            stack.resources.iter().filter(|resource| resource.handling.follows.is_none()).filter(is_sent)
         });
         let asked: Vec<&ResourceDesired> = asked.collect();
         let found = self.pipeline.consultant.ask_handlers_of(p, desired, asked.into_iter()).await?;
@@ -124,7 +127,9 @@ fn namespaces<'a>(forma: &'a Forma, targets: &'a [Row]) -> BTreeMap<&'a str, Str
         let namespace = row.current.as_ref()?.sent.at(&Path::of(["namespace"]))?.into_plain()?;
         Some((row.label.as_str(), namespace.as_str()?.to_owned()))
     });
-    stored.chain(forma.targets.iter().map(|it| (it.label.as_str(), it.namespace.to_string()))).collect()
+    stored
+        .chain(forma.targets.iter().map(|target| (target.label.as_str(), target.namespace.to_string())))
+        .collect()
 }
 
 /// Checks resources against the rules of their types, as for a template.
@@ -134,11 +139,11 @@ fn rule_violations(
     catalog: &dyn Catalog,
 ) -> Diagnostics {
     let mut found = Diagnostics::default();
-    let mut told = BTreeSet::new();
+    let mut reported = BTreeSet::new();
     for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
         let Some(rules) = catalog.get(&resource.type_name) else { continue };
         if let Some(why) = rules.unavailable() {
-            if told.insert(why.to_owned()) {
+            if reported.insert(why.to_owned()) {
                 let message = format!("`{}` cannot be used now: {why}", resource.type_name);
                 found.push(Diagnostic::error(
                     DiagnosticCode::TypeUnavailable,

@@ -96,7 +96,9 @@ impl FormaStacks {
             let mut texts = Vec::new();
             for cause in sources.behind(vec![&step.row]) {
                 let row = cause.row.existing().and_then(|id| rows.get(id));
-                if let Some(row) = row.filter(|_| !forced.replaces(&key_of(cause))) {
+                if let Some(row) = row
+                    && !forced.replaces(&key_of(cause))
+                {
                     add_changed_texts(cause, row, &creates, &mut texts);
                 }
             }

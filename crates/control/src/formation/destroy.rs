@@ -132,7 +132,7 @@ impl Formations {
         rows: &[Row],
     ) -> Result<(), ControlError> {
         // Pass every object to be deleted, since an object that is deleted too is not a blocker.
-        let doomed: Vec<(TypeName, NativeId)> = rows
+        let to_delete: Vec<(TypeName, NativeId)> = rows
             .iter()
             .filter_map(|row| row.current.as_ref())
             .filter(|object| object.deletion_policy != DeletionPolicy::Retain)
@@ -141,14 +141,14 @@ impl Formations {
         let can_be_blocked = |type_name: &TypeName| {
             self.catalog.get(type_name).is_some_and(|rules| rules.capabilities().delete_blockers)
         };
-        if !doomed.iter().any(|(type_name, _)| can_be_blocked(type_name)) {
+        if !to_delete.iter().any(|(type_name, _)| can_be_blocked(type_name)) {
             return Ok(());
         }
         let deadline = self.clock.now().plus(PREFLIGHT_MILLIS);
         let context = CallContext::observing(record.project.clone(), p.actor.clone(), deadline);
         let blockers = self
             .platform
-            .delete_blockers(&context, &doomed)
+            .delete_blockers(&context, &to_delete)
             .await
             .map_err(|error| ControlError::new(WireCode::PluginUnavailable, error.to_string()))?;
         if blockers.is_empty() {

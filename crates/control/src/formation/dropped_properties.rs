@@ -16,7 +16,7 @@ use formwork_core_model::{
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The earlier declarations of a template's resources.
-pub(super) struct Earlier<'a> {
+pub(super) struct EarlierDeclarations<'a> {
     /// The stored template.
     pub(super) template: &'a Json,
     pub(super) declared: &'a DeclaredProperties,
@@ -24,7 +24,7 @@ pub(super) struct Earlier<'a> {
     pub(super) rows: Vec<Option<&'a Row>>,
 }
 
-impl Earlier<'_> {
+impl EarlierDeclarations<'_> {
     pub(super) fn declares(&self, row: &Row, name: &str) -> bool {
         self.declared.has(self.template, row, name)
     }
@@ -49,7 +49,7 @@ struct Omitted {
 /// Keeps a revision or the stored template from removing the write-only secrets of plugins' resources.
 pub(super) fn keep_write_only(
     desired: &mut Desired,
-    earlier: &Earlier<'_>,
+    earlier: &EarlierDeclarations<'_>,
     observed: &BTreeMap<RowId, Observation>,
     catalog: &TypeCatalog,
 ) -> KeptSecrets {
@@ -84,7 +84,7 @@ pub(super) fn keep_write_only(
 /// `VALIDATION_FAILED` if an update would then remove another property too.
 pub(super) fn mark_for_removal(
     desired: &mut Desired,
-    earlier: &Earlier<'_>,
+    earlier: &EarlierDeclarations<'_>,
     catalog: &TypeCatalog,
 ) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
@@ -116,7 +116,12 @@ pub(super) fn mark_for_removal(
     if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
 }
 
-fn omitted(resource: &ResourceDesired, earlier: &Earlier<'_>, row: &Row, catalog: &TypeCatalog) -> Omitted {
+fn omitted(
+    resource: &ResourceDesired,
+    earlier: &EarlierDeclarations<'_>,
+    row: &Row,
+    catalog: &TypeCatalog,
+) -> Omitted {
     let mut omitted = Omitted::default();
     let (Some(rules), Some(object)) = (catalog.get(&resource.type_name), &row.current) else {
         return omitted;

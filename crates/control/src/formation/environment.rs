@@ -23,6 +23,8 @@ pub(super) fn claim(
     }
 }
 
+/// Checks a request's environment against that of a saved plan.
+///
 /// # Errors
 /// `VALIDATION_FAILED` if the request is for an environment, and the saved plan was not made for it.
 pub(super) fn check_planned_for(

@@ -51,7 +51,10 @@ impl FormerIds {
         let current: BTreeMap<&RowId, &Label> =
             rows.iter().filter(|row| row.is_live()).map(|row| (&row.id, &row.label)).collect();
         for stack in &mut desired.stacks {
-            let names = stack.resources.iter().flat_map(|it| std::iter::once(&it.label).chain(&it.alias));
+            let names = stack
+                .resources
+                .iter()
+                .flat_map(|resource| std::iter::once(&resource.label).chain(&resource.alias));
             let claimed: BTreeSet<Label> = names.cloned().collect();
             for resource in &mut stack.resources {
                 // The alias of an older revision may be a former id too.
@@ -59,8 +62,10 @@ impl FormerIds {
                     .find_map(|label| current.get(self.0.get(label)?).copied());
                 let is_free = |label: &&Label| !claimed.contains(*label);
                 let has_own =
-                    || resource.alias.as_ref().is_some_and(|own| current.values().any(|it| *it == own));
-                if let Some(label) = found.filter(is_free).filter(|_| !has_own()) {
+                    || resource.alias.as_ref().is_some_and(|own| current.values().any(|label| *label == own));
+                if let Some(label) = found.filter(is_free)
+                    && !has_own()
+                {
                     resource.alias = Some(label.clone());
                 }
             }

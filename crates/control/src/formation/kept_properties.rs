@@ -1,7 +1,7 @@
 //! Warns of the properties that a template has stopped declaring, and whose objects keep their values, and of the
 //! secrets that have no value to keep.
 
-use super::dropped_properties::Earlier;
+use super::dropped_properties::EarlierDeclarations;
 use crate::TypeCatalog;
 use crate::deploy::omitted::{cleared_value, has_value, ignores_all_of};
 use formwork_core_model::{
@@ -22,7 +22,7 @@ pub(super) fn rules_if_keeping(row: &Row, catalog: &TypeCatalog) -> Option<Arc<d
 /// One warning for each such property.
 pub(super) fn warnings(
     desired: &Desired,
-    earlier: &Earlier<'_>,
+    earlier: &EarlierDeclarations<'_>,
     plan: &Plan,
     catalog: &TypeCatalog,
 ) -> Vec<Diagnostic> {
@@ -72,7 +72,7 @@ pub(super) fn warnings(
 /// One warning for each secret of a plugin's resource that is to keep its previous value, and has none. It is left out.
 pub(super) fn lost_secrets(
     desired: &Desired,
-    earlier: &Earlier<'_>,
+    earlier: &EarlierDeclarations<'_>,
     catalog: &TypeCatalog,
 ) -> Vec<Diagnostic> {
     let mut warnings = Vec::new();

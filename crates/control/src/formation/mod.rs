@@ -1,4 +1,5 @@
-//! Formations: a stack whose desired state came from a template.
+//! Plans, deploys and shows formations. A *formation* is one named deployment of a *template*, which is a YAML or JSON
+//! document. It is a single stack.
 
 mod checks;
 mod choice;

@@ -1,4 +1,4 @@
-//! The history's notes on the plan of a template.
+//! Builds the notes that the history stores with a template's plan: its parameters, and the source lines of properties.
 
 use crate::deploy::history::{Literals, Notes, shown_variables};
 use formwork_core_model::{Catalog, Desired, Json, Plan, Step};
@@ -8,9 +8,12 @@ use std::collections::HashMap;
 /// The resolved value of a secret parameter.
 pub(crate) const NO_ECHO: &str = "***";
 
+/// The notes for a plan, with secret parameters masked.
 pub(super) fn notes(
-    (template, supplied): (&Template, &Supplied),
-    (desired, catalog): (&Desired, &dyn Catalog),
+    template: &Template,
+    supplied: &Supplied,
+    desired: &Desired,
+    catalog: &dyn Catalog,
     plan: &Plan,
 ) -> Notes {
     let mut resolved = resolved_parameters(template, supplied);
@@ -29,8 +32,9 @@ pub(super) fn notes(
     };
     notes.resolved_parameters = resolved;
     let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-    let paths: HashMap<_, _> =
-        resources.map(|it| ((&it.type_name, &it.label), &it.properties_path)).collect();
+    let paths: HashMap<_, _> = resources
+        .map(|resource| ((&resource.type_name, &resource.label), &resource.properties_path))
+        .collect();
     let path_of = |step: &Step| paths.get(&(&step.type_name, &step.label)).map(|path| (*path).clone());
     notes.locate(plan, &desired.source_map, &path_of);
     notes

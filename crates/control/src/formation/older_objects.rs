@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 /// The number of history entries that one query reads.
 const BATCH: usize = 100;
 
+/// Checks the deletes in the plan of a revision.
+///
 /// # Errors
 /// `VALIDATION_FAILED` if the plan deletes an object that was imported, or that a create took over.
 pub(super) async fn check_none_deleted(

@@ -2,7 +2,7 @@
 
 use super::checks::DeployChecks;
 use super::choice::{ChosenTemplate, TemplateRequest};
-use super::dropped_properties::{Earlier, KeptSecrets, keep_write_only, mark_for_removal};
+use super::dropped_properties::{EarlierDeclarations, KeptSecrets, keep_write_only, mark_for_removal};
 use super::environment::claim;
 use super::prepare::CheckedTemplate;
 use super::record::FormationRecord;
@@ -432,7 +432,7 @@ impl Formations {
         // A template that cannot be decrypted must not keep another from replacing it.
         let template = record.template(&self.key).unwrap_or_default();
         let matched = self.matched(desired, rows, moves);
-        let earlier = Earlier {
+        let earlier = EarlierDeclarations {
             template: &template,
             declared: &record.doc.declared_properties,
             rows: matched.into_iter().map(|row| row.map(|row| &rows[row])).collect(),
@@ -453,10 +453,13 @@ impl Formations {
         prepared: &PreparedPlan,
         moves: &MoveFacts,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let (Some(record), false) = (input.existing, prepared.is_incomplete) else { return Ok(Vec::new()) };
+        if prepared.is_incomplete {
+            return Ok(Vec::new());
+        }
+        let Some(record) = input.existing else { return Ok(Vec::new()) };
         let template = record.template(&self.key).unwrap_or_default();
         let matched = self.matched(desired, &prepared.rows, moves);
-        let earlier = Earlier {
+        let earlier = EarlierDeclarations {
             template: &template,
             declared: &record.doc.declared_properties,
             rows: matched.into_iter().map(|row| row.map(|row| &prepared.rows[row])).collect(),
@@ -478,7 +481,8 @@ impl Formations {
     fn consultation(
         &self,
         input: &FormationPlanInput<'_>,
-        (template, desired): (&Json, &Desired),
+        template: &Json,
+        desired: &Desired,
         incomplete: bool,
     ) -> Result<Consultation, ControlError> {
         let options = input.options;
@@ -488,7 +492,10 @@ impl Formations {
         if input.observe == ObservePolicy::Live && (!incomplete || options.refresh == Refresh::None) {
             consultation.deferred.mode = options.refresh;
         }
-        let Some(record) = input.existing.filter(|_| options.refresh == Refresh::Changed) else {
+        if options.refresh != Refresh::Changed {
+            return Ok(consultation);
+        }
+        let Some(record) = input.existing else {
             return Ok(consultation);
         };
         let deferred = &mut consultation.deferred;
@@ -512,7 +519,7 @@ impl Formations {
         Ok(consultation)
     }
 
-    /// Lowers, asks handlers, observes and plans.
+    /// Converts a template to its desired state, validates that with the handlers, reads the live objects, and plans.
     #[allow(clippy::too_many_lines, reason = "the stages of one plan, in their order")]
     pub(crate) async fn prepare_formation(
         &self,
@@ -542,12 +549,11 @@ impl Formations {
             self.add_former_aliases(record, &mut desired, &rows).await?;
         }
         self.keep_safeguards(plan_input, checked.template.raw(), &mut desired, &rows).await?;
-        self.demand_configured(&desired, &rows)?;
+        self.check_target_configs(&desired, &rows)?;
         self.mark_target_replacements(&mut desired, &rows);
         let missing = missing_parameters(&checked.template, plan_input.supplied);
         let incomplete = !plan_input.strict && !missing.is_empty();
-        let mut consultation =
-            self.consultation(plan_input, (checked.template.raw(), &desired), incomplete)?;
+        let mut consultation = self.consultation(plan_input, checked.template.raw(), &desired, incomplete)?;
         let (relocations, mut observed) =
             self.observe_formation(plan_input, &mut desired, &rows, &mut consultation).await?;
         let imports = self
@@ -565,6 +571,7 @@ impl Formations {
         } else {
             self.drop_omitted(plan_input, &mut desired, &rows, &relocations.facts, &observed)?
         };
+        // Plan again for as long as planning asks for objects whose reads were deferred.
         let planning = loop {
             let request = PlanRequest {
                 kind,
@@ -602,7 +609,7 @@ impl Formations {
             }
         };
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
-        self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
+        self.check_portable(&checked.template, &desired, &output.plan, &rows)?;
         if plan_input.template_source.revision().is_some() {
             super::older_objects::check_none_deleted(&*self.reader, &self.catalog, &output.plan, &rows)
                 .await?;
@@ -624,8 +631,10 @@ impl Formations {
         self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
         checked.warnings.extend(missing.into_iter().map(missing_parameter_warning));
         prepared.notes = super::notes::notes(
-            (&checked.template, plan_input.supplied),
-            (&desired, &*self.catalog),
+            &checked.template,
+            plan_input.supplied,
+            &desired,
+            &*self.catalog,
             &prepared.plan,
         );
         prepared.notes.kept_secrets = kept.names;

@@ -1,4 +1,4 @@
-//! From a template to desired state: parse, check, parameters, lower.
+//! Parses and checks a template, and *lowers* it: converts it, with its parameters, to a desired state.
 
 use super::Templates;
 use crate::{ControlError, TemplateInput};
@@ -78,7 +78,7 @@ impl Templates {
             return Err(ControlError::validation("Invalid parameters").with_diagnostics(invalid));
         }
         if strict {
-            demand_parameters(template, supplied)?;
+            check_required_parameters(template, supplied)?;
         }
         checked.warnings.extend(unknown_parameters(template, supplied));
         let request = LowerRequest { template, supplied, stack, key, catalog: &*self.catalog, strict };
@@ -87,7 +87,7 @@ impl Templates {
 }
 
 /// Checks that every required parameter has a value.
-fn demand_parameters(template: &Template, supplied: &Supplied) -> Result<(), ControlError> {
+fn check_required_parameters(template: &Template, supplied: &Supplied) -> Result<(), ControlError> {
     let missing = missing_parameters(template, supplied);
     if missing.is_empty() {
         return Ok(());

@@ -58,8 +58,8 @@ impl Formations {
             }
             let permit = self.authoriser.permit(p, &question, "").await?;
             let formations = self.formations_to_purge().await?;
-            let doomed: Vec<_> = formations.iter().filter(|formation| !formation.busy).cloned().collect();
-            let detail: Vec<Json> = doomed
+            let to_purge: Vec<_> = formations.iter().filter(|formation| !formation.busy).cloned().collect();
+            let detail: Vec<Json> = to_purge
                 .iter()
                 .map(
                     |formation| serde_json::json!({ "formation_id": formation.id, "outputs": formation.outputs }),
@@ -67,7 +67,7 @@ impl Formations {
                 .collect();
             let record = permit.record("", serde_json::json!({ "purged": detail }));
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                for formation in &doomed {
+                for formation in &to_purge {
                     purge(tx, formation)?;
                 }
                 tx.audit(record).map(|()| Json::Null)

@@ -188,12 +188,14 @@ impl Record for FormationDoc {
 
     /// A name is taken as long as its formation is not deleted.
     fn keys(&self) -> Vec<UniqueKey> {
-        let taken = self.status != FormationStatus::Deleted;
-        taken.then(|| UniqueKey { key: "name".to_owned(), value: self.name.clone() }).into_iter().collect()
+        if self.status == FormationStatus::Deleted {
+            return Vec::new();
+        }
+        vec![UniqueKey { key: "name".to_owned(), value: self.name.clone() }]
     }
 
     fn links(&self) -> Vec<Link> {
-        (self.status != FormationStatus::Deleted).then(live_link).into_iter().collect()
+        if self.status == FormationStatus::Deleted { Vec::new() } else { vec![live_link()] }
     }
 }
 

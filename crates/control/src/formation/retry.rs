@@ -66,8 +66,12 @@ impl FailedDeploy {
     }
 }
 
+/// Whether a step was to send a secret that its object is not known to have.
 fn has_unsent_secret(step: &Step, ending: &Ending<'_>) -> bool {
-    let Some(after) = step.after.as_ref().filter(|_| step.action.has_effect()) else { return false };
+    if !step.action.has_effect() {
+        return false;
+    }
+    let Some(after) = &step.after else { return false };
     let object = (ending.rows)(&step.row).and_then(|row| row.current.as_ref());
     let sent = object.filter(|object| object.certainty == Certainty::Certain).map(|object| &object.sent);
     let mut is_unsent = false;

@@ -1,4 +1,4 @@
-//! Completes the template of a revision, so that a return to it takes back what was declared later.
+//! Completes the template of a revision, so that rolling back to it resets the properties that were declared later.
 //!
 //! The platform's types and custom types keep an omitted property. So each property that a later deploy has declared, and
 //! that the revision omits, is declared with the value that it had then: one from a still earlier revision, or its

@@ -230,7 +230,7 @@ impl Formations {
         let findings = async {
             if let Some(stack) = formation {
                 self.unchanged_formation(p, stack, request).await?;
-                demand_rows_unchanged(&prepared.plan, &prepared.rows)?;
+                check_rows_unchanged(&prepared.plan, &prepared.rows)?;
             }
             let clearance = &self.clear(p, &prepared.plan.project, Purpose::Plan, formation).await?;
             let request = AssessRequest { clearance, options, intent: Intent::Preview };
@@ -382,7 +382,7 @@ impl Formations {
                 None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
             };
             let Destination { stack, rows, record } = onto;
-            demand_rows_unchanged(&plan, &rows)?;
+            check_rows_unchanged(&plan, &rows)?;
             let p = &p.with_formation_permit(permit, stack.as_str());
             let prepared = PreparedPlan {
                 secrets,
@@ -510,7 +510,7 @@ struct Destination {
 }
 
 /// Rejects a plan if one of its formation's rows has changed since planning.
-fn demand_rows_unchanged(plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
+fn check_rows_unchanged(plan: &Plan, rows: &[Row]) -> Result<(), ControlError> {
     let state = |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
     let moved = plan.first_moved(|_| Ok::<_, ControlError>(rows.iter().map(state).collect()))?;
     moved.map_or(Ok(()), |step| Err(ControlError::moved(step, plan)))

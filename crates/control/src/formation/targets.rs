@@ -22,7 +22,7 @@ impl Templates {
         resources: impl Iterator<Item = &'d ResourceDesired>,
     ) -> Diagnostics {
         let mut found = Diagnostics::default();
-        for target in resources.filter(|it| is_target(it)) {
+        for target in resources.filter(|resource| is_target(resource)) {
             let namespace = target.properties.at(&Path::of(["namespace"]));
             let (Some(Expr::Plain(Json::String(namespace))), Some(config)) =
                 (namespace, target.properties.at(&config_path()))
@@ -42,7 +42,7 @@ impl Templates {
 impl Formations {
     /// Rejects a target whose configuration does not match its plugin's schema, unless the plugin has already created
     /// objects with exactly that configuration: a plugin may accept more than its schema describes.
-    pub(super) fn demand_configured(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
+    pub(super) fn check_target_configs(&self, desired: &Desired, rows: &[Row]) -> Result<(), ControlError> {
         let is_proven = |target: &ResourceDesired| {
             let row = rows.iter().find(|row| row.label == target.label && row.type_name == target.type_name);
             let before = row.and_then(|row| row.current.as_ref()?.sent.at(&config_path()));
@@ -52,17 +52,21 @@ impl Formations {
                 && objects.any(|object| object.target.name.as_str() == target.label.as_str())
         };
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        let found = self
-            .templates
-            .misconfigured_targets(desired, resources.filter(|it| is_target(it) && !is_proven(it)));
+        let found = self.templates.misconfigured_targets(
+            desired,
+            resources.filter(|resource| is_target(resource) && !is_proven(resource)),
+        );
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 
     /// Marks the configuration keys whose change replaces each declared target: every changed key that the plugin does
     /// not declare as updatable.
     pub(super) fn mark_target_replacements(&self, desired: &mut Desired, rows: &[Row]) {
-        for target in
-            desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources).filter(|it| is_target(it))
+        for target in desired
+            .stacks
+            .iter_mut()
+            .flat_map(|stack| &mut stack.resources)
+            .filter(|resource| is_target(resource))
         {
             let row = rows.iter().find(|row| row.label == target.label && row.type_name == target.type_name);
             let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
@@ -92,9 +96,9 @@ impl Formations {
         let p = plan_input.principal;
         let mut observed = BTreeMap::new();
         self.pipeline.host.demand_host(p, desired, (rows, &[]), p.may_connect()).await?;
-        let (Some(_), ObservePolicy::Live) = (plan_input.existing, plan_input.observe) else {
+        if plan_input.existing.is_none() || plan_input.observe != ObservePolicy::Live {
             return Ok((Relocations::default(), observed));
-        };
+        }
         let may_connect = p.may_connect();
         let mut relocations =
             Relocations { may_connect, take_over: plan_input.options.take_over, ..Relocations::default() };
@@ -119,7 +123,7 @@ impl Formations {
     ///
     /// # Errors
     /// The blocking resources, at the source location of each changed configuration key.
-    pub(super) fn demand_portable_from(
+    pub(super) fn check_portable(
         &self,
         template: &Template,
         desired: &Desired,
@@ -132,7 +136,7 @@ impl Formations {
             if target.handling.fixed.is_empty() || !is_target(target) {
                 continue;
             }
-            let standing = rows.iter().filter_map(|row| {
+            let blockers = rows.iter().filter_map(|row| {
                 let why = self.pipeline.describer.why_stuck(
                     row,
                     target.label.as_str(),
@@ -140,13 +144,15 @@ impl Formations {
                 )?;
                 Some(format!("`{}` ({}) {why}", row.label, row.type_name))
             });
-            let mut standing: Vec<String> = standing.collect();
-            standing.sort();
-            let fixed = target.handling.fixed.iter().filter(|_| !standing.is_empty());
-            for key in fixed.filter_map(last_key) {
+            let mut blockers: Vec<String> = blockers.collect();
+            blockers.sort();
+            if blockers.is_empty() {
+                continue;
+            }
+            for key in target.handling.fixed.iter().filter_map(last_key) {
                 let path = target.properties_path.key("config").key(key.clone());
                 let place = template.source().place(&path);
-                found.push(cannot_move(target.label.as_str(), key, (path, place), &standing));
+                found.push(cannot_move(target.label.as_str(), key, (path, place), &blockers));
             }
         }
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }

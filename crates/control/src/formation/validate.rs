@@ -109,13 +109,18 @@ impl Templates {
     ) -> Result<Validation, ControlError> {
         let (template, mut found) = self.check_sent(&request.template).await;
         let supplied = supplied(request.parameters.as_ref(), false);
-        if let (false, Some(template), Some(_)) = (found.has_errors(), &template, &request.parameters) {
+        if !found.has_errors()
+            && request.parameters.is_some()
+            && let Some(template) = &template
+        {
             found.extend(invalid_parameters(template, &supplied));
             found.extend(missing_parameters(template, &supplied));
             found.extend(unknown_parameters(template, &supplied));
         }
         let is_template = template.is_some();
-        if let (false, Some(template)) = (found.has_errors(), template) {
+        if !found.has_errors()
+            && let Some(template) = template
+        {
             self.check_lowered(p, template, &supplied, handlers, &mut found).await?;
         }
         Ok(Validation { valid: is_template && !found.has_errors(), found })
@@ -146,7 +151,7 @@ impl Templates {
         found.extend(self.misconfigured_targets(&desired, resources()).iter().cloned());
         // Only the resources of plugins have a target.
         let asked: Vec<_> =
-            resources().filter(|it| handlers == Handlers::Asked || it.target.is_some()).collect();
+            resources().filter(|resource| handlers == Handlers::Asked || resource.target.is_some()).collect();
         let takes_handlers = asked.iter().any(|resource| {
             let rules = self.catalog.get(&resource.type_name);
             self.catalog.is_outside(&resource.type_name)

@@ -279,7 +279,7 @@ mod tests {
         let known = KnownSecrets::new(&slots, None);
         let pieces = vec![SecretPiece::Text("battery staple".into())];
         let fill = SecretFill { path: formwork_core_model::Path::of(["p"]), pieces };
-        known.learn(StepId(3), &[fill], &json!({"p": "battery staple"}), (&slots, &slots));
+        known.learn(StepId(3), &[fill], &json!({"p": "battery staple"}), &slots, &slots);
         assert_eq!(known.of_step(Some(StepId(3))).text("no battery staple"), "no (secret)");
         assert_eq!(known.of_step(Some(StepId(4))).text("no battery staple"), "no battery staple");
     }

@@ -18,7 +18,7 @@ use serde_json::json;
 /// The stack in which a lookup is planned.
 const STACK: &str = "$lookup";
 
-/// A lookup of a data source, as a forma.
+/// A lookup of a data source, expressed as a forma with that one resource.
 pub(crate) struct DataQuestion {
     pub(crate) asked: Lookup,
     target: String,
@@ -31,18 +31,18 @@ pub(crate) struct DataQuestion {
 }
 
 impl FormaPlanner {
-    /// Reads a request. Nothing is loaded.
+    /// Parses a request. No state is loaded.
     pub(crate) fn data_question(
         &self,
         project: &ProjectId,
         request: &LookUp,
     ) -> Result<DataQuestion, ControlError> {
         let declared = request.target.expose();
-        let Some(target) = declared.as_str().or(declared["Label"].as_str()).filter(|it| !it.is_empty())
+        let Some(target) = declared.as_str().or(declared["Label"].as_str()).filter(|label| !label.is_empty())
         else {
             return Err(ControlError::validation("`target` must be a label, or a target with a `Label`."));
         };
-        let arguments = Some(request.arguments.expose()).filter(|it| !it.is_null());
+        let arguments = Some(request.arguments.expose()).filter(|value| !value.is_null());
         // The catalog knows which properties are secret, so the schema needs no hints.
         let schema = json!({
             "Identifier": "", "Fields": [], "Hints": {}, "Discoverable": false, "Extractable": false,
@@ -109,11 +109,11 @@ impl FormaPlanner {
         let DataQuestion { asked, target, forma, mut desired, references, is_masked } =
             self.data_question(project, request)?;
         self.demand_data_source(&asked)?;
-        demand_stacks_named(&asked, &references)?;
+        check_references_name_stacks(&asked, &references)?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         crate::forma::secret_settings::seal(&mut desired, &forma, &targets);
         let stored =
-            targets.iter().find(|row| row.label.as_str() == target).and_then(|it| it.current.as_ref());
+            targets.iter().find(|row| row.label.as_str() == target).and_then(|row| row.current.as_ref());
         let is_stored = stored.is_some_and(|object| self.is_declared_as(&desired, &object.sent));
         if is_stored {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
@@ -128,7 +128,7 @@ impl FormaPlanner {
         let own = stack_id(project, STACK);
         input.rows.retain(|row| row.stack != own);
         p.cover_lookup(&input.desired, &input.rows).await?;
-        // As in a plan: whoever may only plan must not make a provider read with inputs that were never applied.
+        // As in a plan: a caller who may only plan must not make a provider read with inputs that were never applied.
         let has_no_inputs = asked.is_of_capabilities() && asked.arguments == json!({});
         if !(p.may_connect()
             || is_stored && has_no_inputs
@@ -136,7 +136,7 @@ impl FormaPlanner {
         {
             return Err(p.refusal_to_look_up(&target).await?);
         }
-        demand_created(&asked, &input)?;
+        check_references_exist(&asked, &input)?;
         self.demand_valid(&forma, &input.desired, &targets)?;
         let place = match (self.replacements(&forma, &targets)?.is_empty(), request.take_over) {
             (false, _) => LookupPlace::Replaced,
@@ -154,6 +154,7 @@ impl FormaPlanner {
         values::answered(asked, &values)
     }
 
+    /// Plans the lookup's stack, which makes the provider read the data source, and returns its values.
     async fn ask(
         &self,
         p: &Clearance,
@@ -195,23 +196,25 @@ impl FormaPlanner {
 
     /// Whether the declared target, if there is one, certainly has the stored configuration.
     fn is_declared_as(&self, desired: &Desired, sent: &Stored) -> bool {
-        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|it| is_target(it)).all(|target| {
-            let mut is_comparable = true;
-            target.properties.for_each_leaf(&mut |path, leaf| {
-                is_comparable &= match leaf {
-                    ExprLeaf::Ref(_) => matches!(
-                        sent.at(path),
-                        Some(Stored::Leaf(StoredLeaf::Resolved { .. } | StoredLeaf::Held { .. }))
-                    ),
-                    ExprLeaf::Template(_) | ExprLeaf::Formula(..) => false,
-                    ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => {
-                        sent.at(path).is_some()
-                    }
-                };
-            });
-            let changed = changed_keys(&target.properties, sent, &self.key);
-            is_comparable && changed.iter().all(|key| key != "config" && key != "namespace")
-        })
+        desired.stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| is_target(resource)).all(
+            |target| {
+                let mut is_comparable = true;
+                target.properties.for_each_leaf(&mut |path, leaf| {
+                    is_comparable &= match leaf {
+                        ExprLeaf::Ref(_) => matches!(
+                            sent.at(path),
+                            Some(Stored::Leaf(StoredLeaf::Resolved { .. } | StoredLeaf::Held { .. }))
+                        ),
+                        ExprLeaf::Template(_) | ExprLeaf::Formula(..) => false,
+                        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => {
+                            sent.at(path).is_some()
+                        }
+                    };
+                });
+                let changed = changed_keys(&target.properties, sent, &self.key);
+                is_comparable && changed.iter().all(|key| key != "config" && key != "namespace")
+            },
+        )
     }
 }
 
@@ -220,7 +223,7 @@ const USE_A_REFERENCE: &str = "apply it first, from another forma or before you 
 
 /// The forma is not evaluated yet, so it cannot say which stack a resource is in. A guess could send one environment's
 /// credentials to another.
-fn demand_stacks_named(asked: &Lookup, references: &[Ref]) -> Result<(), ControlError> {
+fn check_references_name_stacks(asked: &Lookup, references: &[Ref]) -> Result<(), ControlError> {
     for reference in references {
         if let RefTarget::Resource { stack, label, .. } = &reference.to
             && stack.as_ref().is_none_or(|key| &*key.name == STACK)
@@ -233,20 +236,21 @@ fn demand_stacks_named(asked: &Lookup, references: &[Ref]) -> Result<(), Control
     Ok(())
 }
 
-fn demand_created(
+/// Fails if the lookup refers to a resource that has no object yet.
+fn check_references_exist(
     asked: &Lookup,
     FormaPlanInput { desired, rows, .. }: &FormaPlanInput,
 ) -> Result<(), ControlError> {
     let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-    for reference in resources.flat_map(|it| references(&it.properties)) {
+    for reference in resources.flat_map(|resource| references(&resource.properties)) {
         let RefTarget::Resource { stack: Some(key), type_name, label } = &reference.to else { continue };
         let stack = stack_id(&key.project, &key.name);
-        let is_it = |row: &Row| {
+        let is_referred = |row: &Row| {
             row.stack == stack
                 && row.label == *label
-                && type_name.as_ref().is_none_or(|it| *it == row.type_name)
+                && type_name.as_ref().is_none_or(|name| *name == row.type_name)
         };
-        if !rows.iter().any(|row| is_it(row) && row.current.is_some()) {
+        if !rows.iter().any(|row| is_referred(row) && row.current.is_some()) {
             let why = format!("it depends on `{}/{label}`, which is not created yet", key.name);
             return Err(too_early(asked, &why, USE_A_REFERENCE));
         }

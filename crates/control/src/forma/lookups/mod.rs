@@ -49,20 +49,15 @@ pub struct LookUp {
 
 /// The error for a lookup without a complete answer.
 pub(crate) fn failed(asked: &Lookup, why: &str, hint: &str) -> ControlError {
-    error((DiagnosticCode::EvaluationFailed, ErrorCode::LookupFailed), asked, why, hint)
+    error(DiagnosticCode::EvaluationFailed, ErrorCode::LookupFailed, asked, why, hint)
 }
 
 /// The error for a lookup that depends on something which is still to be created or changed.
 pub(crate) fn too_early(asked: &Lookup, why: &str, hint: &str) -> ControlError {
-    error((DiagnosticCode::UnknownReference, ErrorCode::LookupTooEarly), asked, why, hint)
+    error(DiagnosticCode::UnknownReference, ErrorCode::LookupTooEarly, asked, why, hint)
 }
 
-fn error(
-    (code, precise): (DiagnosticCode, ErrorCode),
-    asked: &Lookup,
-    why: &str,
-    hint: &str,
-) -> ControlError {
+fn error(code: DiagnosticCode, precise: ErrorCode, asked: &Lookup, why: &str, hint: &str) -> ControlError {
     let error = Diagnostic::error(code, Path::root(), format!("Cannot look up {asked}: {why}"));
     ControlError::validation("Nothing was changed.").with_diagnostics([error.refined(precise).hint(hint)])
 }

@@ -1,4 +1,4 @@
-//! Rejects a saved plan that would change an existing object on the strength of outputs which have changed since.
+//! Rejects a saved plan that would change an existing object if outputs that it looked up have changed since.
 
 use super::WantedOutputs;
 use crate::ControlError;
@@ -26,7 +26,7 @@ impl Formae {
         }
         for lookup in lookups.iter().filter(|lookup| lookup.kind != LookupKind::Data) {
             if self.present_outputs(&plan.project, lookup).await?.as_ref() != Some(&lookup.values) {
-                self.demand_idle_source(&plan.project, lookup).await?;
+                self.check_source_idle(&plan.project, lookup).await?;
                 let message =
                     format!("The plan was made with {lookup}, which have changed since. Plan again.");
                 return Err(ControlError::new(WireCode::PlanOutdated, message));
@@ -36,7 +36,7 @@ impl Formae {
     }
 
     /// Fails while an operation runs on the stack or formation of a lookup, whose outputs may be the same afterwards.
-    async fn demand_idle_source(&self, project: &ProjectId, lookup: &Lookup) -> Result<(), ControlError> {
+    async fn check_source_idle(&self, project: &ProjectId, lookup: &Lookup) -> Result<(), ControlError> {
         let last = self.reader.history(&HistoryKey::of_stack(project, &lookup.name), None, 1).await?.pop();
         if last
             .map(|entry| entry.operation)

@@ -104,7 +104,9 @@ impl FormaStacks {
         let mut outputs = IndexMap::new();
         let mut rows = StackRows::new();
         let mut elsewhere = Vec::new();
-        for (name, stored) in doc.outputs.iter().filter(|(name, it)| wanted.has(name) && !is_sealed(it)) {
+        for (name, stored) in
+            doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && !is_sealed(stored))
+        {
             let unavailable = || {
                 let why = format!("`{name}` refers to something that does not exist yet or is changing");
                 let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
@@ -141,10 +143,10 @@ impl FormaStacks {
                 outputs.insert(name.as_str().into(), secret.clone());
                 continue;
             }
-            let value = resolved(&declared, &|it: &Ref| shown(&rows, it));
+            let value = resolved(&declared, &|reference: &Ref| shown(&rows, reference));
             outputs.insert(name.as_str().into(), Stored::Plain(value.ok_or_else(unavailable)?));
         }
-        for (name, _) in doc.outputs.iter().filter(|(name, it)| wanted.has(name) && is_sealed(it)) {
+        for (name, _) in doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && is_sealed(stored)) {
             outputs.insert(name.as_str().into(), self.withheld_output());
         }
         wanted.answered(&Stored::object(outputs), elsewhere)

@@ -57,7 +57,10 @@ pub(in crate::forma) async fn cover(p: &Clearance, forma: &Forma) -> Result<(), 
 /// # Errors
 /// `VALIDATION_FAILED`.
 pub(in crate::forma) fn demand_undisturbed(forma: &Forma, plan: &Plan) -> Result<(), ControlError> {
-    for lookup in forma.lookups.iter().filter(|_| forma.selection.only.is_empty()) {
+    if !forma.selection.only.is_empty() {
+        return Ok(());
+    }
+    for lookup in &forma.lookups {
         for reference in references(&referred(lookup, &plan.project)) {
             let RefTarget::Resource { stack: Some(key), label, .. } = &reference.to else { continue };
             let stack = stack_id(&plan.project, &key.name);
@@ -75,6 +78,7 @@ pub(in crate::forma) fn demand_undisturbed(forma: &Forma, plan: &Plan) -> Result
     Ok(())
 }
 
+/// Whether a step changes the value that a reference reads from its resource.
 fn changes(step: &Step, reference: &Ref) -> bool {
     if matches!(&reference.to, RefTarget::Resource { type_name: Some(name), .. } if *name != step.type_name) {
         return false;
@@ -82,7 +86,7 @@ fn changes(step: &Step, reference: &Ref) -> bool {
     match (&step.action, &step.patch, &reference.path) {
         (Action::Create | Action::Replace | Action::Delete { .. }, ..) => true,
         (Action::Update, Patch::Final(patch), RefPath::Property(path)) => {
-            patch.iter().any(|it| it.path.segments().first() == path.segments().first())
+            patch.iter().any(|change| change.path.segments().first() == path.segments().first())
         }
         _ => false,
     }
@@ -95,7 +99,7 @@ pub(in crate::forma) fn kept(forma: &Forma) -> Vec<Lookup> {
     for lookup in &forma.lookups {
         let whole = Lookup { references: Vec::new(), ..lookup.clone() };
         let question = Lookup { values: Json::Null, ..whole.clone() };
-        if let Some(fitting) = [whole, question].into_iter().find(|it| it.size() <= room) {
+        if let Some(fitting) = [whole, question].into_iter().find(|candidate| candidate.size() <= room) {
             room -= fitting.size();
             kept.push(fitting);
         }
@@ -109,14 +113,15 @@ impl FormaStacks {
         &self,
         p: &Clearance,
         project: &ProjectId,
-        (asked, action): (&Lookup, &str),
+        asked: &Lookup,
+        action: &str,
     ) -> Result<Vec<(String, Lookup)>, ControlError> {
         let mut found = Vec::new();
         for stack in self.stack_records(project, &Query::default(), "stack").await? {
             let label = stack.doc.label;
             if access::may(p, &stack_request(action, project, &label)) {
-                let same = stack.doc.lookups.into_iter().filter(|it| it.asks_as(asked));
-                found.extend(same.map(|it| (label.clone(), it)));
+                let same = stack.doc.lookups.into_iter().filter(|lookup| lookup.asks_as(asked));
+                found.extend(same.map(|lookup| (label.clone(), lookup)));
             }
         }
         Ok(found)
@@ -129,7 +134,7 @@ impl FormaStacks {
         project: &ProjectId,
         asked: &Lookup,
     ) -> Result<bool, ControlError> {
-        Ok(!self.records_of(p, project, (asked, PLAN)).await?.is_empty())
+        Ok(!self.records_of(p, project, asked, PLAN).await?.is_empty())
     }
 
     /// The answers to a lookup that the stacks which the caller may destroy were last applied with.
@@ -139,7 +144,7 @@ impl FormaStacks {
         project: &ProjectId,
         asked: &Lookup,
     ) -> Result<Vec<(String, Lookup)>, ControlError> {
-        let mut found = self.records_of(p, project, (asked, DESTROY)).await?;
+        let mut found = self.records_of(p, project, asked, DESTROY).await?;
         found.retain(|(_, lookup)| lookup.values.is_object());
         Ok(found)
     }
@@ -155,8 +160,10 @@ impl FormaStacks {
         let mut readers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for stack in self.stack_records(&plan.project, &Query::default(), "stack").await? {
             let label = &stack.doc.label;
-            let read = stack.doc.lookups.iter().filter(|it| it.kind == LookupKind::Stack);
-            for lookup in read.filter(|it| destroyed.contains(&*it.name) && !destroyed.contains(&**label)) {
+            let read = stack.doc.lookups.iter().filter(|lookup| lookup.kind == LookupKind::Stack);
+            for lookup in
+                read.filter(|lookup| destroyed.contains(&*lookup.name) && !destroyed.contains(&**label))
+            {
                 let reader =
                     if p.sees_stack(label) { format!("`{label}`") } else { "a hidden stack".to_owned() };
                 readers.entry(lookup.name.clone()).or_default().insert(reader);

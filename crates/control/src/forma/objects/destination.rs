@@ -7,7 +7,7 @@ use formwork_core_model::group::borrowing_type;
 use formwork_rules::ObjectAddress;
 
 /// The names that a destination may use.
-pub(super) struct Names<'a, 'r> {
+pub(super) struct KnownNames<'a, 'r> {
     pub(super) groups: &'a [&'r Listed],
     pub(super) stacks: &'a [&'a str],
     /// The source's stack.
@@ -25,8 +25,8 @@ pub(super) struct InGroup<'r> {
     pub(super) is_ambiguous: bool,
 }
 
-impl<'r> Names<'_, 'r> {
-    /// The group and the address that a text names, if it has that form. A name that is only a stack's is no call's.
+impl<'r> KnownNames<'_, 'r> {
+    /// The group and the address that a text names, if it has that form. The name of a stack never starts a new call.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for a name that several calls have, or that a new one cannot have.
@@ -87,7 +87,7 @@ mod tests {
     fn read(text: &str) -> Option<String> {
         let call =
             ("shop".to_owned(), Row::new("row".into(), "id".into(), "net".into(), borrowing_type(), 0));
-        let names = Names { groups: &[&call], stacks: &["shop", "data"], own_stack: "shop" };
+        let names = KnownNames { groups: &[&call], stacks: &["shop", "data"], own_stack: "shop" };
         let found = names.in_group(text).ok()??;
         let age = if found.row.is_some() { "old" } else { "new" };
         Some(format!("{age} {} {} {}", found.stack, found.label, found.address))

@@ -1,4 +1,5 @@
-//! Single objects of groups, such as module calls, which users name as `CALL/ADDRESS`.
+//! Shows, moves and removes single objects of a group, which users name as `CALL/ADDRESS`. A *group* is one resource
+//! that stands for many objects, such as a call of a Terraform module.
 //!
 //! The core reads the syntax of an address, and nothing of a group's state. Its plugin edits that, and the results of both
 //! ends of a move are committed together.
@@ -73,7 +74,8 @@ pub(super) fn find_objects<'r>(
 /// A row's object, unless the outcome of its last call is unknown.
 fn settled_object(listed: &Listed) -> Result<&Object, ControlError> {
     let row = &listed.1;
-    row.current.as_ref().filter(|_| row.intent.is_none()).ok_or_else(|| {
+    let object = if row.intent.is_none() { row.current.as_ref() } else { None };
+    object.ok_or_else(|| {
         let message = format!(
             "Cannot edit `{}`: the outcome of its last call is unknown. Apply its forma first, with `--adopt` or \
              `--discard` if that asks for it.",

@@ -18,8 +18,8 @@ use formwork_rules::{ObjectAddress, shell_word};
 const MAX_LISTED: usize = 10;
 
 impl State {
-    /// Gives the group that a name is of, or leads into, the objects in its plugin's state if its last run failed. The
-    /// response to such a run lacks them.
+    /// If the last run of the named group failed, fills its row with the objects in its plugin's state, which the response
+    /// to such a run lacks. `name` may also be that of an object in the group.
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for a name that does not match exactly one resource; `RATE_LIMITED`.
@@ -38,7 +38,10 @@ impl State {
         let applies = row.is_unready()
             && self.catalog.is_group(&row.type_name)
             && access::may(p, &stack_request(PLAN, project, stack));
-        let Some(group) = row.current.as_ref().filter(|_| applies) else { return Ok(()) };
+        if !applies {
+            return Ok(());
+        }
+        let Some(group) = row.current.as_ref() else { return Ok(()) };
         let effects = Effects::on_stacks([stack.clone()]);
         let clearance = &self.pipeline.authoriser.clear(p, project, Purpose::Plan, effects).await?;
         let context = EditContext { clearance, project, targets: &[] };

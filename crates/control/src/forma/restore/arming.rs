@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The facts from before an apply that neither the state nor the history has.
-pub(super) struct Inputs {
+pub(super) struct RestoreInputs {
     /// The secrets that the apply replaces, by the hexadecimal form of their digests.
     pub(super) secrets: BTreeMap<String, Secret<Json>>,
     pub(super) records: EarlierRecords,
@@ -22,7 +22,7 @@ pub(super) struct Inputs {
     pub(super) options: RequestOptions,
 }
 
-/// [`Inputs`] as they are encrypted.
+/// [`RestoreInputs`] as they are encrypted.
 #[derive(Serialize, Deserialize)]
 struct StoredInputs {
     secrets: BTreeMap<String, Json>,
@@ -32,7 +32,7 @@ struct StoredInputs {
     project_rules: BTreeMap<String, String>,
 }
 
-impl Inputs {
+impl RestoreInputs {
     pub(super) fn open(key: &InstanceKey, note: &RestoreNote) -> Result<Self, ControlError> {
         let unreadable =
             || ControlError::new(WireCode::SecretNotDecryptable, "Its record cannot be decrypted.");
@@ -86,7 +86,8 @@ impl Restorer {
         if intent == Intent::Run {
             let records = EarlierRecords::before(&*self.reader, prepared).await?;
             let data_sources = data_sources(prepared);
-            let inputs = Inputs { secrets: secrets.found, records, data_sources, options: options.clone() };
+            let inputs =
+                RestoreInputs { secrets: secrets.found, records, data_sources, options: options.clone() };
             prepared.restore_inputs = Some(inputs.seal(&self.key, &prepared.plan.project));
         }
         Ok(())

@@ -1,11 +1,11 @@
-//! One resource that a failed apply has changed, and its fate in the restore.
+//! One resource that a failed apply has changed, and the action that the restore intends for it.
 
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Object, Row, StepId, TARGET_TYPE, TargetName};
 
-/// The intention of a restore for a resource.
+/// The action that a restore intends for a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum RestoreAction {
     /// It gets its earlier declaration.
     Return,
     /// It is deleted.
@@ -18,7 +18,7 @@ pub(super) enum Fate {
 
 /// A resource that the apply has changed.
 #[derive(Clone)]
-pub(super) struct Change {
+pub(super) struct ChangedResource {
     /// Its row before the apply, if it had an object.
     pub(super) then: Option<Row>,
     pub(super) now: Row,
@@ -34,7 +34,7 @@ pub(super) struct Change {
     pub(super) runs: Vec<String>,
     /// The data that the apply has deleted in its object, as clauses.
     pub(super) losses: Vec<String>,
-    pub(super) fate: Fate,
+    pub(super) intended: RestoreAction,
     /// Why its replacement is not deleted although its earlier object returns. The next plan has that delete.
     pub(super) keeps_replacement: Option<String>,
     /// Whether it keeps the stack, label and target that it has now.
@@ -43,9 +43,9 @@ pub(super) struct Change {
     pub(super) rewrites: bool,
 }
 
-impl Change {
+impl ChangedResource {
     pub(super) fn is_staying(&self) -> bool {
-        matches!(self.fate, Fate::Stay(_))
+        matches!(self.intended, RestoreAction::Stay(_))
     }
 
     pub(super) fn is_target(&self) -> bool {
@@ -95,7 +95,7 @@ impl Change {
 
     /// Its earlier row, at the place that it returns to; `None` unless it returns.
     pub(super) fn destination(&self) -> Option<Row> {
-        if self.fate != Fate::Return {
+        if self.intended != RestoreAction::Return {
             return None;
         }
         let mut row = self.then.clone()?;
@@ -113,30 +113,30 @@ impl Change {
 
     /// Whether the restore would delete one of its objects.
     pub(super) fn is_losing_object(&self) -> bool {
-        match self.fate {
-            Fate::Delete => true,
-            Fate::Return => !self.replacements.is_empty() && self.keeps_replacement.is_none(),
-            Fate::Release | Fate::Stay(_) => false,
+        match self.intended {
+            RestoreAction::Delete => true,
+            RestoreAction::Return => !self.replacements.is_empty() && self.keeps_replacement.is_none(),
+            RestoreAction::Release | RestoreAction::Stay(_) => false,
         }
     }
 
     /// Keeps the object that the apply has made. An earlier one that still exists returns all the same.
     pub(super) fn keep(&mut self, reason: &str) {
-        if self.fate == Fate::Return && !self.has_lost_object() {
+        if self.intended == RestoreAction::Return && !self.has_lost_object() {
             self.keeps_replacement = Some(reason.to_owned());
         } else {
-            self.fate = Fate::Stay(reason.to_owned());
+            self.intended = RestoreAction::Stay(reason.to_owned());
         }
     }
 
-    /// Gives up the least that may satisfy a refusal: a delete, or else the return of a move, or else the whole resource.
-    pub(super) fn give_way(&mut self, reason: &str) {
+    /// Drops the smallest part of its restore that may satisfy a refusal: a delete, else the undoing of a move, else all.
+    pub(super) fn reduce_restore(&mut self, reason: &str) {
         if self.is_losing_object() {
             self.keep(reason);
-        } else if self.fate == Fate::Return && self.has_moved() && !self.stays_put {
+        } else if self.intended == RestoreAction::Return && self.has_moved() && !self.stays_put {
             self.stays_put = true;
         } else {
-            self.fate = Fate::Stay(reason.to_owned());
+            self.intended = RestoreAction::Stay(reason.to_owned());
         }
     }
 }

@@ -1,6 +1,7 @@
-//! The refusals of a restore itself. Nobody reads its plan, so it does nothing that an apply would only warn of.
+//! The checks that are specific to a restore. No user reviews its plan, so it refuses changes of which an apply would
+//! only warn.
 
-use super::change::Fate;
+use super::change::RestoreAction;
 use super::refusals::{refuse, refuse_as, refuse_with};
 use super::survey::{Survey, UNCONFIRMED};
 use super::{RestoreDeletes, limits};
@@ -50,15 +51,16 @@ impl FrontEndChecks for RestoreChecks<'_> {
 impl Survey {
     /// Refuses the resources that could not be read. If their target is to be returned, that stays first: the apply may have
     /// replaced credentials which have ended since.
-    pub(super) fn demand_read(&self, input: &FormaPlanInput) -> Result<(), ControlError> {
+    pub(super) fn check_all_read(&self, input: &FormaPlanInput) -> Result<(), ControlError> {
         let mut reasons = Vec::new();
         for (row, seen) in &input.observed {
-            let (Observation::Failed { message, .. }, Some(change)) = (seen, self.changes.get(row)) else {
-                continue;
-            };
+            let Observation::Failed { message, .. } = seen else { continue };
+            let Some(change) = self.changes.get(row) else { continue };
             let name = change.now.target().map_or("", |name| name.as_str());
             let target = (self.changes.values()).find(|other| {
-                other.is_target() && other.fate == Fate::Return && other.now.label.as_str() == name
+                other.is_target()
+                    && other.intended == RestoreAction::Return
+                    && other.now.label.as_str() == name
             });
             reasons.push(match target {
                 Some(target) => {
@@ -71,7 +73,7 @@ impl Survey {
     }
 
     /// Refuses each step that would delete an object which the apply has not created.
-    pub(super) fn demand_harmless(&self, plan: &Plan, catalog: &TypeCatalog) -> Result<(), ControlError> {
+    pub(super) fn check_harmless(&self, plan: &Plan, catalog: &TypeCatalog) -> Result<(), ControlError> {
         let mut reasons: Vec<(RowId, String)> = Vec::new();
         for step in plan.steps.iter().filter(|step| step.action.has_effect() || step.action == Action::Forget)
         {
@@ -81,6 +83,7 @@ impl Survey {
         refuse(reasons)
     }
 
+    /// The reason why a step of the restore is unsafe, if it is.
     fn harm(&self, plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Option<String> {
         let change = step.row.existing().and_then(|row| self.changes.get(row));
         let Some(change) = change.filter(|change| !change.is_staying()) else {
@@ -91,7 +94,7 @@ impl Survey {
         {
             return Some(UNCONFIRMED.to_owned());
         }
-        if change.fate != Fate::Return {
+        if change.intended != RestoreAction::Return {
             return None;
         }
         if matches!(step.action, Action::Replace | Action::Delete { .. }) && !change.has_lost_object() {

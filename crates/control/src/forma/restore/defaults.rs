@@ -1,5 +1,5 @@
-//! The properties that an apply takes over from their provider. An earlier declaration does not have them, and leaving them out
-//! changes nothing, so a restore declares the values that they had.
+//! Finds the provider defaults that an apply overrides. The earlier declaration omits those properties, and omitting one
+//! does not reset it, so a restore must declare its earlier value.
 
 use crate::deploy::kept_secrecy::rewritten;
 use formwork_core_model::{
@@ -15,8 +15,11 @@ pub(super) struct Overridden {
 
 /// The defaults that a step overrides in an object.
 pub(super) fn overridden(step: &Step, object: &Object, schema: &Schema) -> Vec<Overridden> {
-    let (Action::Update, Some(after)) = (&step.action, &step.after) else { return Vec::new() };
-    let mut search = Search { sent: &object.sent, added: Vec::new() };
+    if step.action != Action::Update {
+        return Vec::new();
+    }
+    let Some(after) = &step.after else { return Vec::new() };
+    let mut search = DefaultsSearch { sent: &object.sent, added: Vec::new() };
     for (name, value) in after.members().unwrap_or_default() {
         if let Some(property) = schema.property(&name) {
             search.visit(Path::of([&name]), &value, &property.hint, property.within.as_deref());
@@ -35,12 +38,12 @@ pub(super) fn overridden(step: &Step, object: &Object, schema: &Schema) -> Vec<O
 }
 
 /// Finds the paths that have a default, and that were not sent.
-struct Search<'a> {
+struct DefaultsSearch<'a> {
     sent: &'a Stored,
     added: Vec<Path>,
 }
 
-impl Search<'_> {
+impl DefaultsSearch<'_> {
     fn visit(&mut self, path: Path, value: &Planned, hint: &FieldHint, within: Option<&NestedHints>) {
         if hint.write_only || hint.opaque || hint.create_only || value.as_plain().is_some_and(Json::is_null) {
             return;
@@ -50,7 +53,8 @@ impl Search<'_> {
             (None, _) if hint.has_provider_default => self.added.push(path),
             (Some(sent), Some(hints)) => {
                 // The elements of a longer list cannot be paired.
-                let [first, second] = [0, 1].map(Segment::Index);
+                let first = Segment::Index(0);
+                let second = Segment::Index(1);
                 if let Some(block) = value.child(&first) {
                     if value.child(&second).is_none() && sent.child(&second).is_none() {
                         self.visit_members(&path.index(0), &block, hints);

@@ -193,7 +193,7 @@ pub(super) fn losses(plan: &Plan, step: &Step, catalog: &TypeCatalog) -> Vec<Str
         Patch::None | Patch::AtRuntime => true,
     };
     let is_allowed = step.after.as_ref().is_some_and(|after| is_set(after, name));
-    Vec::from_iter((removes_part && is_allowed).then(|| format!("`{name}` lets it drop data")))
+    if removes_part && is_allowed { vec![format!("`{name}` lets it drop data")] } else { Vec::new() }
 }
 
 /// Whether a property has a value other than null and false.

@@ -1,7 +1,7 @@
 //! `--on-failure restore`: undoes a failed apply with a second, ordinary operation.
 //!
 //! Before the apply, `arming.rs` keeps the facts that it is about to overwrite, and `limits.rs` names the steps that cannot be
-//! undone. After its failure, `survey.rs` gives a fate to each resource that it has changed, and `planning.rs` plans those and
+//! undone. After its failure, `survey.rs` picks an action for each resource that it has changed, and `planning.rs` plans those and
 //! passes them through the guards. A resource that a guard refuses stays, and the rest is planned again (`refusals.rs`).
 
 mod arming;
@@ -105,7 +105,7 @@ impl Restorer {
         }
     }
 
-    /// Attends an apply that has just started, if it asks for a restore.
+    /// Watches an apply that has just started and asks for a restore, to restore it if it fails.
     pub(super) fn attend_started(self: &Arc<Self>, applied: &AppliedForma) {
         if let Some(apply) = &applied.operation
             && applied.planned.plan.restore == Some(RestoreRole::Apply)
@@ -209,7 +209,7 @@ impl Restorer {
         } else if let Some(note) = RestoreNote::of(&*self.reader, id).await?
             && self.reason_to_skip(&note, &plan).await?.is_none()
         {
-            let inputs = arming::Inputs::open(&self.key, &note.doc)?;
+            let inputs = arming::RestoreInputs::open(&self.key, &note.doc)?;
             pending.deletes = self.survey(id, plan, &inputs, RestoreDeletes::Confirmed).await?.deletes();
         }
         pending.deletes.retain(|delete| delete.type_name.as_str() != TARGET_TYPE);
@@ -224,12 +224,13 @@ impl Restorer {
         &'a self,
         apply: &'a OperationId,
         deletes: RestoreDeletes,
-        in_the_end: Unreachable,
+        after_retries: Unreachable,
     ) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             let mut round = 0;
             loop {
-                let unreachable = if round + 1 < ACCESS_ATTEMPTS { Unreachable::Retry } else { in_the_end };
+                let unreachable =
+                    if round + 1 < ACCESS_ATTEMPTS { Unreachable::Retry } else { after_retries };
                 let attempt = Box::pin(self.restore_once(apply, deletes, unreachable));
                 let Err(error) = VersionChoice::default().scope(attempt).await else { return Ok(()) };
                 let is_unreachable = is_about_access(&error);
@@ -238,7 +239,7 @@ impl Restorer {
                 {
                     return Err(error);
                 }
-                if round >= repeats_for(&error) && !(is_unreachable && unreachable == Unreachable::Retry) {
+                if round >= max_retries(&error) && !(is_unreachable && unreachable == Unreachable::Retry) {
                     let reason = format!("the restore could not start: {}", error.message);
                     return close(&*self.store, apply, &ReportDoc::skipped(reason), Vec::new()).await;
                 }
@@ -267,18 +268,18 @@ impl Restorer {
         let clearance =
             self.pipeline.authoriser.clear(&caller, &plan.project, Purpose::Apply, effects).await?;
         self.pipeline.versions.follow(note.doc.stacks.clone()).await?;
-        let inputs = arming::Inputs::open(&self.key, &note.doc)?;
+        let inputs = arming::RestoreInputs::open(&self.key, &note.doc)?;
         let mut survey = self.survey(apply, plan, &inputs, deletes).await?;
         loop {
             let Err(error) = self.start(&clearance, &survey, &inputs).await else { return Ok(()) };
             let is_unreachable = is_about_access(&error);
-            if repeats_for(&error) > 0
+            if max_retries(&error) > 0
                 || !survey.has_work()
                 || is_unreachable && unreachable == Unreachable::Retry
             {
                 return Err(error);
             }
-            survey.yield_to(&error);
+            survey.narrow_after(&error);
             if is_unreachable && unreachable == Unreachable::Postpone && !survey.has_work() {
                 return Err(error);
             }
@@ -334,7 +335,7 @@ impl Restorer {
 }
 
 /// How often a restore tries again after an error. It does not after a refusal of its plan.
-fn repeats_for(error: &ControlError) -> u32 {
+fn max_retries(error: &ControlError) -> u32 {
     match error.code {
         // An operation on another stack may be using a target that is to be restored.
         WireCode::OperationInProgress | WireCode::RateLimited => 60,

@@ -1,7 +1,7 @@
 //! Plans a restore as a patch of the resources that the apply has changed, and starts it.
 
-use super::arming::Inputs;
-use super::change::{Change, Fate};
+use super::arming::RestoreInputs;
+use super::change::{ChangedResource, RestoreAction};
 use super::checks::RestoreChecks;
 use super::defaults::overridden;
 use super::limits::gains_safeguard;
@@ -47,7 +47,7 @@ impl Restorer {
         &self,
         p: &Clearance,
         survey: &Survey,
-        inputs: &Inputs,
+        inputs: &RestoreInputs,
     ) -> Result<(), ControlError> {
         let project = &survey.plan.project;
         let declarations = self.declarations(survey, inputs).await?;
@@ -80,8 +80,14 @@ impl Restorer {
         self.pipeline.starter.start(assessed, operation).await.map(drop)
     }
 
-    async fn declarations(&self, survey: &Survey, inputs: &Inputs) -> Result<Vec<Declaration>, ControlError> {
-        let destinations: Vec<Row> = survey.changes.values().filter_map(Change::destination).collect();
+    /// Rebuilds the earlier declaration of each resource that is to be restored.
+    async fn declarations(
+        &self,
+        survey: &Survey,
+        inputs: &RestoreInputs,
+    ) -> Result<Vec<Declaration>, ControlError> {
+        let destinations: Vec<Row> =
+            survey.changes.values().filter_map(ChangedResource::destination).collect();
         let mut known = by_id(&destinations);
         let mut declarations = Vec::new();
         let mut reasons = Vec::new();
@@ -125,7 +131,7 @@ impl Restorer {
     }
 
     /// The alias that keeps a declaration with its row.
-    fn alias(&self, survey: &Survey, change: &Change, destination: &Row) -> Option<Label> {
+    fn alias(&self, survey: &Survey, change: &ChangedResource, destination: &Row) -> Option<Label> {
         let now = &change.now;
         now.current.as_ref()?;
         if now.stack != destination.stack {
@@ -148,7 +154,7 @@ impl Restorer {
         &self,
         resource: &mut ResourceDesired,
         survey: &Survey,
-        change: &Change,
+        change: &ChangedResource,
     ) -> Vec<String> {
         let write = change.write.and_then(|step| survey.plan.step(step));
         let earlier = change.then.as_ref().and_then(|then| then.current.as_ref());
@@ -170,8 +176,8 @@ impl Restorer {
         &self,
         resource: &mut ResourceDesired,
         survey: &Survey,
-        change: &Change,
-        inputs: &Inputs,
+        change: &ChangedResource,
+        inputs: &RestoreInputs,
     ) -> Vec<Path> {
         let Some(earlier) = change.then.as_ref().and_then(|then| then.current.as_ref()) else {
             return Vec::new();
@@ -207,6 +213,7 @@ impl Restorer {
         lost
     }
 
+    /// Plans the restore from the earlier declarations, and checks that plan.
     async fn prepare(
         &self,
         p: &Clearance,
@@ -224,10 +231,10 @@ impl Restorer {
             view.reinstated.extend(change.reinstatement().map(|object| (id.clone(), object)));
             input.relocations.names_stacks |=
                 change.then.as_ref().is_some_and(|then| then.stack != change.now.stack);
-            if change.fate == Fate::Release {
+            if change.intended == RestoreAction::Release {
                 view.released.insert(id.clone());
             }
-            if change.fate != Fate::Return {
+            if change.intended != RestoreAction::Return {
                 input.cascade.going.insert(id.clone());
             }
         }
@@ -236,14 +243,14 @@ impl Restorer {
             rows.into_iter().map(|row| row.id).filter(|id| !view.changed.contains_key(id)).collect();
         input.view = Some(view);
         self.planner.load(p, &mut input).await?;
-        survey.demand_read(&input)?;
+        survey.check_all_read(&input)?;
         let matched = matched_rows(&input.request(&self.planner));
-        demand_own_rows(&input, declarations, &matched)?;
+        check_rows_matched(&input, declarations, &matched)?;
         keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
         let mut planning = self.planner.consulted_plan(p, &mut input).await?;
         let view = input.view.take().unwrap_or_default();
         view.unmask(&mut planning.plan);
-        survey.demand_harmless(&planning.plan, &self.catalog)?;
+        survey.check_harmless(&planning.plan, &self.catalog)?;
         self.planner.demand_accepted(p, &input.desired, &planning.plan).await?;
 
         // The guards and the engine get the whole rows.
@@ -260,7 +267,7 @@ impl Restorer {
 
 /// The rows that return to another stack or label, and those that leave the state from a label to which another returns.
 fn vacating(survey: &Survey) -> BTreeMap<RowId, Address> {
-    let destinations: Vec<Row> = survey.changes.values().filter_map(Change::destination).collect();
+    let destinations: Vec<Row> = survey.changes.values().filter_map(ChangedResource::destination).collect();
     let destinations: BTreeMap<&RowId, Address> =
         destinations.iter().map(|row| (&row.id, Address::of(row))).collect();
     let taken: BTreeSet<&Address> = destinations.values().collect();
@@ -313,7 +320,7 @@ fn desired(survey: &Survey, declarations: &[Declaration]) -> Desired {
 
 /// Refuses each declaration that the planner pairs with another row than its own. One whose object is gone may get a new row,
 /// or the object that has taken its name.
-fn demand_own_rows(
+fn check_rows_matched(
     input: &FormaPlanInput,
     declarations: &[Declaration],
     matched: &[Option<usize>],
@@ -385,38 +392,38 @@ fn report(survey: &Survey, declarations: &[Declaration], plan: Option<&Plan>) ->
 }
 
 /// A clause for each resource that another refers to, and whose object is created again.
-fn renewed_sources(survey: &Survey, user: &Change) -> Vec<String> {
+fn renewed_sources(survey: &Survey, user: &ChangedResource) -> Vec<String> {
     let referred = user.then.iter().flat_map(|then| &then.references).filter_map(|id| survey.changes.get(id));
-    let renewed = referred.filter(|source| source.has_lost_object()).filter_map(Change::destination);
+    let renewed = referred.filter(|source| source.has_lost_object()).filter_map(ChangedResource::destination);
     renewed
         .map(|row| format!("any value that it takes from `{}` is that of the new object", row.label))
         .collect()
 }
 
 /// The outcome of a resource whose steps succeed, with its reasons.
-fn outcome_of(change: &Change, remainders: &[String]) -> (RestoreOutcome, Vec<String>) {
+fn outcome_of(change: &ChangedResource, remainders: &[String]) -> (RestoreOutcome, Vec<String>) {
     let with = |outcome, reason: &str| (outcome, vec![reason.to_owned()]);
     let policy = |row: &Row| row.current.as_ref().map(|object| object.deletion_policy).unwrap_or_default();
     let is_better_guarded = change.reinstatement().is_none()
         && (change.then.as_ref())
             .is_some_and(|then| gains_safeguard(then, policy(&change.now), change.now.declared_metadata()));
-    match &change.fate {
-        Fate::Stay(reason) if change.then.is_none() => with(RestoreOutcome::Kept, reason),
-        Fate::Stay(reason) => with(RestoreOutcome::NotRestored, reason),
-        Fate::Delete => (RestoreOutcome::Deleted, Vec::new()),
-        Fate::Release if change.write.is_some() => with(
+    match &change.intended {
+        RestoreAction::Stay(reason) if change.then.is_none() => with(RestoreOutcome::Kept, reason),
+        RestoreAction::Stay(reason) => with(RestoreOutcome::NotRestored, reason),
+        RestoreAction::Delete => (RestoreOutcome::Deleted, Vec::new()),
+        RestoreAction::Release if change.write.is_some() => with(
             RestoreOutcome::NotRestored,
             "its object existed before, so it leaves the state with the apply's changes",
         ),
-        Fate::Release => (RestoreOutcome::Released, Vec::new()),
-        Fate::Return if !remainders.is_empty() => (RestoreOutcome::NotRestored, remainders.to_vec()),
-        Fate::Return if change.stays_put => {
+        RestoreAction::Release => (RestoreOutcome::Released, Vec::new()),
+        RestoreAction::Return if !remainders.is_empty() => (RestoreOutcome::NotRestored, remainders.to_vec()),
+        RestoreAction::Return if change.stays_put => {
             with(RestoreOutcome::NotRestored, "it has its earlier properties, but its move is not undone")
         }
-        Fate::Return if change.has_lost_object() => {
+        RestoreAction::Return if change.has_lost_object() => {
             with(RestoreOutcome::Recreated, "the apply had deleted its object, with its data")
         }
-        Fate::Return if change.keeps_replacement.is_some() => {
+        RestoreAction::Return if change.keeps_replacement.is_some() => {
             let reason = change.keeps_replacement.as_deref().unwrap_or_default();
             with(
                 RestoreOutcome::Kept,
@@ -425,17 +432,17 @@ fn outcome_of(change: &Change, remainders: &[String]) -> (RestoreOutcome, Vec<St
                 ),
             )
         }
-        Fate::Return if change.is_replaced() && policy(&change.now) != DeletionPolicy::Delete => {
+        RestoreAction::Return if change.is_replaced() && policy(&change.now) != DeletionPolicy::Delete => {
             let id = change.replacements.last().map_or("", |new| new.native_id.as_str());
             let reason = format!(
                 "it has its earlier object again; its replacement `{id}` is retained, and leaves the state"
             );
             with(RestoreOutcome::Kept, &reason)
         }
-        Fate::Return if !change.losses.is_empty() => (RestoreOutcome::Recreated, Vec::new()),
-        Fate::Return if is_better_guarded => {
+        RestoreAction::Return if !change.losses.is_empty() => (RestoreOutcome::Recreated, Vec::new()),
+        RestoreAction::Return if is_better_guarded => {
             with(RestoreOutcome::NotRestored, "it has its earlier properties, but its new safeguard stays")
         }
-        Fate::Return => (RestoreOutcome::Restored, Vec::new()),
+        RestoreAction::Return => (RestoreOutcome::Restored, Vec::new()),
     }
 }

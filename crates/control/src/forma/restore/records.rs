@@ -1,4 +1,4 @@
-//! Returns the records of stacks and named policies, which an apply writes when it begins.
+//! Restores the records of stacks and named policies, which an apply writes when it begins.
 
 use crate::ControlError;
 use crate::deploy::PreparedPlan;
@@ -52,7 +52,7 @@ impl EarlierRecords {
         Ok(records)
     }
 
-    /// The writes that return the records. `refilled` has the stacks that get a resource back.
+    /// The writes that restore the records. `refilled` has the stacks that get a resource back.
     pub(super) async fn writes(
         &self,
         stacks: &FormaStacks,

@@ -1,6 +1,6 @@
 //! Narrows a restore until nothing refuses it, and keeps the objects that the remaining ones may use.
 
-use super::change::{Change, Fate};
+use super::change::{ChangedResource, RestoreAction};
 use super::survey::Survey;
 use super::view::mask_of;
 use crate::ControlError;
@@ -44,19 +44,19 @@ pub(super) fn is_about_access(error: &ControlError) -> bool {
 
 /// The path of a resource that an error is about, and the reason.
 #[derive(Clone, PartialEq)]
-struct Subject {
+struct RefusedResource {
     path: Path,
     reason: String,
 }
 
 /// The search for the resource that a refusal means. It names only a label, which resources of other types or stacks may
-/// share, as those of a chart do. So each gives way in turn, until the refusal ends.
+/// share, as those of a chart do. So the restore of each is reduced in turn, until the refusal ends.
 pub(super) struct Trial {
-    subject: Subject,
+    subject: RefusedResource,
     /// How often the error had the subject.
     count: usize,
-    /// The changes before any has given way.
-    changes: BTreeMap<RowId, Change>,
+    /// The changes before any was reduced.
+    changes: BTreeMap<RowId, ChangedResource>,
     /// The resources with the label, the likeliest first.
     suspects: Vec<RowId>,
     tried: usize,
@@ -65,9 +65,9 @@ pub(super) struct Trial {
 impl Survey {
     /// Takes the resources that an error names out of the restore. If it names none, the targets go, or else the deletes, or
     /// else all. So each call narrows the restore, or advances a [`Trial`] that ends by doing so.
-    pub(super) fn yield_to(&mut self, error: &ControlError) {
+    pub(super) fn narrow_after(&mut self, error: &ControlError) {
         let subjects = subjects(error);
-        let count = |subject: &Subject| subjects.iter().filter(|other| *other == subject).count();
+        let count = |subject: &RefusedResource| subjects.iter().filter(|other| *other == subject).count();
         if let Some(trial) = self.trial.take().filter(|trial| count(&trial.subject) >= trial.count) {
             return self.advance(trial);
         }
@@ -77,7 +77,7 @@ impl Survey {
             if let [only] = suspects.as_slice()
                 && named.insert(only)
             {
-                self.give_way(only, &subject.reason);
+                self.reduce_restore(only, &subject.reason);
             }
         }
         if named.is_empty() {
@@ -92,7 +92,8 @@ impl Survey {
                 });
             }
             let reason = error.diagnostics.first().map_or_else(|| error.message.clone(), reason_of);
-            let is_returned_target = |change: &Change| change.is_target() && change.fate == Fate::Return;
+            let is_returned_target =
+                |change: &ChangedResource| change.is_target() && change.intended == RestoreAction::Return;
             if !self.leave(is_returned_target, &reason) && !self.withhold_deletes(&reason) {
                 self.leave(|_| true, &reason);
             }
@@ -102,30 +103,30 @@ impl Survey {
 
     /// The resources that a path may name, first those that lose an object.
     fn suspects(&self, path: &Path) -> Vec<RowId> {
-        let mut suspects: Vec<&Change> =
+        let mut suspects: Vec<&ChangedResource> =
             self.changes.values().filter(|change| !change.is_staying() && is_named(change, path)).collect();
         suspects.sort_by_key(|change| !change.is_losing_object());
         suspects.into_iter().map(|change| change.now.id.clone()).collect()
     }
 
-    /// Lets the next suspect give way in place of the last one, or all if no single one was enough.
+    /// Reduces the restore of the next suspect instead of the last one, or of all if no single one was enough.
     fn advance(&mut self, mut trial: Trial) {
         self.changes.clone_from(&trial.changes);
         if let Some(suspect) = trial.suspects.get(trial.tried) {
-            self.give_way(suspect, &trial.subject.reason);
+            self.reduce_restore(suspect, &trial.subject.reason);
             trial.tried += 1;
             self.trial = Some(trial);
         } else {
             for suspect in &trial.suspects {
-                self.give_way(suspect, &trial.subject.reason);
+                self.reduce_restore(suspect, &trial.subject.reason);
             }
         }
         self.keep_used();
     }
 
-    fn give_way(&mut self, row: &RowId, reason: &str) {
+    fn reduce_restore(&mut self, row: &RowId, reason: &str) {
         if let Some(change) = self.changes.get_mut(row) {
-            change.give_way(reason);
+            change.reduce_restore(reason);
         }
     }
 
@@ -140,10 +141,10 @@ impl Survey {
     }
 
     /// Leaves some resources as they are. Returns whether any of them was to be changed.
-    fn leave(&mut self, is_such: impl Fn(&Change) -> bool, reason: &str) -> bool {
+    fn leave(&mut self, is_such: impl Fn(&ChangedResource) -> bool, reason: &str) -> bool {
         let mut has_left = false;
         for change in self.changes.values_mut().filter(|change| !change.is_staying() && is_such(change)) {
-            change.fate = Fate::Stay(reason.to_owned());
+            change.intended = RestoreAction::Stay(reason.to_owned());
             has_left = true;
         }
         has_left
@@ -151,8 +152,10 @@ impl Survey {
 
     /// Keeps each new object that an object which stays refers to or names, directly or through others.
     pub(super) fn keep_used(&mut self) {
-        let remains = |change: &&Change| {
-            change.is_staying() || change.fate == Fate::Release || change.keeps_replacement.is_some()
+        let remains = |change: &&ChangedResource| {
+            change.is_staying()
+                || change.intended == RestoreAction::Release
+                || change.keeps_replacement.is_some()
         };
         let mut users: Vec<RowId> =
             self.changes.values().filter(remains).map(|change| change.now.id.clone()).collect();
@@ -172,7 +175,7 @@ impl Survey {
     }
 
     /// The properties that an object may have. The row of one whose write has failed still has the earlier ones.
-    fn possible_properties(&self, change: &Change) -> Vec<Stored> {
+    fn possible_properties(&self, change: &ChangedResource) -> Vec<Stored> {
         let attempted = change.write.and_then(|step| self.plan.step(step)?.after.as_ref());
         let mut properties = Vec::from_iter(change.now.current.as_ref().map(|object| object.sent.clone()));
         if change.has_failed {
@@ -183,17 +186,17 @@ impl Survey {
 }
 
 /// Whether a restore would take away an object that `user` refers to, or names in its `properties`.
-fn is_used_by(change: &Change, user: &Change, properties: &[Stored]) -> bool {
+fn is_used_by(change: &ChangedResource, user: &ChangedResource, properties: &[Stored]) -> bool {
     if change.now.id == user.now.id {
         return false;
     }
     // An adopted object that was not written has come to use nothing.
-    if user.fate == Fate::Release && user.write.is_none() {
+    if user.intended == RestoreAction::Release && user.write.is_none() {
         return false;
     }
     // An object without a row has no use for an order, or for the source of a secret that it has a copy of.
     let is_referred = user.now.references.contains(&change.now.id)
-        && (user.fate != Fate::Release || has_value_of(properties, &change.now));
+        && (user.intended != RestoreAction::Release || has_value_of(properties, &change.now));
     let is_named = || {
         change.now.current.as_ref().is_some_and(|object| {
             // A create that overwrites may have taken the user's earlier object.
@@ -202,13 +205,15 @@ fn is_used_by(change: &Change, user: &Change, properties: &[Stored]) -> bool {
                 || user.now.deposed.iter().any(|old| same.is_of(old))
         })
     };
-    match change.fate {
-        Fate::Stay(_) => false,
+    match change.intended {
+        RestoreAction::Stay(_) => false,
         // Only a row needs another row.
-        Fate::Release => is_referred && user.is_staying(),
-        Fate::Delete if change.is_target() => is_referred && user.is_staying(),
-        Fate::Delete => is_referred || is_named(),
-        Fate::Return => change.is_losing_object() && change.is_replaced() && (is_referred || is_named()),
+        RestoreAction::Release => is_referred && user.is_staying(),
+        RestoreAction::Delete if change.is_target() => is_referred && user.is_staying(),
+        RestoreAction::Delete => is_referred || is_named(),
+        RestoreAction::Return => {
+            change.is_losing_object() && change.is_replaced() && (is_referred || is_named())
+        }
     }
 }
 
@@ -227,20 +232,26 @@ fn has_value_of(properties: &[Stored], row: &Row) -> bool {
     has_value
 }
 
-fn subjects(error: &ControlError) -> Vec<Subject> {
-    let subject =
-        |diagnostic: &Diagnostic| Subject { path: diagnostic.path.clone(), reason: reason_of(diagnostic) };
-    let mut subjects: Vec<Subject> = error.diagnostics.iter().map(subject).collect();
+fn subjects(error: &ControlError) -> Vec<RefusedResource> {
+    let subject = |diagnostic: &Diagnostic| RefusedResource {
+        path: diagnostic.path.clone(),
+        reason: reason_of(diagnostic),
+    };
+    let mut subjects: Vec<RefusedResource> = error.diagnostics.iter().map(subject).collect();
     if let Some(meta) = &error.meta {
         let denied = meta["denied_actions"].as_array().into_iter().flatten();
         for label in denied.chain([meta]).filter_map(|about| about["logical_id"].as_str()) {
-            subjects.push(Subject { path: Path::of(["resources", label]), reason: error.message.clone() });
+            subjects.push(RefusedResource {
+                path: Path::of(["resources", label]),
+                reason: error.message.clone(),
+            });
         }
     }
     subjects
 }
 
-/// Whoever may see the apply reads the reason, so it names no resource of another stack.
+/// The reason to report for a diagnostic. Anyone who may see the apply can read it, so it names no resource of another
+/// stack.
 fn reason_of(diagnostic: &Diagnostic) -> String {
     if diagnostic.precise_code == Some(ErrorCode::DeclaredContents) {
         "it contains a resource that stays".to_owned()
@@ -251,7 +262,7 @@ fn reason_of(diagnostic: &Diagnostic) -> String {
     }
 }
 
-fn is_named(change: &Change, path: &Path) -> bool {
+fn is_named(change: &ChangedResource, path: &Path) -> bool {
     match path.segments() {
         [Segment::Key(first), Segment::Key(row), ..] if &**first == ROWS => change.now.id.as_str() == &**row,
         [_, Segment::Key(label), ..] => {

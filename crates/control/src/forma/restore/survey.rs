@@ -1,7 +1,7 @@
 //! Finds the resources that a failed apply has changed, from its plan, its journal and its history entries.
 
-use super::arming::Inputs;
-use super::change::{Change, Fate};
+use super::arming::RestoreInputs;
+use super::change::{ChangedResource, RestoreAction};
 use super::refusals::Trial;
 use super::{RestoreDeletes, Restorer, limits};
 use crate::deploy::approval::changes_state;
@@ -27,13 +27,13 @@ pub(super) struct Survey {
     /// The apply's plan.
     pub(super) plan: Arc<Plan>,
     pub(super) deletes: RestoreDeletes,
-    pub(super) changes: BTreeMap<RowId, Change>,
+    pub(super) changes: BTreeMap<RowId, ChangedResource>,
     pub(super) trial: Option<Trial>,
 }
 
 /// The journal's facts about the apply's steps.
 #[derive(Default)]
-struct Progress {
+struct ApplyProgress {
     minted: Vec<RowId>,
     /// The steps that have made a call.
     called: BTreeSet<StepId>,
@@ -51,14 +51,15 @@ struct PlannedRow<'a> {
 }
 
 impl Restorer {
+    /// Finds the resources that an apply has changed, and picks a restore action for each.
     pub(super) async fn survey(
         &self,
         apply: &OperationId,
         plan: Arc<Plan>,
-        inputs: &Inputs,
+        inputs: &RestoreInputs,
         deletes: RestoreDeletes,
     ) -> Result<Survey, ControlError> {
-        let progress = Progress::of(&plan, &self.reader.journal(apply).await?);
+        let progress = ApplyProgress::of(&plan, &self.reader.journal(apply).await?);
         let mut earlier = EarlierRows { rows: inputs.data_sources.clone(), ..EarlierRows::default() };
         let mut rows = HashMap::new();
         for stack in &plan.stacks {
@@ -82,13 +83,14 @@ impl Restorer {
         Ok(survey)
     }
 
+    /// Compares the rows from before the apply with the present ones, and returns those that a restore must handle.
     fn changes(
         &self,
         plan: &Plan,
-        progress: &Progress,
+        progress: &ApplyProgress,
         earlier: EarlierRows,
         mut rows: HashMap<RowId, Row>,
-    ) -> BTreeMap<RowId, Change> {
+    ) -> BTreeMap<RowId, ChangedResource> {
         let begun_groups = self.begun_groups(plan, progress, &rows);
         let mut then: HashMap<RowId, Row> =
             earlier.rows.into_iter().map(|row| (row.id.clone(), row)).collect();
@@ -121,14 +123,14 @@ impl Restorer {
                 !takeover.goes_with(&row.now, &new_rows)
                     && !earlier_objects.iter().any(|object| takeover.is_recorded_as(object))
             });
-            let fate = if earlier.edited.contains(&id) && !effective.is_empty() {
-                Fate::Stay("it has imported objects, which a restore must not delete".to_owned())
+            let intended = if earlier.edited.contains(&id) && !effective.is_empty() {
+                RestoreAction::Stay("it has imported objects, which a restore must not delete".to_owned())
             } else {
-                fate_of(plan, &row, &effective, is_taken_over)
+                action_for(plan, &row, &effective, is_taken_over)
             };
             let is_touched = rewrites || !effective.is_empty() || row.is_recorded_otherwise();
             let write = effective.iter().rev().find(|step| step.action.has_effect()).map(|step| step.id);
-            let change = Change {
+            let change = ChangedResource {
                 replacements: progress.replacements.get(&id).cloned().unwrap_or_default(),
                 moved_to: effective.iter().copied().find_map(new_target),
                 write,
@@ -138,18 +140,18 @@ impl Restorer {
                 keeps_replacement: None,
                 then: row.then,
                 now: row.now,
-                fate,
+                intended,
                 stays_put: false,
                 rewrites,
             };
             if is_touched {
                 changes.insert(id, change);
-            } else if change.fate == Fate::Return {
+            } else if change.intended == RestoreAction::Return {
                 untouched.push(change);
             }
         }
         // An object that is created again may get another id, and a secret another mark. Their users must follow.
-        let is_followed = |change: &Change| change.has_lost_object() || change.has_lost_marks();
+        let is_followed = |change: &ChangedResource| change.has_lost_object() || change.has_lost_marks();
         untouched
             .retain(|change| change.now.references.iter().any(|id| changes.get(id).is_some_and(is_followed)));
         changes.extend(untouched.into_iter().map(|change| (change.now.id.clone(), change)));
@@ -161,7 +163,7 @@ impl Restorer {
     fn begun_groups(
         &self,
         plan: &Plan,
-        progress: &Progress,
+        progress: &ApplyProgress,
         rows: &HashMap<RowId, Row>,
     ) -> BTreeSet<(TargetName, String)> {
         let is_called = |step: &Step| progress.called.contains(&step.id);
@@ -196,7 +198,10 @@ impl Restorer {
 
     /// The target and the name of the objects that a restore updates together with that of an update.
     fn restore_group(&self, step: &Step) -> Option<(TargetName, String)> {
-        let (Action::Update, Some(after)) = (&step.action, &step.after) else { return None };
+        if step.action != Action::Update {
+            return None;
+        }
+        let after = step.after.as_ref()?;
         let name = self.catalog.get(&step.type_name)?.restore_group(&after.masked())?;
         Some((step.target.name.clone(), name))
     }
@@ -213,7 +218,8 @@ impl Restorer {
                     && self.reader.row(&referrer).await?.is_some_and(|row| row.is_live())
                     && let Some(change) = survey.changes.get_mut(&used)
                 {
-                    change.fate = Fate::Stay("a resource of another stack refers to it".to_owned());
+                    change.intended =
+                        RestoreAction::Stay("a resource of another stack refers to it".to_owned());
                 }
             }
         }
@@ -231,11 +237,11 @@ impl PlannedRow<'_> {
     }
 }
 
-/// The fate of a row by itself. `effective` has its steps that may have had an effect.
-fn fate_of(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_over: bool) -> Fate {
+/// The action for a row, regardless of the other rows. `effective` has its steps that may have had an effect.
+fn action_for(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_over: bool) -> RestoreAction {
     let PlannedRow { then, now, .. } = row;
     let has = |is_such: fn(&Action) -> bool| effective.iter().any(|step| is_such(&step.action));
-    let stay = |reason: &str| Fate::Stay(reason.to_owned());
+    let stay = |reason: &str| RestoreAction::Stay(reason.to_owned());
     if let Some(earlier) = then.as_ref().and_then(|then| then.current.as_ref()) {
         return if now.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Create) {
             stay("the outcome of its create is unknown")
@@ -248,24 +254,24 @@ fn fate_of(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_over
         } else if is_taken_over && has(|action| *action == Action::Replace) {
             stay("its replacement took over an existing object, or may have")
         } else {
-            Fate::Return
+            RestoreAction::Return
         };
     }
     if plan.types.get(&now.type_name).is_some_and(|pinned| pinned.abilities.data_source) {
-        return Fate::Delete;
+        return RestoreAction::Delete;
     }
     if is_taken_over || has(|action| matches!(action, Action::Adopt { .. })) {
-        return Fate::Release;
+        return RestoreAction::Release;
     }
     let policy = now.current.as_ref().map(|object| object.deletion_policy);
     match policy.or(now.intent.as_ref().map(|intent| intent.deletion_policy)).unwrap_or_default() {
         _ if has(|action| *action == Action::Resolve) => stay("an earlier operation may have created it"),
         DeletionPolicy::Protect => stay("it is protected"),
         DeletionPolicy::Retain => stay("it is retained"),
-        DeletionPolicy::Delete if needs_decision(plan, now) || was_sought_in_vain(now) => {
+        DeletionPolicy::Delete if needs_decision(plan, now) || needs_lookup(now) => {
             stay("the outcome of its create is unknown")
         }
-        DeletionPolicy::Delete => Fate::Delete,
+        DeletionPolicy::Delete => RestoreAction::Delete,
     }
 }
 
@@ -276,20 +282,20 @@ fn new_target(step: &Step) -> Option<TargetName> {
 
 /// Whether a row has a create that only a lookup can resolve. The apply has tried that, and a failed step of the restore would
 /// hold back all of its deletes.
-fn was_sought_in_vain(row: &Row) -> bool {
+fn needs_lookup(row: &Row) -> bool {
     row.intent.as_ref().is_some_and(|intent| {
         intent.kind == IntentKind::Create && intent.request_id.is_none() && intent.lookup != Lookup::Token
     })
 }
 
-impl Progress {
+impl ApplyProgress {
     fn of(plan: &Plan, journal: &[JournalEntry]) -> Self {
         let mut progress = Self { succeeded: succeeded_steps(journal), ..Self::default() };
         for entry in journal {
             match &entry.entry {
                 Entry::Started { minted, .. } => progress.minted.clone_from(minted),
-                Entry::Intent { intent, .. } => progress.called.extend([intent.step]),
-                Entry::Accepted { attempt, .. } => progress.effective.extend([attempt.step]),
+                Entry::Intent { intent, .. } => _ = progress.called.insert(intent.step),
+                Entry::Accepted { attempt, .. } => _ = progress.effective.insert(attempt.step),
                 Entry::Settled { step, row, outcome, .. } => {
                     let Some(step) = plan.step(*step) else { continue };
                     let is_effective = match outcome {
@@ -328,7 +334,7 @@ impl Survey {
     /// The objects that the restore would delete.
     pub(super) fn deletes(&self) -> Vec<RollbackDelete> {
         let mut deletes = Vec::new();
-        for Change { now, replacements, .. } in
+        for ChangedResource { now, replacements, .. } in
             self.changes.values().filter(|change| change.is_losing_object())
         {
             let current = || now.current.as_ref().map(|object| object.native_id.clone());
@@ -351,7 +357,7 @@ impl Survey {
             let target = change.then.as_ref().unwrap_or(&change.now).target().map(TargetName::as_str);
             let target = if change.is_target() { Some(change.now.label.as_str()) } else { target };
             if let Some(target) = target.filter(|target| replaced.contains(*target)) {
-                change.fate = Fate::Stay(format!("the target `{target}` was replaced"));
+                change.intended = RestoreAction::Stay(format!("the target `{target}` was replaced"));
             }
         }
     }

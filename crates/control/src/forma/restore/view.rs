@@ -38,7 +38,7 @@ pub(super) fn mask_of(row: &RowId) -> Label {
 
 impl RowView {
     /// Adjusts the stored rows for the planner. Any plan settles the open calls of its stacks and deletes their deposed objects,
-    /// so those that are not the restore's business are hidden.
+    /// so those that do not concern the restore are hidden.
     pub(in crate::forma) fn adjust(&self, rows: &mut [Row]) {
         self.reinstate(rows);
         for row in rows {

@@ -1,4 +1,4 @@
-//! Finds the rows of resources whose labels a rollback has taken back.
+//! Finds the rows of resources whose renames a rollback has undone.
 //!
 //! The source still has the later label. If the rollback restored the object's name too, or the provider chose its id,
 //! nothing else pairs the two, and the next apply would delete the object.
@@ -87,9 +87,8 @@ impl FormaPlanner {
             }
             let Some(plan) = self.reader.plan_outline(&record.id).await? else { continue };
             for step in plan.steps.iter().filter(|step| step.stack == stack.id) {
-                let (Action::Rename { from }, Some(id)) = (&step.action, step.row.existing()) else {
-                    continue;
-                };
+                let Action::Rename { from } = &step.action else { continue };
+                let Some(id) = step.row.existing() else { continue };
                 if let Some(label) = traced.get_mut(id)
                     && *label == step.label
                     && *from != step.label

@@ -101,15 +101,16 @@ impl Formae {
         self.pipeline.versions.follow([stack.id.clone()].into()).await?;
         let docs = NamedStack::docs(std::slice::from_ref(&stack));
         let mut warnings = origin.check(Mode::Reconcile, &docs, None)?;
+        // Work out the earlier declarations from the history.
         let now = self.reader.rows(&stack.id).await?;
-        let mut undone = past::undone(&*self.reader, project, &stack, (&now, &request.to), &self.key).await?;
+        let mut undone = past::undone(&*self.reader, project, &stack, &now, &request.to, &self.key).await?;
         past::keep_taken_over(&mut undone, &self.catalog);
         let secrets = PresentSecrets::of(&undone, &now);
         let Selected { undone, excluded } = without_excluded(undone, &now, request)?;
         let stack_policy = stack.doc().map(|doc| doc.safeguards.policy()).unwrap_or_default();
         let mut resources = self.earlier_declarations(project, &now, undone, stack_policy).await?;
         warnings.extend(secrets.keep(&mut resources, &self.catalog, &self.key));
-        let targets: Vec<_> = resources.iter().filter_map(|it| it.target.clone()).collect();
+        let targets: Vec<_> = resources.iter().filter_map(|resource| resource.target.clone()).collect();
         self.stacks.reaped(project).await?.demand_none_of(&targets)?;
         let mut records = Vec::new();
         if stack.record.is_none() && !resources.is_empty() {
@@ -118,6 +119,7 @@ impl Formae {
             doc.source_environment = origin.environment_after(Mode::Reconcile, &doc);
             records.push(stack.write(project, &doc));
         }
+        // Plan them as a reconcile of the stack.
         let key = StackKey::new(project.clone(), stack.label.as_str());
         let mut empty =
             StackDesired::nothing(stack.id.clone(), key, Ownership::Full, Matching::TypeLabelTarget);
@@ -131,7 +133,7 @@ impl Formae {
         input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
         input.exclusion.unread = excluded;
         self.planner.load(p, &mut input).await?;
-        demand_unchanged(&now, &input.rows, &stack)?;
+        check_stack_unchanged(&now, &input.rows, &stack)?;
         references::check_references(&input)?;
         let matched = matched_rows(&input.request(&self.planner));
         keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
@@ -181,9 +183,11 @@ impl Formae {
         stack_policy: DeletionPolicy,
     ) -> Result<Vec<ResourceDesired>, ControlError> {
         let successors: BTreeMap<_, _> =
-            undone.iter().filter_map(|it| Some((it.now.clone()?.id, it))).collect();
-        let restored: Vec<(Row, Option<&Row>)> =
-            undone.iter().filter_map(|it| Some((it.then.clone()?, it.now.as_ref()))).collect();
+            undone.iter().filter_map(|resource| Some((resource.now.clone()?.id, resource))).collect();
+        let restored: Vec<(Row, Option<&Row>)> = undone
+            .iter()
+            .filter_map(|resource| Some((resource.then.clone()?, resource.now.as_ref())))
+            .collect();
         let mut known = by_id(now);
         known.extend(restored.iter().map(|(row, _)| (&row.id, std::borrow::Cow::Borrowed(row))));
         let mut resources = Vec::new();
@@ -245,8 +249,11 @@ fn without_excluded(
         find(name, &addresses[..undone.len()], among).or_else(|_| find(name, &addresses, among))
     };
     let excluded = request.exclude.iter().map(position).collect::<Result<BTreeSet<usize>, _>>()?;
-    let refusal = |(at, it): (usize, &Undone)| {
-        let reason = it.obstacle.as_ref().filter(|_| !excluded.contains(&at))?;
+    let refusal = |(at, resource): (usize, &Undone)| {
+        if excluded.contains(&at) {
+            return None;
+        }
+        let reason = resource.obstacle.as_ref()?;
         let label = addresses[at].label;
         let is_unique = addresses.iter().filter(|other| other.label == label).count() == 1;
         let name = if is_unique { label.to_owned() } else { addresses[at].full() };
@@ -286,7 +293,7 @@ fn check_not_replaced(plan: &Plan, excluded: &BTreeSet<RowId>) -> Result<(), Con
 }
 
 /// Fails if an operation has changed the stack since its earlier state was worked out.
-fn demand_unchanged(before: &[Row], loaded: &[Row], stack: &NamedStack) -> Result<(), ControlError> {
+fn check_stack_unchanged(before: &[Row], loaded: &[Row], stack: &NamedStack) -> Result<(), ControlError> {
     let own = loaded.iter().filter(|row| row.stack == stack.id);
     if own.map(|row| (&row.id, row.revision)).eq(before.iter().map(|row| (&row.id, row.revision))) {
         return Ok(());

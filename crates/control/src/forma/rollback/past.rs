@@ -1,4 +1,4 @@
-//! Finds the resources of a stack that have changed since an operation, and what they were then.
+//! Finds the resources of a stack that have changed since an operation, with their rows as they were then.
 
 use super::secrets::lost_secret;
 use crate::ControlError;
@@ -38,7 +38,7 @@ impl Undone {
 
 /// The changes of all later operations, with each row as the earliest of them found it.
 #[derive(Default)]
-struct Since {
+struct LaterChanges {
     rows: BTreeMap<RowId, Option<Row>>,
     /// The sent properties of each row as the latest of them found it.
     last_sent: BTreeMap<RowId, Stored>,
@@ -55,10 +55,12 @@ pub(super) async fn undone(
     reader: &dyn Reader,
     project: &ProjectId,
     stack: &NamedStack,
-    (now, to): (&[Row], &OperationId),
+    now: &[Row],
+    to: &OperationId,
     instance_key: &InstanceKey,
 ) -> Result<Vec<Undone>, ControlError> {
-    let Since { rows, mut last_sent, adopted, forgotten, edited } = since(reader, project, stack, to).await?;
+    let LaterChanges { rows, mut last_sent, adopted, forgotten, edited } =
+        since(reader, project, stack, to).await?;
     let live: HashMap<&RowId, &Row> =
         now.iter().filter(|row| row.is_live()).map(|row| (&row.id, row)).collect();
     // A resource that was deleted and declared again can have another row.
@@ -72,7 +74,10 @@ pub(super) async fn undone(
         let was_here = earlier.stack == stack.id;
         let own = live.get(id).copied();
         let key = (&earlier.type_name, &earlier.label, earlier.target());
-        let now = own.or_else(|| new.remove(&key).filter(|_| was_here));
+        let now = own.or_else(|| {
+            let recreated = new.remove(&key);
+            if was_here { recreated } else { None }
+        });
         let obstacle = match (was_here, now) {
             (false, None) => continue,
             _ if edited.contains(id) => Some(EDITED.to_owned()),
@@ -84,7 +89,9 @@ pub(super) async fn undone(
                 Some("it was removed from the state since, and its object may still exist".to_owned())
             }
             // The planner matches by label, so it would give this declaration to the other object.
-            (true, now) if holders.get(&key).is_some_and(|it| Some(*it) != now.map(|row| &row.id)) => {
+            (true, now)
+                if holders.get(&key).is_some_and(|holder| Some(*holder) != now.map(|row| &row.id)) =>
+            {
                 Some(format!("its earlier label `{}` now belongs to another resource", earlier.label))
             }
             (true, now) => lost_secret(earlier, now, instance_key),
@@ -96,14 +103,18 @@ pub(super) async fn undone(
             obstacle,
         });
     }
-    let paired: BTreeSet<RowId> = all.iter().filter_map(|it| Some(it.now.as_ref()?.id.clone())).collect();
+    let paired: BTreeSet<RowId> =
+        all.iter().filter_map(|resource| Some(resource.now.as_ref()?.id.clone())).collect();
     for row in
         now.iter().filter(|row| row.is_live() && rows.contains_key(&row.id) && !paired.contains(&row.id))
     {
-        let obstacle = "it was adopted since, and a rollback would delete an object that may be older";
-        let obstacle =
-            adopted.contains(&row.id).then_some(obstacle).or(edited.contains(&row.id).then_some(EDITED));
-        let obstacle = obstacle.map(str::to_owned);
+        let obstacle = if adopted.contains(&row.id) {
+            Some("it was adopted since, and a rollback would delete an object that may be older".to_owned())
+        } else if edited.contains(&row.id) {
+            Some(EDITED.to_owned())
+        } else {
+            None
+        };
         all.push(Undone { then: None, now: Some(row.clone()), last_sent: None, obstacle });
     }
     Ok(all)
@@ -136,12 +147,13 @@ pub(super) fn keep_taken_over(all: &mut [Undone], catalog: &TypeCatalog) {
     }
 }
 
+/// Walks a stack's history back to the operation `to`, and collects the changes of the later ones.
 async fn since(
     reader: &dyn Reader,
     project: &ProjectId,
     stack: &NamedStack,
     to: &OperationId,
-) -> Result<Since, ControlError> {
+) -> Result<LaterChanges, ControlError> {
     let is_own = |record: &formwork_core_model::OperationRecord| record.stacks.contains(&stack.id);
     if !reader.operation(to).await?.is_some_and(|record| is_own(&record)) {
         let message = format!(
@@ -154,7 +166,7 @@ async fn since(
     }
     let key = HistoryKey::of_stack(project, &stack.label);
     let mut before = None;
-    let mut since = Since::default();
+    let mut since = LaterChanges::default();
     loop {
         let batch = reader.history(&key, before, BATCH).await?;
         let Some(last) = batch.last() else { return Err(unrecorded(to)) };
@@ -162,7 +174,7 @@ async fn since(
         for entry in batch {
             let record = entry.operation?;
             if record.id == *to {
-                return demand_no_gap(reader, project, stack, to).await.map(|()| since);
+                return check_history_complete(reader, project, stack, to).await.map(|()| since);
             }
             if !is_own(&record) {
                 continue;
@@ -183,7 +195,7 @@ async fn since(
 }
 
 /// Fails if a later operation on the stack was pruned, which also removes these entries of the earlier ones.
-async fn demand_no_gap(
+async fn check_history_complete(
     reader: &dyn Reader,
     project: &ProjectId,
     stack: &NamedStack,

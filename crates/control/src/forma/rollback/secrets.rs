@@ -17,12 +17,12 @@ use std::collections::BTreeMap;
 /// The secrets of a stack as they are before a rollback.
 pub(in crate::forma) struct PresentSecrets {
     /// By the row of the earlier declaration.
-    resources: BTreeMap<RowId, Versions>,
+    resources: BTreeMap<RowId, SentVersions>,
     stated: StatedSecrets,
 }
 
 /// The sent properties of one resource.
-struct Versions {
+struct SentVersions {
     earlier: Stored,
     /// The present ones or, if it was deleted, its last.
     latest: Stored,
@@ -43,7 +43,7 @@ impl PresentSecrets {
             let latest = present.or(resource.last_sent.as_ref()).unwrap_or(&object.sent).clone();
             let annotations = resource.now.as_ref().and_then(|row| row.declared_metadata().annotations());
             let [forms, _] = Annotations::changed_forms([annotations, None]);
-            let versions = Versions {
+            let versions = SentVersions {
                 earlier: object.sent.clone(),
                 latest,
                 exists: present.is_some(),
@@ -113,7 +113,7 @@ impl PresentSecrets {
     }
 }
 
-impl Versions {
+impl SentVersions {
     fn earlier_secret(&self, path: &Path) -> Option<Digest> {
         let Stored::Leaf(leaf) = self.earlier.at(path)? else { return None };
         own_digest(&leaf)

@@ -26,8 +26,8 @@ impl ObjectMove<'_> {
         let row = to.row.map(|(_, row)| row);
         let existing = to.row.map(settled_object).transpose()?;
         let candidates = if let Some((row, group)) = row.zip(existing) {
-            self.demand_no_other_target(row)?;
-            self.demand_safeguard(row, group)?;
+            self.check_named_target(row)?;
+            self.check_safeguard_kept(row, group)?;
             vec![group.target.name.clone()]
         } else if let Some(named) = &self.named_target {
             vec![named.clone()]

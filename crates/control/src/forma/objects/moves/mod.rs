@@ -7,7 +7,7 @@ mod into_group;
 mod into_resource;
 mod safeguards;
 
-use super::destination::{InGroup, Names};
+use super::destination::{InGroup, KnownNames};
 use super::steps::{EditedRow, edited_group};
 use super::{answered, find_objects, groups_among, refused, settled_object};
 use crate::deploy::import::group_edits::EditContext;
@@ -85,7 +85,7 @@ impl State {
         let (text, named_target) = split_target(&request.destination, &targets);
         let groups = groups_among(listed, &self.catalog);
         let stacks: Vec<&str> = listed.iter().map(|(stack, _)| stack.as_str()).collect();
-        let names = Names { groups: &groups, stacks: &stacks, own_stack: &source.0 };
+        let names = KnownNames { groups: &groups, stacks: &stacks, own_stack: &source.0 };
         let subject = format!("Cannot move `{}`", request.source);
         if named.is_none() && !self.may_enter_group(source, text, &names, &subject)? {
             return Ok(None);
@@ -143,7 +143,7 @@ impl State {
         &self,
         (_, row): &Listed,
         text: &str,
-        names: &Names<'_, '_>,
+        names: &KnownNames<'_, '_>,
         subject: &str,
     ) -> Result<bool, ControlError> {
         let is_group = self.catalog.is_group(&row.type_name);
@@ -210,6 +210,7 @@ impl ObjectMove<'_> {
         answered(&self.subject, self.ask(&self.object.native_id, &"".into(), question).await?)
     }
 
+    /// Asks the plugin to put the source's objects into a parcel.
     async fn take(&self) -> Result<EditAnswer, ControlError> {
         let edit = match &self.address {
             Some(address) => Edit::Take(address.to_string()),
@@ -226,7 +227,7 @@ impl ObjectMove<'_> {
     fn destination<'r>(
         &self,
         text: &str,
-        names: &Names<'_, 'r>,
+        names: &KnownNames<'_, 'r>,
         taken: &EditAnswer,
     ) -> Result<Option<Destination<'r>>, ControlError> {
         let edited = &taken.edited;
@@ -271,6 +272,7 @@ impl ObjectMove<'_> {
         Ok(Some(Destination::Resource { stack, label, type_name }))
     }
 
+    /// Builds the plan of the move: a rename within one group, or else a departure and an arrival.
     async fn plan(&self, to: &Destination<'_>, taken: &EditAnswer) -> Result<PreparedPlan, ControlError> {
         let project = self.context.project;
         let mut rows = self.state.reader.rows(&stack_id(project, to.stack())).await?;
@@ -309,7 +311,7 @@ impl ObjectMove<'_> {
 
     async fn add_rename(&self, to: &ObjectAddress, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
         let (stack, row) = self.source;
-        self.demand_no_other_target(row)?;
+        self.check_named_target(row)?;
         let from = self.address.as_ref().map(ToString::to_string).unwrap_or_default();
         let answer = self.edit_source(&Edit::Rename { from, to: to.to_string() }).await?;
         let outcome = Some(edited_group(self.object, &answer, Some(&self.object.echo))?);
@@ -323,7 +325,7 @@ impl ObjectMove<'_> {
         Ok(())
     }
 
-    fn demand_no_other_target(&self, group: &Row) -> Result<(), ControlError> {
+    fn check_named_target(&self, group: &Row) -> Result<(), ControlError> {
         match &self.named_target {
             Some(named) if group.target() != Some(named) => Err(self
                 .refusal(&format!("`{}` is not on the target `{named}`. Leave out `@{named}`", group.label))),

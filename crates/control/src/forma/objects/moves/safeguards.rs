@@ -1,4 +1,4 @@
-//! The safeguards that moved objects take along or lose. No I/O.
+//! Decides which safeguards against deletion (`protect`, `retain`, `prevent_destroy`) moved objects keep. No I/O.
 
 use super::{Destination, ObjectMove};
 use crate::ControlError;
@@ -11,10 +11,11 @@ use formwork_rules::ObjectAddress;
 
 impl ObjectMove<'_> {
     /// Rejects a move that would take an object out of the reach of `protect` or `retain`.
-    pub(super) fn demand_safeguard(&self, row: &Row, group: &Object) -> Result<(), ControlError> {
-        let lost = setting_of(self.object.deletion_policy)
-            .filter(|_| group.deletion_policy == DeletionPolicy::Delete);
-        let Some(setting) = lost else { return Ok(()) };
+    pub(super) fn check_safeguard_kept(&self, row: &Row, group: &Object) -> Result<(), ControlError> {
+        if group.deletion_policy != DeletionPolicy::Delete {
+            return Ok(());
+        }
+        let Some(setting) = setting_of(self.object.deletion_policy) else { return Ok(()) };
         Err(self.refusal(&format!(
             "it has `{setting}`, and `{0}` has not. First apply `formwork {{ {setting} = true }}` on `{0}`, or lift it on `{1}`",
             row.label, self.source.1.label
@@ -50,7 +51,10 @@ impl ObjectMove<'_> {
     /// The warnings of the ways in which the objects could be deleted at their destination.
     pub(super) fn warnings(&self, to: &Destination<'_>, taken: &EditAnswer) -> Vec<Diagnostic> {
         let inherited = |label: &str, policy: DeletionPolicy| {
-            let setting = setting_of(policy).filter(|_| policy != self.object.deletion_policy)?;
+            if policy == self.object.deletion_policy {
+                return None;
+            }
+            let setting = setting_of(policy)?;
             Some(format!(
                 "`{label}` gets `{setting}`, since the module guards `{}`. Declare `formwork {{ {setting} = true }}` on it to keep that",
                 self.source_name()
