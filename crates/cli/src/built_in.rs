@@ -98,7 +98,7 @@ const PLUGINS: &[Entry] = &[
     ),
 ];
 
-/// The name of the server of providers' plugins.
+/// The name of the built-in server that runs Terraform providers as plugins.
 #[cfg(feature = "terraform")]
 pub(crate) const BRIDGE: &str = "terraform";
 
@@ -226,7 +226,8 @@ mod tests {
     fn the_manifest_and_every_file_of_the_schema_are_built_in() {
         for (plugin, _) in PLUGINS.iter().filter(|(plugin, _)| plugin.generated.is_none()) {
             let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../plugins").join(plugin.name);
-            let mut on_disk = ["formae-plugin.pkl", "schema"].map(|it| files(&root, Path::new(it))).concat();
+            let mut on_disk =
+                ["formae-plugin.pkl", "schema"].map(|entry| files(&root, Path::new(entry))).concat();
             on_disk.sort();
             assert_eq!(plugin.files.iter().map(|(path, _)| *path).collect::<Vec<_>>(), on_disk);
         }

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 /// The renderer for the project in a directory.
 pub(crate) fn renderer(project: &Path) -> Charts {
     // Local charts need no data directory.
-    let beside = |_| Store { directory: project.join(".formwork/charts"), helm: Helm::default() };
-    Charts { store: store().unwrap_or_else(beside), pins: Box::new(ProjectLock(project.to_owned())) }
+    let in_project = |_| Store { directory: project.join(".formwork/charts"), helm: Helm::default() };
+    Charts { store: store().unwrap_or_else(in_project), pins: Box::new(ProjectLock(project.to_owned())) }
 }
 
 /// The charts that this machine has downloaded.
@@ -27,6 +27,7 @@ pub(crate) fn remote_of(locked: &LockedChart) -> Remote {
     Remote { chart, repository, constraint, plain_http }
 }
 
+/// Keeps the pinned chart versions in the lock file of the project in this directory.
 struct ProjectLock(PathBuf);
 
 impl ProjectLock {
@@ -38,12 +39,12 @@ impl ProjectLock {
 impl Pins for ProjectLock {
     fn get(&self, remote: &Remote) -> Result<Option<Pin>, String> {
         let locked = self.read()?.charts_mut().remove(&remote.key());
-        Ok(locked.map(|it| Pin { version: it.version, digest: it.digest }))
+        Ok(locked.map(|chart| Pin { version: chart.version, digest: chart.digest }))
     }
 
     fn put(&self, remote: &Remote, pin: &Pin) -> Result<(), String> {
-        let (Remote { chart, repository, constraint, plain_http }, Pin { version, digest }) =
-            (remote.clone(), pin.clone());
+        let Remote { chart, repository, constraint, plain_http } = remote.clone();
+        let Pin { version, digest } = pin.clone();
         let note = formwork_diagnostics::clean(&format!("locked version {version} of the chart `{chart}`"));
         let mut lock = self.read()?;
         let entry = LockedChart { chart, repository, constraint, plain_http, version, digest };

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
-    let mut context = Context::new(Arc::new(Terminal(RollbackPolicy::UNCONFIRMED)));
+    let mut context = Context::new(Arc::new(TerminalObserver(RollbackPolicy::UNCONFIRMED)));
     context.built_in = built_in::plugins;
     context.console = Some(|path| {
         formwork_console::file(Environment::from_process().path(name::CONSOLE_DIR).as_deref(), path)
@@ -52,7 +52,7 @@ pub(crate) fn use_providers(versions: std::collections::BTreeMap<String, String>
 /// Records how the command decides about an interrupted rollback.
 pub(crate) fn set_rollback_policy(policy: RollbackPolicy) {
     let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
-    *context = context.clone().with_observer(Arc::new(Terminal(policy)));
+    *context = context.clone().with_observer(Arc::new(TerminalObserver(policy)));
 }
 
 /// Confines all later evaluations, and sends their events to another observer.
@@ -69,9 +69,9 @@ pub(crate) fn context() -> Context {
 }
 
 /// The observer that writes to standard error.
-struct Terminal(RollbackPolicy);
+struct TerminalObserver(RollbackPolicy);
 
-impl Observer for Terminal {
+impl Observer for TerminalObserver {
     fn notice(&self, notice: Notice<'_>) {
         ui::notice::print(notice);
     }

@@ -43,7 +43,7 @@ fn is_ignored(number: u32) -> bool {
     }
 }
 
-/// Finds the setting out on a system without `/proc`: a child inherits it.
+/// Whether a child survives sending itself this signal. It inherits the setting, so this works without `/proc`.
 fn child_survives(number: u32) -> bool {
     let mut shell = Command::new("/bin/sh");
     shell.arg("-c").arg(format!("kill -{number} $$"));

@@ -1,4 +1,4 @@
-//! The `formwork` binary: arguments, one command, an exit code.
+//! The `formwork` binary: parses the arguments, runs one command and returns its exit code.
 //!
 //! **Architecture invariant:** no rule lives here. A command is one or more requests to the server's
 //! API, in this process or another; the same code path either way.
@@ -40,6 +40,7 @@ fn main() -> ExitCode {
     let start_up = activity::enter(Phase::StartUp);
     let scan = |flag| args::scan_flag(std::env::args_os(), flag);
     context::configure(scan("profile"), args::scan_eval_limits(std::env::args_os()));
+    // Each property of a forma is also a flag, so the parser needs to evaluate the forma.
     let parameters = |file: &Path| {
         let _phase = activity::enter(Phase::Properties);
         context::select_project(Some(file), scan("environment").as_deref());

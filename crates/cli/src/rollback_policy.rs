@@ -1,4 +1,4 @@
-//! A command's answer when it finds an interrupted rollback that would delete objects (INV-35).
+//! Decides what a command does when it finds an interrupted rollback that would delete objects (INV-35).
 //!
 //! `--yes` confirms a command's own plan, which never has those deletes. The objects may hold data by now, and the command
 //! may be the very one that is to save them. So only a person at a terminal and `cancel --yes` agree to the deletes.
@@ -8,7 +8,7 @@ use crate::args::{Command, Import, Review, State, Static};
 use crate::ui::prompt::{answers_yes, is_attended};
 use formwork_client::context::RollbackChoice;
 
-/// The way in which a command decides.
+/// A command's way of deciding about those deletes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RollbackPolicy {
     /// Whether it asks, if it has a terminal.

@@ -1,4 +1,4 @@
-//! The kinds of sources that this program can expand into resources.
+//! Builds the expander, which turns the Kubernetes manifests and Helm charts that a forma includes into resources.
 
 use crate::ui::activity::{self, Phase};
 use formwork_client::context::Context;

@@ -79,7 +79,7 @@ fn below(command: Command, path: &str, prints_json: bool) -> Command {
             below(sub, &path, prints_json)
         });
     }
-    let has = |long: &str| command.get_arguments().any(|it| it.get_long() == Some(long));
+    let has = |long: &str| command.get_arguments().any(|arg| arg.get_long() == Some(long));
     let has_json = has(JSON);
     let has_consumer = has("output-consumer");
     let has_stack = has(STACK);
@@ -113,7 +113,8 @@ fn below(command: Command, path: &str, prints_json: bool) -> Command {
 /// Whether a parsed line has `--json`, on a command that got the flag here.
 pub(super) fn asks_for_json(matches: &ArgMatches, command: &str) -> bool {
     let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
-    let is_given = levels.last().is_some_and(|it| matches!(it.try_get_one(JSON), Ok(Some(true))));
+    let is_given =
+        levels.last().is_some_and(|innermost| matches!(innermost.try_get_one(JSON), Ok(Some(true))));
     is_given && (command == "graph" || !commands_for_people().contains(&command))
 }
 
@@ -157,7 +158,7 @@ mod tests {
     ];
 
     fn leaves(command: &clap::Command, path: &str, found: &mut Vec<(String, clap::Command)>) {
-        for sub in command.get_subcommands().filter(|it| it.get_name() != "help") {
+        for sub in command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help") {
             let path = format!("{path} {}", sub.get_name()).trim().to_owned();
             if sub.has_subcommands() { leaves(sub, &path, found) } else { found.push((path, sub.clone())) }
         }
@@ -183,22 +184,22 @@ mod tests {
         assert!(all.len() > 300);
         for (path, command) in all {
             let takes = |long: &str| {
-                let aliases = |it: &clap::Arg| it.get_all_aliases().is_some_and(|all| all.contains(&long));
-                command.get_arguments().any(|it| it.get_long() == Some(long) || aliases(it))
+                let aliases = |arg: &clap::Arg| arg.get_all_aliases().is_some_and(|all| all.contains(&long));
+                command.get_arguments().any(|arg| arg.get_long() == Some(long) || aliases(arg))
             };
             let shows = |long: &str| {
                 let aliases =
-                    |it: &clap::Arg| it.get_visible_aliases().is_some_and(|all| all.contains(&long));
+                    |arg: &clap::Arg| arg.get_visible_aliases().is_some_and(|all| all.contains(&long));
                 command
                     .get_arguments()
-                    .any(|it| !it.is_hide_set() && (it.get_long() == Some(long) || aliases(it)))
+                    .any(|arg| !arg.is_hide_set() && (arg.get_long() == Some(long) || aliases(arg)))
             };
             let family = path.split(' ').next().expect("a name");
             let is_exempt = WITHOUT_JSON.contains(&family) || ALSO_WITHOUT_JSON.contains(&path.as_str());
             assert!(takes("environment"), "{path}");
             assert!(takes("json") || is_exempt, "{path} lacks --json");
             assert_eq!(takes("dry-run"), takes("simulate"), "{path}");
-            let find = |long: &str| command.get_arguments().find(|it| it.get_long() == Some(long));
+            let find = |long: &str| command.get_arguments().find(|arg| arg.get_long() == Some(long));
             if let Some((submit, dry_run)) = find("submit").zip(find("dry-run")) {
                 assert!(
                     command.get_arg_conflicts_with(submit).contains(&dry_run),
@@ -221,16 +222,19 @@ mod tests {
     #[test]
     fn the_new_and_the_released_spellings_mean_the_same() {
         for flags in ["--json --dry-run --stack s", "--output-consumer machine --simulate --name s"] {
-            let Static::Apply(it) = parsed(&format!("apply FILE {flags}"), "other") else {
+            let Static::Apply(arguments) = parsed(&format!("apply FILE {flags}"), "other") else {
                 panic!("{flags}")
             };
-            assert!(it.simulate && it.output.output_consumer == Consumer::Machine, "{flags}");
-            assert_eq!(it.template.name.as_deref(), Some("s"));
+            assert!(arguments.simulate && arguments.output.output_consumer == Consumer::Machine, "{flags}");
+            assert_eq!(arguments.template.name.as_deref(), Some("s"));
         }
         for line in
             ["rollback --to x --stack s", "--profile p rollback --stack=s --to x", "rollback s --to x"]
         {
-            assert!(matches!(parsed(line, "other"), Static::Rollback(it) if it.stack.get() == "s"), "{line}");
+            assert!(
+                matches!(parsed(line, "other"), Static::Rollback(arguments) if arguments.stack.get() == "s"),
+                "{line}"
+            );
         }
         for line in ["review require s --allow-self", "review --profile p require --stack s --allow-self"] {
             let Static::Review(Review::Require { stack, .. }) = parsed(line, "other") else {
@@ -239,7 +243,9 @@ mod tests {
             assert_eq!(stack.given(), Some("s"), "{line}");
         }
         let history = parsed("history --resource rollback --stack s", "other");
-        assert!(matches!(history, Static::History(it) if it.stack() == Some("s") && it.resource.is_some()));
+        assert!(
+            matches!(history, Static::History(arguments) if arguments.stack() == Some("s") && arguments.resource.is_some())
+        );
     }
 
     #[test]
@@ -276,31 +282,43 @@ mod tests {
         for page in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/explain")).expect("the pages") {
             let path = page.expect("a page").path();
             let text = std::fs::read_to_string(&path).expect("text");
-            assert_eq!(older.into_iter().find(|it| text.contains(*it)), None, "{}", path.display());
+            assert_eq!(
+                older.into_iter().find(|spelling| text.contains(*spelling)),
+                None,
+                "{}",
+                path.display()
+            );
         }
     }
 
     #[test]
     fn a_value_is_not_taken_for_the_command_rollback() {
         let destroy = parsed("destroy --message rollback --stack s", "other");
-        assert!(matches!(destroy, Static::Destroy(it) if it.stack.is_some() && it.forma.file.is_none()));
+        assert!(
+            matches!(destroy, Static::Destroy(arguments) if arguments.stack.is_some() && arguments.forma.file.is_none())
+        );
         let apply = parsed("apply --on-failure rollback --stack s FILE", "stack");
-        assert!(matches!(apply, Static::Apply(it) if it.forma.property.len() == 1));
+        assert!(matches!(apply, Static::Apply(arguments) if arguments.forma.property.len() == 1));
     }
 
     #[test]
     fn a_property_wins_over_each_new_flag() {
         for property in ["json", "dry-run", "stack"] {
-            let Static::Destroy(it) = parsed(&format!("destroy FILE --{property} x --simulate"), property)
+            let Static::Destroy(arguments) =
+                parsed(&format!("destroy FILE --{property} x --simulate"), property)
             else {
                 panic!("{property}")
             };
-            assert!(it.simulate && it.stack.is_none() && it.output.output_consumer == Consumer::Human);
-            assert_eq!(it.forma.property.len(), 1, "{property}");
+            assert!(
+                arguments.simulate
+                    && arguments.stack.is_none()
+                    && arguments.output.output_consumer == Consumer::Human
+            );
+            assert_eq!(arguments.forma.property.len(), 1, "{property}");
         }
-        let Static::Apply(it) = parsed("apply FILE --formwork-name s", "name") else {
+        let Static::Apply(arguments) = parsed("apply FILE --formwork-name s", "name") else {
             panic!("not an apply")
         };
-        assert_eq!(it.template.name.as_deref(), Some("s"));
+        assert_eq!(arguments.template.name.as_deref(), Some("s"));
     }
 }

@@ -83,7 +83,8 @@ impl Drift {
 
     /// Takes a name that is a Pkl file as `--file`.
     pub(crate) fn take_file(&mut self) {
-        let is_forma = |path: &PathBuf| path.extension().is_some_and(|it| it == "pkl") && path.is_file();
+        let is_forma =
+            |path: &PathBuf| path.extension().is_some_and(|extension| extension == "pkl") && path.is_file();
         if self.file.is_none() {
             self.file = self.name.as_ref().map(PathBuf::from).filter(is_forma);
             self.name.take_if(|_| self.file.is_some());

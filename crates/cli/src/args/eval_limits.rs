@@ -17,12 +17,16 @@ pub(super) fn add_flags(tree: Command) -> Command {
         let timeout = Arg::new(TIMEOUT)
             .long(TIMEOUT)
             .value_name("DURATION")
-            .value_parser(|text: &str| EvalLimits::parse_time(text).map_err(|it| format!("expected {it}")))
+            .value_parser(|text: &str| {
+                EvalLimits::parse_time(text).map_err(|form| format!("expected {form}"))
+            })
             .help("Time limit for evaluating the forma [default: 10m]");
         let memory = Arg::new(MEMORY)
             .long(MEMORY)
             .value_name("SIZE")
-            .value_parser(|text: &str| EvalLimits::parse_memory(text).map_err(|it| format!("expected {it}")))
+            .value_parser(|text: &str| {
+                EvalLimits::parse_memory(text).map_err(|form| format!("expected {form}"))
+            })
             .help("Memory limit for evaluating the forma [default: 4GiB]");
         command.args([timeout, memory])
     })

@@ -24,22 +24,26 @@ type Section = (&'static str, Vec<(String, String)>);
 pub(super) fn take_topic(line: &mut Vec<OsString>) -> Page {
     let [_, word, flag] = line.as_slice() else { return Page::Main };
     let page = TOPICS.iter().find(|(topic, ..)| word == topic).map(|(_, page, _)| *page);
-    let page = page.or((word == "help").then_some(Page::Main)).filter(|_| flag == "--help" || flag == "-h");
-    let Some(page) = page else { return Page::Main };
+    let Some(page) = page.or((word == "help").then_some(Page::Main)) else { return Page::Main };
+    if flag != "--help" && flag != "-h" {
+        return Page::Main;
+    }
     line.remove(1);
     page
 }
 
 /// Makes a page the tree's help. `soat` has few commands besides those of the topics, so it lists all on one page.
 pub(super) fn with_page(tree: Command, family: Family, page: Page) -> Command {
-    let title = TOPICS.iter().find(|(_, it, _)| *it == page).map_or("{about}", |(.., title)| *title);
+    let title =
+        TOPICS.iter().find(|(_, topic_page, _)| *topic_page == page).map_or("{about}", |(.., title)| *title);
     let is_main = page == Page::Main;
     let lists_all = is_main && family == Family::Soat;
     let pages =
         if lists_all { vec![Page::Formations, Page::Platform, Page::Teams, Page::Main] } else { vec![page] };
     let subjects = pages.into_iter().flat_map(Page::subjects);
-    let mut sections: Vec<Section> =
-        subjects.map(|it| (it.heading, it.commands(&tree).into_iter().map(command_row).collect())).collect();
+    let mut sections: Vec<Section> = subjects
+        .map(|subject| (subject.heading, subject.commands(&tree).into_iter().map(command_row).collect()))
+        .collect();
     sections.retain(|(_, rows)| !rows.is_empty());
     let more = if is_main && !lists_all {
         Vec::from(TOPICS.map(|(topic, _, title)| (format!("help {topic}"), title.to_owned())))
@@ -63,12 +67,15 @@ fn command_row(command: &Command) -> (String, String) {
 /// The global options, one line each: clap's own list takes half a screen after `--help`.
 fn option_rows(tree: &Command) -> Vec<(String, String)> {
     let row = |option: &Arg| {
-        let value =
-            option.get_value_names().and_then(<[_]>::first).filter(|_| option.get_action().takes_values());
+        let value = if option.get_action().takes_values() {
+            option.get_value_names().and_then(<[_]>::first)
+        } else {
+            None
+        };
         let value = value.map(|name| format!(" <{name}>")).unwrap_or_default();
         let mut help = option.get_help().map(ToString::to_string).unwrap_or_default();
         let choices: Vec<String> =
-            option.get_possible_values().iter().map(|it| it.get_name().to_owned()).collect();
+            option.get_possible_values().iter().map(|choice| choice.get_name().to_owned()).collect();
         if !choices.is_empty() && !value.is_empty() {
             let _ = write!(help, ": {}", choices.join(", "));
         }

@@ -73,7 +73,10 @@ pub(super) fn message(matches: &ArgMatches) -> Option<String> {
     let levels = std::iter::successors(Some(matches), |matches| Some(matches.subcommand()?.1));
     let path: Vec<&str> = levels.clone().filter_map(ArgMatches::subcommand_name).collect();
     let has_flag = COMMANDS.contains(&path.as_slice()) || path == ["review", "lift"];
-    levels.last().filter(|_| has_flag)?.try_get_one::<String>(MESSAGE).ok()?.cloned()
+    if !has_flag {
+        return None;
+    }
+    levels.last()?.try_get_one::<String>(MESSAGE).ok()?.cloned()
 }
 
 /// The flag's value on a parsed command line; zero without it.

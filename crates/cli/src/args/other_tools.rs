@@ -61,8 +61,10 @@ fn tip(unknown: &str, tree: &Command, line: &[OsString]) -> Option<String> {
     let below = line.iter().skip_while(|word| *word != "provider" && *word != "providers").nth(1);
     let of_provider = PROVIDER_EQUIVALENTS
         .iter()
-        .find(|(words, ..)| below.is_some_and(|it| words.iter().any(|word| it == word)));
-    if let Some((_, purpose, command)) = of_provider.filter(|_| program() != "soat") {
+        .find(|(words, ..)| below.is_some_and(|given| words.iter().any(|word| given == word)));
+    if let Some((_, purpose, command)) = of_provider
+        && program() != "soat"
+    {
         return Some(format!("to {purpose}, run `{} {command}`", program()));
     }
     if is_terraform_import(unknown, line) {
@@ -83,7 +85,7 @@ fn tip(unknown: &str, tree: &Command, line: &[OsString]) -> Option<String> {
     let (_, purpose, command) = EQUIVALENTS.iter().find(|(words, ..)| words.contains(&unknown))?;
     let name = command.split(' ').next()?;
     visible(tree)
-        .any(|it| it.get_name() == name)
+        .any(|subcommand| subcommand.get_name() == name)
         .then(|| format!("to {purpose}, run `{} {command}`", program()))
 }
 

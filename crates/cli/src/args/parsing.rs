@@ -122,11 +122,11 @@ mod tests {
     #[test]
     fn no_argument_has_the_id_of_a_global_flag() {
         let tree = command_tree();
-        let global: Vec<_> = tree.get_arguments().filter(|it| it.is_global_set()).collect();
+        let global: Vec<_> = tree.get_arguments().filter(|arg| arg.is_global_set()).collect();
         let mut commands: Vec<_> = tree.get_subcommands().collect();
         while let Some(command) = commands.pop() {
             for own in command.get_arguments() {
-                let taken = global.iter().any(|it| it.get_id() == own.get_id());
+                let taken = global.iter().any(|arg| arg.get_id() == own.get_id());
                 assert!(!taken, "`{}` of `{}`", own.get_id(), command.get_name());
             }
             commands.extend(command.get_subcommands());
@@ -172,8 +172,9 @@ mod tests {
         let of = |line: &str| parsed(line).expect_err("help").to_string();
         assert_eq!(of("f help get-formation"), of("f get-formation --help"));
         let tree = Cli::command();
-        let families: Vec<&str> =
-            (tree.get_subcommands().filter(|it| it.has_subcommands())).map(clap::Command::get_name).collect();
+        let families: Vec<&str> = (tree.get_subcommands().filter(|command| command.has_subcommands()))
+            .map(clap::Command::get_name)
+            .collect();
         let mut known = spelling::FAMILIES.to_vec();
         known.retain(|name| *name != "agent");
         known.sort_by_key(|name| families.iter().position(|family| family == name));

@@ -71,7 +71,9 @@ pub(super) fn prepare(
     let mut parameters = file.as_deref().map(parameters_of).unwrap_or_default();
     // Of two properties whose names differ only in spelling, the first gets the flag.
     let mut seen = HashSet::new();
-    parameters.retain(|it| !found.is_reserved(&kebab(&it.flag)) && seen.insert(kebab(&it.flag)));
+    parameters.retain(|parameter| {
+        !found.is_reserved(&kebab(&parameter.flag)) && seen.insert(kebab(&parameter.flag))
+    });
     let tree = tree.mut_subcommand(found.name, |command| found.with_flags(command, &parameters));
     found.rewrite(line, &tree, &parameters, file.as_deref());
     (tree, parameters)
@@ -110,7 +112,8 @@ impl FormaLine {
 
     /// The Pkl module on the line that is not the value of a flag.
     fn file(&self, line: &[OsString], tree: &Command) -> Option<PathBuf> {
-        let is_module = |path: &Path| path.extension().is_some_and(|it| it == "pkl") && path.is_file();
+        let is_module =
+            |path: &Path| path.extension().is_some_and(|extension| extension == "pkl") && path.is_file();
         let mut candidate = None;
         for pair in line[self.start - 1..].windows(2) {
             let [before, word] = pair else { continue };
@@ -122,7 +125,8 @@ impl FormaLine {
                 return Some(word.into());
             };
             let is_certain = flag.strip_prefix("--").is_none_or(|long| self.is_reserved(long));
-            match self.flag(tree, flag).filter(|_| is_certain) {
+            let known = if is_certain { self.flag(tree, flag) } else { None };
+            match known {
                 Some(known) if takes_value(known) => {}
                 Some(_) => return Some(word.into()),
                 // It may be a property's flag, and this word its value.
@@ -248,7 +252,7 @@ fn id(flag: &str) -> String {
 
 /// The value of a flag that is on the line, if a property has taken it.
 pub(super) fn taken<'m>(flag: &str, matches: &'m ArgMatches, parameters: &[Parameter]) -> Option<&'m String> {
-    let property = parameters.iter().find(|it| kebab(&it.flag) == flag)?;
+    let property = parameters.iter().find(|parameter| kebab(&parameter.flag) == flag)?;
     matches.subcommand()?.1.try_get_one(&id(&property.flag)).ok()?
 }
 
@@ -257,7 +261,8 @@ pub(super) fn take(command: &mut Static, matches: &ArgMatches, parameters: &[Par
     let given = match command {
         Static::Apply(arguments) => &mut arguments.forma.property,
         Static::Destroy(arguments) => {
-            let stack = taken("stack", matches, parameters).filter(|_| arguments.forma.file.is_none());
+            let stack =
+                if arguments.forma.file.is_none() { taken("stack", matches, parameters) } else { None };
             arguments.stack_property = stack.cloned();
             &mut arguments.forma.property
         }
@@ -303,7 +308,10 @@ mod tests {
             Static::Eval(arguments) => arguments.forma.property,
             other => panic!("{other:?}"),
         };
-        given.into_iter().map(|it| format!("{}={}", it.name, it.value.unwrap_or_default())).collect()
+        given
+            .into_iter()
+            .map(|property| format!("{}={}", property.name, property.value.unwrap_or_default()))
+            .collect()
     }
 
     #[test]
@@ -372,7 +380,9 @@ mod tests {
     #[test]
     fn force_takes_a_label_only_after_an_equals_sign() {
         let forced = |line| match parse(line, &[("size", "Int")]) {
-            Ok(Static::Apply(it)) => Some((it.forces_all(), it.forced().join(" "), it.forma.property.len())),
+            Ok(Static::Apply(apply)) => {
+                Some((apply.forces_all(), apply.forced().join(" "), apply.forma.property.len()))
+            }
             _ => None,
         };
         assert_eq!(forced("f apply --force FILE --size 1"), Some((true, String::new(), 1)));

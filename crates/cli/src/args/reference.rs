@@ -33,7 +33,7 @@ fn page() -> String {
     }
     let shared = shared(commands.iter().map(|(_, _, command)| *command));
     let mut page = format!("{INTRODUCTION}\n## Global options\n\n");
-    page.extend(tree.get_arguments().filter(|it| it.is_global_set() && !it.is_hide_set()).map(item));
+    page.extend(tree.get_arguments().filter(|arg| arg.is_global_set() && !arg.is_hide_set()).map(item));
     for group in commands.chunk_by(|one, next| one.0 == next.0) {
         let _ = writeln!(page, "\n## {}", group[0].0);
         for (_, path, command) in group {
@@ -63,7 +63,7 @@ fn collect<'a>(
     if !command.has_subcommands() || own(command).next().is_some() {
         found.push((heading, path.clone(), command));
     }
-    for subcommand in visible(command).filter(|it| it.get_name() != "help") {
+    for subcommand in visible(command).filter(|subcommand| subcommand.get_name() != "help") {
         collect(heading, &path, subcommand, found);
     }
 }
@@ -87,7 +87,7 @@ fn shared<'a>(commands: impl Iterator<Item = &'a Command>) -> Shared {
 fn describe(path: &str, command: &Command, shared: &Shared, page: &mut String) {
     let about = command.get_about().map(ToString::to_string).unwrap_or_default();
     let _ = write!(page, "\n### {path}\n\n{about}.");
-    let is_shared = |it: &&Arg| it.get_long().and_then(|flag| shared.get(flag)) == Some(&item(it));
+    let is_shared = |arg: &&Arg| arg.get_long().and_then(|flag| shared.get(flag)) == Some(&item(arg));
     let (named, described): (Vec<&Arg>, Vec<&Arg>) = own(command).partition(is_shared);
     if !named.is_empty() {
         let flags: Vec<String> =
@@ -100,7 +100,7 @@ fn describe(path: &str, command: &Command, shared: &Shared, page: &mut String) {
 
 /// The visible arguments that not every command has.
 fn own(command: &Command) -> impl Iterator<Item = &Arg> {
-    command.get_arguments().filter(|it| !it.is_hide_set() && !it.is_global_set() && it.get_id() != "help")
+    command.get_arguments().filter(|arg| !arg.is_hide_set() && !arg.is_global_set() && arg.get_id() != "help")
 }
 
 /// An argument's line in a list: its help, its possible values and its default.
@@ -110,8 +110,11 @@ fn item(argument: &Arg) -> String {
     let mut text = format!("- `{short}{argument}`: {help}");
     if argument.get_action().takes_values() {
         let values = argument.get_possible_values();
-        let names: Vec<String> =
-            values.iter().filter(|it| !it.is_hide_set()).map(|it| format!("`{}`", it.get_name())).collect();
+        let names: Vec<String> = values
+            .iter()
+            .filter(|value| !value.is_hide_set())
+            .map(|value| format!("`{}`", value.get_name()))
+            .collect();
         if !names.is_empty() {
             let _ = write!(text, " ({})", names.join(", "));
         }

@@ -88,7 +88,8 @@ impl fmt::Debug for ResourceAction {
 pub(super) fn add_commands(tree: Command) -> Command {
     let of_runtime: Vec<Command> =
         routed::routes().map(|(name, spec)| routed::command(&name, spec)).collect();
-    let is_replaced = |command: &Command| of_runtime.iter().any(|it| it.get_name() == command.get_name());
+    let is_replaced =
+        |command: &Command| of_runtime.iter().any(|routed| routed.get_name() == command.get_name());
     let tree = rest_routes().iter().fold(tree, |tree, route| {
         let Some((_, schema)) = rest_schema(route.type_name) else { return tree };
         tree.subcommands(commands(route, &schema).into_iter().filter(|command| !is_replaced(command)))

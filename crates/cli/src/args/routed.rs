@@ -69,7 +69,8 @@ fn kind(name: Option<&str>) -> Kind {
 fn is_required_by_replaced(command: &str, field: &str) -> bool {
     rest_routes().iter().flat_map(|route| route.actions).any(|action| {
         let ActionBody::Fields(fields) = action.takes else { return false };
-        fields.iter().any(|it| it.required && it.name == field) && kebab(action.operation) == command
+        fields.iter().any(|declared| declared.required && declared.name == field)
+            && kebab(action.operation) == command
     })
 }
 
@@ -91,7 +92,10 @@ pub(super) fn command(name: &str, spec: &'static RouteSpec) -> Command {
     }
     let parents =
         ids.into_iter().map(|id| flag(id, "The id of the parent object").value_name("ID").required(true));
-    let query = spec.query.iter().map(|it| with_value(kind(Some(it.kind)), flag(it.name, it.doc)));
+    let query = spec
+        .query
+        .iter()
+        .map(|parameter| with_value(kind(Some(parameter.kind)), flag(parameter.name, parameter.doc)));
     let body = fields(spec).map(|(field, schema)| {
         let flag = flag(field, schema["description"].as_str().unwrap_or_default());
         with_value(kind(schema["type"].as_str()), flag.required(is_required_by_replaced(name, field)))
@@ -108,8 +112,11 @@ pub(super) fn call(name: &str, matches: &ArgMatches) -> Option<RoutedCall> {
         let id = given(parameter).or_else(|| matches.get_one::<String>(BY_PLACE))?;
         path = path.replace(&format!("{{{parameter}}}"), &Client::segment(id));
     }
-    let query =
-        spec.query.iter().filter_map(|it| Some((it.name.to_owned(), given(it.name)?.clone()))).collect();
+    let query = spec
+        .query
+        .iter()
+        .filter_map(|parameter| Some((parameter.name.to_owned(), given(parameter.name)?.clone())))
+        .collect();
     let member = |(name, schema): (&String, &Value)| {
         let value = parsed(kind(schema["type"].as_str()), given(name)?);
         Some(

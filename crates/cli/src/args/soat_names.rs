@@ -42,7 +42,8 @@ pub(super) fn of_id_flag(path: &str, parameter: &str) -> Option<&'static str> {
 pub(super) fn plain_force(line: &mut Vec<OsString>) {
     let deletes = line.iter().any(|word| word.to_str().is_some_and(|word| word.starts_with("delete-")));
     let valued = |pair: &[OsString]| pair[0] == "--force" && (pair[1] == "true" || pair[1] == "false");
-    if let Some(at) = line.windows(2).position(valued).filter(|_| deletes)
+    if deletes
+        && let Some(at) = line.windows(2).position(valued)
         && line.remove(at + 1) == "false"
     {
         line.remove(at);

@@ -67,7 +67,7 @@ pub(super) const FAMILIES: [&str; 18] = [
 
 /// Rewrites `help COMMAND` and `FAMILY help COMMAND` to use `--help`.
 pub(super) fn asking_for_help(mut arguments: Vec<OsString>) -> Vec<OsString> {
-    let is = |at: usize, word: &str| arguments.get(at).is_some_and(|it| it == word);
+    let is = |at: usize, word: &str| arguments.get(at).is_some_and(|argument| argument == word);
     let asked = if is(1, "help") {
         Some(1)
     } else {
@@ -102,7 +102,7 @@ mod tests {
         let asked = |arguments: &[&str]| {
             let arguments = arguments.iter().map(OsString::from).collect();
             let line = asking_for_help(arguments);
-            line.into_iter().map(|it| it.into_string().expect("text")).collect::<Vec<_>>()
+            line.into_iter().map(|word| word.into_string().expect("text")).collect::<Vec<_>>()
         };
         for line in [&["f", "help", "plugin", "test"][..], &["f", "plugin", "help", "test"]] {
             assert_eq!(asked(line), ["f", "plugin", "test", "--help"]);

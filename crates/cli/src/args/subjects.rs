@@ -248,7 +248,7 @@ impl Page {
 impl Subject {
     fn names(&self) -> impl Iterator<Item = String> {
         let routes =
-            self.types.iter().filter_map(|name| rest_routes().iter().find(|it| it.type_name == *name));
+            self.types.iter().filter_map(|name| rest_routes().iter().find(|route| route.type_name == *name));
         let of_types = routes.flat_map(|route| route.operations().map(kebab));
         let of_runtime = super::routed::routes().filter(|(_, spec)| heading_of(spec.tag) == self.heading);
         let mut seen = std::collections::BTreeSet::new();
@@ -281,7 +281,11 @@ mod tests {
         let names: Vec<String> = SUBJECTS.iter().flat_map(Subject::names).collect();
         for command in visible(&super::super::command_tree()) {
             let name = command.get_name();
-            assert_eq!(names.iter().filter(|it| *it == name).count(), 1, "list `{name}` once in SUBJECTS");
+            assert_eq!(
+                names.iter().filter(|listed| *listed == name).count(),
+                1,
+                "list `{name}` once in SUBJECTS"
+            );
         }
     }
 }

@@ -27,9 +27,10 @@ pub(super) fn with_tip(mut error: clap::Error, tree: &Command, line: &[OsString]
     };
     let flags = words().filter(|word| word.starts_with('-')).filter_map(|word| word.split('=').next());
     let found = flags.filter(is_unknown).find_map(|flag| Some((flag, tip(flag, tree, command)?)));
-    let Some((flag, tip)) = found.filter(|_| error.kind() == clap::error::ErrorKind::UnknownArgument) else {
+    let Some((flag, tip)) = found else { return error };
+    if error.kind() != clap::error::ErrorKind::UnknownArgument {
         return error;
-    };
+    }
     error.insert(ContextKind::InvalidArg, ContextValue::String(flag.to_owned()));
     error.remove(ContextKind::SuggestedArg);
     error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![StyledStr::from(tip)]));
@@ -39,7 +40,7 @@ pub(super) fn with_tip(mut error: clap::Error, tree: &Command, line: &[OsString]
 fn tip(flag: &str, tree: &Command, command: &Command) -> Option<String> {
     let name = flag.trim_start_matches('-');
     let find = |long: &str| {
-        tree.get_arguments().chain(command.get_arguments()).find(|it| it.get_long() == Some(long))
+        tree.get_arguments().chain(command.get_arguments()).find(|arg| arg.get_long() == Some(long))
     };
     if name == "raw" && command.get_name() == "output" {
         return Some("`output NAME` already prints a string without quotes".to_owned());

@@ -97,17 +97,21 @@ pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
         other => other,
     };
     let file = match &mut command {
-        Static::Apply(it) if it.plan.is_none() => &mut it.forma.file,
-        Static::Destroy(it) if it.query.is_none() && it.template.name.is_none() && it.stack.is_none() => {
-            &mut it.forma.file
+        Static::Apply(arguments) if arguments.plan.is_none() => &mut arguments.forma.file,
+        Static::Destroy(arguments)
+            if arguments.query.is_none()
+                && arguments.template.name.is_none()
+                && arguments.stack.is_none() =>
+        {
+            &mut arguments.forma.file
         }
-        Static::Validate(it) => &mut it.forma.file,
-        Static::Graph(it)
-            if it.template.template.is_none()
-                && it.template.file().is_none()
+        Static::Validate(arguments) => &mut arguments.forma.file,
+        Static::Graph(arguments)
+            if arguments.template.template.is_none()
+                && arguments.template.file().is_none()
                 && Path::new(DEFAULT_FORMA).is_file() =>
         {
-            &mut it.file
+            &mut arguments.file
         }
         _ => return Ok(command),
     };

@@ -1,4 +1,4 @@
-//! Logins, passwords, service accounts, identity providers and sign-on rules: one request each.
+//! The commands for logins, passwords, service accounts, identity providers and sign-on rules. Each sends one request.
 
 use super::basics::{borrowed, delete, get, list, page_query, show, show_at};
 use super::request::{Body, json_flag};
@@ -10,8 +10,8 @@ use crate::session::Session;
 use formwork_api::{Client, HttpMethod};
 use serde_json::json;
 
-const PROVIDERS: &str = "/identity-providers";
-const RULES: &str = "/sign-on-rules";
+const IDENTITY_PROVIDERS: &str = "/identity-providers";
+const SIGN_ON_RULES: &str = "/sign-on-rules";
 
 pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, CommandError> {
     match command {
@@ -29,7 +29,7 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
             update(session, "/users", arguments.user.get(), body).await
         }
         Access::CreateServiceAccount(arguments) => {
-            let body = named(Some(&arguments.name)).with("role", Some(arguments.role.as_str()));
+            let body = body_with_name(Some(&arguments.name)).with("role", Some(arguments.role.as_str()));
             create(session, "/service-accounts", body).await
         }
         Access::ListLogins(arguments) => {
@@ -38,33 +38,33 @@ pub(super) async fn run(session: &Session, command: &Access) -> Result<Exit, Com
             show(session, HttpMethod::Get, "/logins", &borrowed(&query), None).await
         }
         Access::DeleteLogin(login) => delete(session, "/logins", login.get()).await,
-        Access::ListIdentityProviders(page) => list(session, PROVIDERS, page).await,
+        Access::ListIdentityProviders(page) => list(session, IDENTITY_PROVIDERS, page).await,
         Access::CreateIdentityProvider(arguments) => {
-            let body = named(Some(&arguments.name))
+            let body = body_with_name(Some(&arguments.name))
                 .with("issuer", Some(arguments.issuer.as_str()))
                 .with("id_claim", arguments.id_claim.as_deref());
-            create(session, PROVIDERS, with_client(body, &arguments.client)?).await
+            create(session, IDENTITY_PROVIDERS, with_client(body, &arguments.client)?).await
         }
-        Access::GetIdentityProvider(provider) => get(session, PROVIDERS, provider.get()).await,
+        Access::GetIdentityProvider(provider) => get(session, IDENTITY_PROVIDERS, provider.get()).await,
         Access::UpdateIdentityProvider(arguments) => {
-            let body = with_client(named(arguments.name.as_deref()), &arguments.client)?;
-            update(session, PROVIDERS, arguments.provider.get(), body).await
+            let body = with_client(body_with_name(arguments.name.as_deref()), &arguments.client)?;
+            update(session, IDENTITY_PROVIDERS, arguments.provider.get(), body).await
         }
-        Access::DeleteIdentityProvider(provider) => delete(session, PROVIDERS, provider.get()).await,
-        Access::ListSignOnRules(page) => list(session, RULES, page).await,
+        Access::DeleteIdentityProvider(provider) => delete(session, IDENTITY_PROVIDERS, provider.get()).await,
+        Access::ListSignOnRules(page) => list(session, SIGN_ON_RULES, page).await,
         Access::CreateSignOnRule(arguments) => {
-            let body = named(Some(&arguments.name))
+            let body = body_with_name(Some(&arguments.name))
                 .with("provider_id", Some(arguments.provider_id.as_str()))
                 .with("conditions", Some(json_flag("--conditions", &arguments.conditions)?));
-            create(session, RULES, with_grant(body, &arguments.grant)).await
+            create(session, SIGN_ON_RULES, with_grant(body, &arguments.grant)).await
         }
-        Access::GetSignOnRule(rule) => get(session, RULES, rule.get()).await,
+        Access::GetSignOnRule(rule) => get(session, SIGN_ON_RULES, rule.get()).await,
         Access::UpdateSignOnRule(arguments) => {
             let conditions = arguments.conditions.as_ref().map(|text| json_flag("--conditions", text));
-            let body = named(arguments.name.as_deref()).with("conditions", conditions.transpose()?);
-            update(session, RULES, arguments.rule.get(), with_grant(body, &arguments.grant)).await
+            let body = body_with_name(arguments.name.as_deref()).with("conditions", conditions.transpose()?);
+            update(session, SIGN_ON_RULES, arguments.rule.get(), with_grant(body, &arguments.grant)).await
         }
-        Access::DeleteSignOnRule(rule) => delete(session, RULES, rule.get()).await,
+        Access::DeleteSignOnRule(rule) => delete(session, SIGN_ON_RULES, rule.get()).await,
     }
 }
 
@@ -89,7 +89,7 @@ async fn update(session: &Session, path: &str, id: &str, body: Body) -> Result<E
     show(session, HttpMethod::Patch, &path, &[], Some(&body.build())).await
 }
 
-fn named(name: Option<&str>) -> Body {
+fn body_with_name(name: Option<&str>) -> Body {
     Body::default().with("name", name)
 }
 

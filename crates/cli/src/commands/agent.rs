@@ -1,4 +1,6 @@
-//! The agent: the process that serves a data directory until it is stopped.
+//! `server start`, `server status` and `server stop`.
+//!
+//! The code calls the server the *agent*: the process that serves a data directory until it is stopped.
 
 use crate::args::{Agent, AgentStart, FormaOutput, Global};
 use crate::context::context;
@@ -59,7 +61,7 @@ async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, C
     let host = match occupy(&settings, listen.as_ref(), Role::Server, &mut stop).await? {
         Started::Here(host) => host,
         Started::Already(pid) => {
-            return Err(CommandError::Agent(format!("the server is already running (pid {pid})")));
+            return Err(CommandError::Server(format!("the server is already running (pid {pid})")));
         }
         Started::Interrupted => return Ok(Exit::Interrupted),
     };
@@ -78,6 +80,7 @@ async fn start(mut settings: Settings, arguments: &AgentStart) -> Result<Exit, C
 
 /// The outcome of trying to become the agent.
 pub(super) enum Started {
+    /// This process has become the agent.
     Here(Box<Host>),
     /// The process with this id is the agent.
     Already(u32),
@@ -112,7 +115,7 @@ pub(super) async fn occupy(
     }
 }
 
-/// The process that holds the data directory alone, or else its console, which `server status` and `server stop` see too.
+/// The process that `server status` and `server stop` act on: an open console, or else the holder of the agent's lock.
 fn holder(settings: &Settings) -> Result<Option<Holder>, CommandError> {
     if let Some(console) = open_console(settings)? {
         return Ok(Some(console));
@@ -150,10 +153,10 @@ async fn stop(settings: &Settings) -> Result<Exit, CommandError> {
     };
     let pid = i32::try_from(running.pid).ok().and_then(Pid::from_raw);
     let pid = pid.ok_or_else(|| {
-        CommandError::Agent("cannot stop the server: its lock file has no process id".to_owned())
+        CommandError::Server("cannot stop the server: its lock file has no process id".to_owned())
     })?;
     kill_process(pid, Signal::TERM)
-        .map_err(|error| CommandError::Agent(format!("cannot signal process {}: {error}", running.pid)))?;
+        .map_err(|error| CommandError::Server(format!("cannot signal process {}: {error}", running.pid)))?;
     let gone = async {
         while holder(settings)?.is_some_and(|holder| holder.pid == running.pid) {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -162,7 +165,7 @@ async fn stop(settings: &Settings) -> Result<Exit, CommandError> {
     };
     match tokio::time::timeout(STOP_TIMEOUT, gone).await {
         Ok(stopped) => stopped?,
-        Err(_) => return Err(CommandError::Agent(format!("process {} did not stop in time", running.pid))),
+        Err(_) => return Err(CommandError::Server(format!("process {} did not stop in time", running.pid))),
     }
     say(format_args!("{SERVER}: stopped"));
     Ok(Exit::Done)

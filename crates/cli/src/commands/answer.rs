@@ -11,31 +11,31 @@ use formwork_core_model::{SourceFile, SourceMap};
 use serde_json::Value;
 use std::sync::Arc;
 
-/// Sends a request without a timeout. Errors are shown with excerpts from `drawn`.
+/// Sends a request without a timeout. Errors are shown with excerpts from `sources`.
 pub(super) async fn send_request(
     session: &Session,
     method: HttpMethod,
     path: &str,
     query: &[(&str, &str)],
     body: Option<&Value>,
-    drawn: &Arc<SourceMap>,
+    sources: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
     let client = session.client().clone().with_timeout(None);
-    response_body(client.request(method, path, query, body).await, drawn)
+    response_body(client.request(method, path, query, body).await, sources)
 }
 
-/// Returns the body of a response. Errors are shown with excerpts from `drawn`.
+/// Returns the body of a response. Errors are shown with excerpts from `sources`.
 pub(super) fn response_body(
     answer: Result<formwork_api::Answer, ClientError>,
-    drawn: &Arc<SourceMap>,
+    sources: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
-    Ok(answer.map_err(|error| request_error(error, drawn))?.body.unwrap_or_default())
+    Ok(answer.map_err(|error| request_error(error, sources))?.body.unwrap_or_default())
 }
 
-/// Converts a request's error, whose source locations refer to the files in `drawn`.
-pub(super) fn request_error(error: ClientError, drawn: &Arc<SourceMap>) -> CommandError {
+/// Converts a request's error, whose source locations refer to the files in `sources`.
+pub(super) fn request_error(error: ClientError, sources: &Arc<SourceMap>) -> CommandError {
     match error {
-        ClientError::Api(error) => CommandError::Refused { error, map: Arc::clone(drawn) },
+        ClientError::Api(error) => CommandError::Refused { error, map: Arc::clone(sources) },
         ClientError::Transport(error) => error.into(),
     }
 }
@@ -50,23 +50,23 @@ pub(super) fn query_source(query: &str) -> Arc<SourceMap> {
 pub(super) fn print_decoded<T: serde::de::DeserializeOwned>(
     output: &FormaOutput,
     response: &Value,
-    person: impl FnOnce(T) -> std::io::Result<()>,
+    print_human: impl FnOnce(T) -> std::io::Result<()>,
 ) -> Result<(), CommandError> {
     match output.output_consumer {
         Consumer::Machine => print(response, output.output_schema),
-        Consumer::Human => Ok(person(decode(response)?)?),
+        Consumer::Human => Ok(print_human(decode(response)?)?),
     }
 }
 
-/// Prints `document` for machine output, or calls `person` for human output.
+/// Prints `document` for machine output, or calls `print_human` for human output.
 pub(super) fn print_output(
     output: &FormaOutput,
     document: &Value,
-    person: impl FnOnce() -> std::io::Result<()>,
+    print_human: impl FnOnce() -> std::io::Result<()>,
 ) -> Result<(), CommandError> {
     match output.output_consumer {
         Consumer::Machine => print(document, output.output_schema),
-        Consumer::Human => Ok(person()?),
+        Consumer::Human => Ok(print_human()?),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The outputs that an apply ends with.
+//! Reads and prints the stacks' outputs at the end of an apply.
 //!
 //! They are read as `output` reads them, so the caller sees only those that it may, and no secret. The apply has
 //! succeeded, so nothing is said about outputs that cannot be read.

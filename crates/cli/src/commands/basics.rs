@@ -1,4 +1,5 @@
-//! Projects, tokens, operations: one request each.
+//! Helpers for commands that send one request and print the JSON response, and such commands for projects, tokens and
+//! operations.
 
 use super::request::{Body, json_flag, list_flag};
 use crate::args::{CancelOperation, CreateProject, CreateToken, OperationId, Page, UpdateProject};

@@ -82,7 +82,9 @@ async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandEr
     }
     match found.as_slice() {
         [one] => Ok(one.clone()),
-        [] => Err(CommandError::Nothing(format!("no agent is named `{name}`; run `formwork list-agents`"))),
+        [] => {
+            Err(CommandError::Unavailable(format!("no agent is named `{name}`; run `formwork list-agents`")))
+        }
         _ => Err(CommandError::Argument(format!(
             "several agents are named `{name}`; use one of {}",
             found.join(", ")
@@ -124,11 +126,14 @@ impl Conversation {
         let answered = self.answer(&messages, &mut transcript).await;
         let answer = transcript.finish()?;
         answered?;
-        messages.extend((!answer.is_empty()).then(|| json!({ "role": "assistant", "content": answer })));
+        if !answer.is_empty() {
+            messages.push(json!({ "role": "assistant", "content": answer }));
+        }
         self.messages = messages;
         Ok(())
     }
 
+    /// Streams the agent's reply to `messages` into the transcript.
     async fn answer(&self, messages: &[Value], transcript: &mut Transcript) -> Result<(), CommandError> {
         let mut path = self.path.clone();
         let mut body = json!({ "messages": messages, "stream": true });

@@ -1,4 +1,6 @@
 //! `command status`, `command list`, `status command` and `cancel`.
+//!
+//! A *command* here is an operation: one execution of a plan.
 
 use super::answer::{exit_code, print_output, query_source, send_request};
 use super::deploy::follow;
@@ -48,9 +50,9 @@ pub(super) async fn fetch(session: &Session, id: &str) -> Result<Value, CommandE
     send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
 }
 
-/// Decodes commands for people, who know a state edit by its own name and not as an `apply` or a `destroy`. An
-/// emergency is marked.
-pub(super) fn as_typed(found: &Value) -> Result<CommandStatuses, CommandError> {
+/// Decodes commands for human output. A state edit is shown under its own name, not as an `apply` or a `destroy`, and
+/// an emergency is marked.
+pub(super) fn decode_for_display(found: &Value) -> Result<CommandStatuses, CommandError> {
     let mut list: CommandStatuses = decode(found)?;
     for (at, command) in list.commands.iter_mut().enumerate() {
         let details: CommandDetails = decode(&found["Commands"][at])?;
@@ -66,7 +68,7 @@ pub(super) fn as_typed(found: &Value) -> Result<CommandStatuses, CommandError> {
 
 /// Decodes the command in a one-element list.
 pub(super) fn single_command(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
-    let command = as_typed(found)?.commands.pop();
+    let command = decode_for_display(found)?.commands.pop();
     Ok(command.ok_or(TransportError::Unexpected { status: 200, source: None })?)
 }
 
@@ -82,8 +84,8 @@ async fn last_command_id(session: &Session, project: Option<&str>) -> Result<Str
     let found =
         send_request(session, HttpMethod::Get, "/commands/status", &parameters, None, &Arc::default())
             .await?;
-    let id = decode::<CommandStatuses>(&found)?.commands.into_iter().next().map(|it| it.command_id);
-    id.ok_or_else(|| CommandError::Nothing("you have not run any command yet".to_owned()))
+    let id = decode::<CommandStatuses>(&found)?.commands.into_iter().next().map(|command| command.command_id);
+    id.ok_or_else(|| CommandError::Unavailable("you have not run any command yet".to_owned()))
 }
 
 async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, CommandError> {
@@ -91,8 +93,10 @@ async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, Comman
     if arguments.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }
-    let commands = as_typed(&found)?;
-    if let Some(query) = arguments.query.as_ref().filter(|_| commands.commands.is_empty()) {
+    let commands = decode_for_display(&found)?;
+    if commands.commands.is_empty()
+        && let Some(query) = &arguments.query
+    {
         super::stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
     }
     print_output(&arguments.output, &found, || shown::print_all(&commands, arguments.output_layout))?;
@@ -105,14 +109,14 @@ pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Res
     let mut found = search(session, list, &[]).await?;
     if *watch {
         let commands = decode::<CommandStatuses>(&found)?.commands;
-        for running in commands.iter().filter(|it| it.end_ts.is_none()) {
+        for running in commands.iter().filter(|command| command.end_ts.is_none()) {
             if let Some(exit) = follow(session, &running.command_id, None).await? {
                 return Ok(exit);
             }
         }
     }
     fetch_details(session, &mut found).await?;
-    let commands = as_typed(&found)?;
+    let commands = decode_for_display(&found)?;
     print_output(&list.output, &found, || shown::print_all(&commands, list.output_layout))?;
     Ok(Exit::Done)
 }
@@ -155,25 +159,34 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
     let body = serde_json::to_value(body).unwrap_or_default();
     let canceled =
         send_request(session, HttpMethod::Post, "/commands/cancel", &[], Some(&body), &source).await;
-    if let Some(query) = arguments.query.as_ref().filter(|_| canceled.is_err()) {
+    if canceled.is_err()
+        && let Some(query) = &arguments.query
+    {
         super::stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
     }
     let canceled = canceled?;
     let CanceledCommands { command_ids, .. } = decode(&canceled)?;
     let settled = session.settle(&command_ids, !arguments.watch).await?;
-    let ids = || command_ids.iter();
-    for id in ids().filter(|_| arguments.watch) {
-        if let Some(exit) = follow(session, id, None).await? {
-            return Ok(exit);
-        }
-        if arguments.output.output_consumer == Consumer::Human {
-            shown::print_one(&single_command(&fetch(session, id).await?)?, arguments.status_output_layout)?;
+    if arguments.watch {
+        for id in &command_ids {
+            if let Some(exit) = follow(session, id, None).await? {
+                return Ok(exit);
+            }
+            if arguments.output.output_consumer == Consumer::Human {
+                shown::print_one(
+                    &single_command(&fetch(session, id).await?)?,
+                    arguments.status_output_layout,
+                )?;
+            }
         }
     }
     print_output(&arguments.output, &canceled, || {
-        for id in ids().filter(|_| !arguments.watch) {
+        if arguments.watch {
+            return Ok(());
+        }
+        for id in &command_ids {
             let program = hint::program();
-            if settled.iter().any(|it| it.as_str() == id) {
+            if settled.iter().any(|stopped| stopped.as_str() == id) {
                 say(format_args!("{id} has stopped; to see its steps, run `{program} command status {id}`"));
             } else {
                 say(format_args!(

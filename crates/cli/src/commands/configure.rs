@@ -33,7 +33,7 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
         url.parse::<ServerUrl>().map_err(SessionError::Endpoint)?;
     }
     let given = given.as_ref().map(formwork_secret::Secret::expose);
-    let token = given.map(|token| token_of(token, &environment)).transpose()?;
+    let token = given.map(|token| resolve_token(token, &environment)).transpose()?;
     let ca_cert = arguments.ca_cert.as_deref().map(ca_cert_path).transpose()?;
     let path = file(&environment)?;
     let mut profiles = read(&path)?;
@@ -100,7 +100,7 @@ pub(super) fn file(environment: &Environment) -> Result<PathBuf, CommandError> {
 }
 
 /// Returns the flag's token. For `-`, reads it from the environment, or else from standard input.
-fn token_of(flag: &str, environment: &Environment) -> Result<String, CommandError> {
+fn resolve_token(flag: &str, environment: &Environment) -> Result<String, CommandError> {
     let token = if flag != "-" {
         flag.to_owned()
     } else if let Some(token) = environment.text(name::TOKEN)? {

@@ -1,4 +1,4 @@
-//! `console`: prints and opens a link that signs a browser in. If no agent runs, this process serves the console.
+//! `console`: prints and opens a link that signs a browser in. If no server runs, this process serves the console.
 
 use super::agent::{self, Started};
 use crate::args::{Console, Global};
@@ -45,7 +45,7 @@ pub(super) async fn run(global: &Global, arguments: &Console) -> Result<Exit, Co
     Ok(Exit::Done)
 }
 
-/// The address for an agent of this process.
+/// The loopback address on which this process serves the console.
 fn address(settings: &Settings, arguments: &Console) -> Result<SocketAddr, CommandError> {
     let is_loopback = |address: &SocketAddr| address.ip().to_canonical().is_loopback();
     if let Some(text) = &arguments.listen {
@@ -68,7 +68,7 @@ async fn show_link(global: &Global, arguments: &Console) -> Result<Exit, Command
     let link = body["url"].as_str().map(str::to_owned);
     let link = link.or_else(|| Some(format!("{}/ui/#code={}", server?, body["code"].as_str()?)));
     let link = link.filter(|link| is_web_address(link)).ok_or_else(|| {
-        CommandError::Nothing(
+        CommandError::Unavailable(
             "the server returned no link: start its agent with `FORMWORK_PUBLIC_URL`".to_owned(),
         )
     })?;
@@ -83,7 +83,7 @@ async fn show_link(global: &Global, arguments: &Console) -> Result<Exit, Command
 /// Whether a server's link is safe to print, and to give to a program that opens any kind of address.
 fn is_web_address(link: &str) -> bool {
     (link.starts_with("http://") || link.starts_with("https://"))
-        && link.bytes().all(|it| it.is_ascii_graphic())
+        && link.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 /// Opens the link if there is a desktop. A failure is ignored, since the link has been printed.

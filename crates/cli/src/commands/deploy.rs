@@ -1,6 +1,8 @@
 //! Deploys and deletes formations: starts the operation, follows it and prints the result.
+//!
+//! A *formation* is one named deployment of a template.
 
-use super::formation::{path, taking_over, warn_of_kept_secrets};
+use super::formation::{path, take_over_query, warn_of_kept_secrets};
 use super::request::{Body, json_flag, required_template, template};
 use super::template_values::formation_parameters;
 use crate::args::{
@@ -13,7 +15,7 @@ use crate::session::lock_wait::{self, NEVER, OUTDATED};
 use crate::session::{Session, Stopping};
 use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
-use crate::ui::progress::{Ending, Next, Progress};
+use crate::ui::progress::{Ending, NextStep, Progress};
 use crate::ui::text::{self, shell_word};
 use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
@@ -39,12 +41,12 @@ pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Re
         .with("on_failure", arguments.on_failure.get())
         .build();
     session
-        .demand_nothing_left_behind(Planned::Formation(&arguments.name), arguments.project_id.as_deref())
+        .check_nothing_left_behind(Planned::Formation(&arguments.name), arguments.project_id.as_deref())
         .await?;
-    let begun = start(session, (HttpMethod::Post, "/formations", DO_NOT_WAIT), Some(&body), NEVER).await;
-    let begun = begun.map_err(|error| error.in_source(Some(source)))?;
+    let accepted = start(session, HttpMethod::Post, "/formations", DO_NOT_WAIT, Some(&body), NEVER).await;
+    let accepted = accepted.map_err(|error| error.in_source(Some(source)))?;
     let given = retry_flags(&arguments.template, &arguments.parameters) + &session.parallelism_flag();
-    follow_deploy(session, "create-formation", begun, arguments.no_wait, &given).await
+    follow_deploy(session, "create-formation", accepted, arguments.no_wait, &given).await
 }
 
 pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Result<Exit, CommandError> {
@@ -60,28 +62,30 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
         .with("unknown_outcomes", outcomes(&arguments.decisions)?)
         .build();
     warn_of_kept_secrets(session, arguments, &body).await;
-    let query = [DO_NOT_WAIT, taking_over(arguments.take_over)].concat();
+    let query = [DO_NOT_WAIT, take_over_query(arguments.take_over)].concat();
     let replans = if arguments.plan_hash.is_some() { NEVER } else { OUTDATED };
-    let begun =
-        start(session, (HttpMethod::Put, &path(&arguments.formation), &query), Some(&body), replans).await;
-    let begun = begun.map_err(|error| error.in_source(source))?;
+    let accepted =
+        start(session, HttpMethod::Put, &path(&arguments.formation), &query, Some(&body), replans).await;
+    let accepted = accepted.map_err(|error| error.in_source(source))?;
     let given = retry_flags(&arguments.template, &arguments.parameters) + &session.parallelism_flag();
-    follow_deploy(session, "update-formation", begun, arguments.no_wait, &given).await
+    follow_deploy(session, "update-formation", accepted, arguments.no_wait, &given).await
 }
 
 pub(crate) async fn apply_plan(session: &Session, arguments: &ApplyPlan) -> Result<Exit, CommandError> {
     let path = format!("/plans/{}/apply", Client::segment(&arguments.plan.plan_hash));
     let body = Body::default().with("name", arguments.name.as_deref()).build();
-    let begun = start(session, (HttpMethod::Post, &path, DO_NOT_WAIT), Some(&body), NEVER).await?;
+    let accepted = start(session, HttpMethod::Post, &path, DO_NOT_WAIT, Some(&body), NEVER).await?;
     // The plan's file and parameters are not known here.
     let given = " --template-file … --parameter …";
-    follow_deploy(session, "apply-plan", begun, arguments.no_wait, given).await
+    follow_deploy(session, "apply-plan", accepted, arguments.no_wait, given).await
 }
 
 /// Sends a request that starts an operation, waiting for its locks. `replans` is as in [`lock_wait::retry`].
 async fn start(
     session: &Session,
-    (method, path, query): (HttpMethod, &str, &[(&str, &str)]),
+    method: HttpMethod,
+    path: &str,
+    query: &[(&str, &str)],
     body: Option<&Value>,
     replans: &[WireCode],
 ) -> Result<Value, CommandError> {
@@ -96,15 +100,15 @@ async fn start(
 async fn follow_deploy(
     session: &Session,
     command: &str,
-    begun: Value,
+    accepted: Value,
     no_wait: bool,
     given: &str,
 ) -> Result<Exit, CommandError> {
     if no_wait {
-        json::print(&begun)?;
+        json::print(&accepted)?;
         return Ok(Exit::Done);
     }
-    let OperationAccepted { formation_id: formation, operation_id: operation, .. } = decode(&begun)?;
+    let OperationAccepted { formation_id: formation, operation_id: operation, .. } = decode(&accepted)?;
     let next = format!("{} update-formation --formation-id {formation}{given}", hint::program());
     if let Some(exit) = follow_formation(session, &operation, &next).await? {
         return Ok(exit);
@@ -204,15 +208,15 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
     outcomes(&arguments.decisions)?;
     let adopt = arguments.decisions.adopt.join(",");
     let discard = arguments.decisions.discard.join(",");
-    let mut query = [DO_NOT_WAIT, taking_over(arguments.take_over)].concat();
+    let mut query = [DO_NOT_WAIT, take_over_query(arguments.take_over)].concat();
     query.extend(
         [("adopt", adopt.as_str()), ("discard", discard.as_str())]
             .into_iter()
             .filter(|(_, list)| !list.is_empty()),
     );
-    let begun =
-        start(session, (HttpMethod::Delete, &path(&arguments.formation), &query), None, OUTDATED).await;
-    let begun = match begun {
+    let accepted =
+        start(session, HttpMethod::Delete, &path(&arguments.formation), &query, None, OUTDATED).await;
+    let accepted = match accepted {
         // Resuming the interrupted delete has removed the formation.
         Err(CommandError::Api { error, .. })
             if error.status == 404 && session.has_resumed_destroy(arguments.formation.get()) =>
@@ -220,13 +224,13 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
             json::print(&json!(DeleteResult { success: true, error: None }))?;
             return Ok(Exit::Done);
         }
-        begun => begun?,
+        accepted => accepted?,
     };
     if arguments.no_wait {
-        json::print(&begun)?;
+        json::print(&accepted)?;
         return Ok(Exit::Done);
     }
-    let OperationAccepted { operation_id: operation, .. } = decode(&begun)?;
+    let OperationAccepted { operation_id: operation, .. } = decode(&accepted)?;
     let next = format!("{} delete-formation --formation-id {}", hint::program(), arguments.formation.get());
     if let Some(exit) = follow_formation(session, &operation, &next).await? {
         return Ok(exit);
@@ -265,7 +269,7 @@ pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<
 pub(super) async fn follow(
     session: &Session,
     operation: &str,
-    next: Option<Next<'_>>,
+    next: Option<NextStep<'_>>,
 ) -> Result<Option<Exit>, CommandError> {
     let involvement = if next.is_some() { Involvement::Started } else { Involvement::Found };
     follow_with(Progress::new(session.progress()), session, operation, involvement, next).await
@@ -285,15 +289,16 @@ async fn follow_formation(
     next: &str,
 ) -> Result<Option<Exit>, CommandError> {
     let progress = Progress::new(session.progress()).without_own_failures();
-    follow_with(progress, session, operation, Involvement::Started, Some(Next::Command(next))).await
+    follow_with(progress, session, operation, Involvement::Started, Some(NextStep::Command(next))).await
 }
 
+/// Feeds an operation's events to `progress`, and handles Ctrl-C meanwhile. Returns as [`follow`] does.
 async fn follow_with(
     mut progress: Progress,
     session: &Session,
     operation: &str,
     involvement: Involvement,
-    next: Option<Next<'_>>,
+    next: Option<NextStep<'_>>,
 ) -> Result<Option<Exit>, CommandError> {
     let _phase = activity::enter(Phase::Applying);
     progress.set_local(session.address().is_none());
@@ -313,10 +318,10 @@ async fn follow_with(
     loop {
         // This future must outlive the ticks. If each tick dropped it, a connection slower than a tick would never
         // open.
-        let mut coming = std::pin::pin!(stream.next());
+        let mut next_item = std::pin::pin!(stream.next());
         let item = loop {
             tokio::select! {
-                item = &mut coming => break item,
+                item = &mut next_item => break item,
                 error = &mut given_up => return Err(error.into()),
                 Ok(()) = stopping.changed() => {
                     let how_far = *stopping.borrow_and_update();
@@ -349,7 +354,10 @@ async fn follow_with(
                 if progress.needs_places(&event) {
                     let found = session.client().get_operation(operation).await.ok();
                     progress.locate(
-                        found.and_then(|it| it.operation.plan).map(|it| it.steps).unwrap_or_default(),
+                        found
+                            .and_then(|details| details.operation.plan)
+                            .map(|plan| plan.steps)
+                            .unwrap_or_default(),
                     );
                 }
                 progress.event(&event);

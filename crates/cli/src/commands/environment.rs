@@ -1,4 +1,6 @@
 //! Selects a command's project and environment, before the command runs.
+//!
+//! An *environment* is a named set of variable files, such as `dev` or `prod`.
 
 use super::language::Language;
 use crate::args::{Command, Global, Import, Static, TemplateArgs};
@@ -11,7 +13,7 @@ use std::path::Path;
 
 /// How a command depends on the environment, apart from the place of the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Use {
+enum EnvironmentUse {
     /// It reads no variables.
     None,
     /// It checks or shows a file, with the environment's variables if one is selected.
@@ -27,19 +29,19 @@ enum Use {
 /// The project's file is invalid, or the environment is unknown or missing.
 pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandError> {
     let (path, usage) = match command {
-        // These are about the user's own configuration, or as the official tool has them.
+        // `configure` concerns only the user's own configuration, and `pkl` behaves like the official Pkl tool.
         Command::Static(Static::Pkl(_) | Static::Configure(_)) => return Ok(()),
         // Each of its jobs selects the project anew, and reports an error to the client.
         #[cfg(feature = "lsp")]
         Command::Static(Static::Lsp(_)) => return Ok(()),
         #[cfg(feature = "mcp")]
         Command::Static(Static::Mcp(_)) => return Ok(()),
-        Command::Static(command) => subject(command),
-        Command::Resource(_) | Command::Routed(_) => (None, Use::None),
+        Command::Static(command) => path_and_usage(command),
+        Command::Resource(_) | Command::Routed(_) => (None, EnvironmentUse::None),
     };
     context::select_project(path.filter(|path| path.as_os_str() != "-"), global.environment.as_deref());
     let context = context();
-    if usage == Use::None && global.environment.is_none() && context.project().is_err() {
+    if usage == EnvironmentUse::None && global.environment.is_none() && context.project().is_err() {
         return Ok(());
     }
     let Some(project) = context.project()? else { return Ok(()) };
@@ -54,12 +56,12 @@ pub(super) fn select(global: &Global, command: &Command) -> Result<(), CommandEr
             project.environments().join("`, `")
         )));
     }
-    if usage != Use::None {
+    if usage != EnvironmentUse::None {
         for key in project.ignored_keys() {
             notice::warn(&format!("the key `{key}` in `{}` is ignored", project.path().display()));
         }
     }
-    if usage == Use::Required {
+    if usage == EnvironmentUse::Required {
         project.require_environment()?;
     }
     Ok(())
@@ -92,32 +94,43 @@ pub(crate) fn explain(error: &CommandError) {
 }
 
 /// The file or directory that a command names, and its use of the environment.
-fn subject(command: &Static) -> (Option<&Path>, Use) {
-    fn template(arguments: &TemplateArgs) -> Option<&Path> {
-        arguments.file().map(AsRef::as_ref)
+fn path_and_usage(command: &Static) -> (Option<&Path>, EnvironmentUse) {
+    fn template(flags: &TemplateArgs) -> Option<&Path> {
+        flags.file().map(AsRef::as_ref)
     }
     match command {
-        Static::Apply(it) => (it.forma.file.as_deref(), Use::Required),
-        Static::Destroy(it) => (it.forma.file.as_deref(), Use::Required),
-        Static::PlanFormation(it) => (template(&it.template), Use::Required),
-        Static::CreateFormation(it) => (template(&it.template), Use::Required),
-        Static::UpdateFormation(it) => (template(&it.template), Use::Required),
+        Static::Apply(arguments) => (arguments.forma.file.as_deref(), EnvironmentUse::Required),
+        Static::Destroy(arguments) => (arguments.forma.file.as_deref(), EnvironmentUse::Required),
+        Static::PlanFormation(arguments) => (template(&arguments.template), EnvironmentUse::Required),
+        Static::CreateFormation(arguments) => (template(&arguments.template), EnvironmentUse::Required),
+        Static::UpdateFormation(arguments) => (template(&arguments.template), EnvironmentUse::Required),
         Static::DeleteFormation(_) | Static::ApplyPlan(_) | Static::Rollback(_) | Static::Rotate(_) => {
-            (None, Use::Required)
+            (None, EnvironmentUse::Required)
         }
-        Static::State(it) if !it.only_reads() => (None, Use::Required),
-        Static::Import(Import::Terraform(it)) => (Some(it.out.as_path()), Use::Required),
-        Static::Drift(it) => {
-            let named = it.positional().map(Path::new);
+        Static::State(arguments) if !arguments.only_reads() => (None, EnvironmentUse::Required),
+        Static::Import(Import::Terraform(arguments)) => {
+            (Some(arguments.out.as_path()), EnvironmentUse::Required)
+        }
+        Static::Drift(arguments) => {
+            let named = arguments.positional().map(Path::new);
             let named = named.filter(|path| path.is_file() && Language::of(path, true) == Language::Forma);
-            let file = it.file.as_deref().or(named);
-            (file, if file.is_some() || it.absorb { Use::Required } else { Use::None })
+            let file = arguments.file.as_deref().or(named);
+            (
+                file,
+                if file.is_some() || arguments.absorb {
+                    EnvironmentUse::Required
+                } else {
+                    EnvironmentUse::None
+                },
+            )
         }
-        Static::Validate(it) => (it.forma.file.as_deref(), Use::Optional),
-        Static::ValidateFormation(it) => (template(&it.template), Use::Optional),
-        Static::Eval(it) => (Some(it.forma.file.as_path()), Use::Optional),
-        Static::Graph(it) => (it.file.as_deref().or_else(|| template(&it.template)), Use::Optional),
-        Static::Init(it) => (Some(it.directory.as_path()), Use::None),
-        _ => (None, Use::None),
+        Static::Validate(arguments) => (arguments.forma.file.as_deref(), EnvironmentUse::Optional),
+        Static::ValidateFormation(arguments) => (template(&arguments.template), EnvironmentUse::Optional),
+        Static::Eval(arguments) => (Some(arguments.forma.file.as_path()), EnvironmentUse::Optional),
+        Static::Graph(arguments) => {
+            (arguments.file.as_deref().or_else(|| template(&arguments.template)), EnvironmentUse::Optional)
+        }
+        Static::Init(arguments) => (Some(arguments.directory.as_path()), EnvironmentUse::None),
+        _ => (None, EnvironmentUse::None),
     }
 }

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 /// The way in which a command keeps to the selected environment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Limit<'a> {
+enum EnvironmentLimit<'a> {
     /// Its requests cover only the environment's stacks. It may name a stack, or an address in one.
     Requests(Option<&'a str>),
     /// It plans a change, which must see the dependents in every stack. The server refuses to change another environment's.
@@ -27,13 +27,12 @@ enum Limit<'a> {
 /// # Errors
 /// A short name would make `--take-over` change a stack outside the environment.
 pub(super) async fn limit(session: &mut Session, command: &mut Command) -> Result<(), CommandError> {
-    let (Command::Static(command), Some(client)) = (command, session.client_in_environment()) else {
-        return Ok(());
-    };
+    let Some(client) = session.client_in_environment() else { return Ok(()) };
+    let Command::Static(command) = command else { return Ok(()) };
     match limit_of(command) {
-        Limit::Requests(named) => limit_requests(session, named).await,
-        Limit::Plan => complete_names(session, &client, command).await?,
-        Limit::None => {}
+        EnvironmentLimit::Requests(named) => limit_requests(session, named).await,
+        EnvironmentLimit::Plan => complete_names(session, &client, command).await?,
+        EnvironmentLimit::None => {}
     }
     Ok(())
 }
@@ -54,7 +53,7 @@ pub(super) async fn limit_requests(session: &mut Session, named: Option<&str>) {
     }
 }
 
-/// The environment of a stack of this project, if another one is selected.
+/// The stack's environment, if the stack belongs to this project but not to the selected environment.
 pub(super) fn other_environment(stack: &StackOutputs) -> Option<&str> {
     let context = context();
     let selected = context.environment()?;
@@ -63,12 +62,12 @@ pub(super) fn other_environment(stack: &StackOutputs) -> Option<&str> {
     stack.source_environment.as_deref().filter(|name| is_own_project && *name != selected)
 }
 
-/// A name, if it may begin with a stack. A label alone names no stack, even if one is called the same.
+/// Returns `name` if it may have the form `STACK/LABEL`. A bare label never names a stack, even one of the same name.
 pub(super) fn address(name: &str) -> Option<&str> {
     name.contains('/').then_some(name)
 }
 
-fn limit_of(command: &Static) -> Limit<'_> {
+fn limit_of(command: &Static) -> EnvironmentLimit<'_> {
     let named = match command {
         Static::State(State::List { stack, name, .. }) => stack.as_deref().or(name.as_deref()),
         Static::State(State::Show { resource, name, .. }) => name.as_deref().or_else(|| address(resource)),
@@ -87,7 +86,7 @@ fn limit_of(command: &Static) -> Limit<'_> {
         Static::Command(Commands::List(list)) => list.stack.as_deref(),
         Static::Cancel(cancel) => cancel.stack.as_deref(),
         // Outputs are how stacks share values, so `--stack` reads those of any.
-        Static::Output(output) if output.stack.is_some() => return Limit::None,
+        Static::Output(output) if output.stack.is_some() => return EnvironmentLimit::None,
         Static::Output(_)
         | Static::Extract(_)
         | Static::Discover(_)
@@ -111,10 +110,10 @@ fn limit_of(command: &Static) -> Limit<'_> {
         | Static::CreateFormation(_)
         | Static::UpdateFormation(_)
         | Static::DeleteFormation(_)
-        | Static::ApplyPlan(_) => return Limit::Plan,
-        _ => return Limit::None,
+        | Static::ApplyPlan(_) => return EnvironmentLimit::Plan,
+        _ => return EnvironmentLimit::None,
     };
-    Limit::Requests(named)
+    EnvironmentLimit::Requests(named)
 }
 
 /// Puts the stack before each label that a command edits. A review keeps the names, and is applied without a selection.
@@ -140,7 +139,7 @@ async fn complete_names(
         if let Some(stack) = stack_of(name, &own) {
             *name = format!("{stack}/{name}");
         } else if let Some(stack) = stack_of(name, &reachable) {
-            return Err(CommandError::Nothing(format!(
+            return Err(CommandError::Unavailable(format!(
                 "the selected environment has no resource `{name}`. To change the one in the stack `{stack}`, write \
                  `{stack}/{name}`"
             )));
@@ -160,7 +159,7 @@ fn stack_of<'e>(name: &str, entries: &'e [StateEntry]) -> Option<&'e str> {
     };
     let mut stacks: BTreeSet<&str> =
         entries.iter().filter(is_named).map(|entry| entry.stack.as_str()).collect();
-    stacks.pop_first().filter(|_| stacks.is_empty())
+    if stacks.len() == 1 { stacks.pop_first() } else { None }
 }
 
 /// A list, which is empty if the request fails. The command's own request then reports the failure.
@@ -237,7 +236,7 @@ mod tests {
         update-identity-provider, delete-identity-provider, list-sign-on-rules, create-sign-on-rule, get-sign-on-rule, \
         update-sign-on-rule, delete-sign-on-rule";
 
-    fn limit_in(command: &str, arguments: &str, check: impl Fn(Limit<'_>) -> bool) {
+    fn limit_in(command: &str, arguments: &str, check: impl Fn(EnvironmentLimit<'_>) -> bool) {
         let line = format!("formwork {command} {arguments}");
         let words = line.split_whitespace().map(OsString::from);
         let invocation = args::parse(words, |_| Vec::new()).expect(&line);
@@ -255,10 +254,10 @@ mod tests {
     #[test]
     fn every_command_says_how_it_keeps_to_an_environment() {
         for (command, arguments) in LIMITED {
-            limit_in(command, arguments, |limit| matches!(limit, Limit::Requests(_)));
+            limit_in(command, arguments, |limit| matches!(limit, EnvironmentLimit::Requests(_)));
         }
         for (command, arguments) in PLANNING {
-            limit_in(command, arguments, |limit| limit == Limit::Plan);
+            limit_in(command, arguments, |limit| limit == EnvironmentLimit::Plan);
         }
         let tree = args::command_tree();
         let own =

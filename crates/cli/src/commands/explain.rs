@@ -32,7 +32,7 @@ fn page(code: &str) -> Option<String> {
     embedded.map(with_short_links).or_else(|| agent_errors::page(code))
 }
 
-/// A page's links lead from its own directory to the manual. They are printed without that detour.
+/// Shortens a page's relative links to the manual by dropping their `../docs/` prefix.
 fn with_short_links(page: &str) -> String {
     page.replace("](../../../docs/reference/", "](../").replace("](../../../docs/", "](../../")
 }

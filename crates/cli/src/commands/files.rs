@@ -28,23 +28,23 @@ pub(crate) async fn upload(session: &Session, arguments: &UploadFile) -> Result<
     } else {
         read(open_regular_file(path)?, path, limit)?
     };
-    let own = path.file_name().and_then(|name| name.to_str()).filter(|_| !is_stdin);
-    send(session, BASE64_STANDARD.encode(bytes), &arguments.about, own).await
+    let local_name = if is_stdin { None } else { path.file_name().and_then(|name| name.to_str()) };
+    send(session, BASE64_STANDARD.encode(bytes), &arguments.about, local_name).await
 }
 
-/// Uploads content in base64. `own` is the name of the local file.
+/// Uploads content in base64. `local_name` is the name of the local file.
 pub(crate) async fn send(
     session: &Session,
     content: String,
     arguments: &NewFile,
-    own: Option<&str>,
+    local_name: Option<&str>,
 ) -> Result<Exit, CommandError> {
     let tags = arguments.tags.as_ref().map(|tags| json_flag("--tags", tags)).transpose()?;
     let body = Body::default()
         .with("content", Some(content))
         .with("project_id", arguments.project_id.as_deref())
         .with("prefix", arguments.prefix.as_deref())
-        .with("filename", arguments.filename.as_deref().or(own))
+        .with("filename", arguments.filename.as_deref().or(local_name))
         .with("content_type", arguments.content_type.as_deref())
         .with("metadata", arguments.metadata.as_deref())
         .with("tags", tags)

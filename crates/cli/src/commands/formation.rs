@@ -1,4 +1,6 @@
-//! The formation commands that deploy nothing.
+//! The commands that validate, plan and read formations, and deploy nothing.
+//!
+//! A *formation* is one named deployment of a template.
 
 use super::basics::{borrowed, page_query, print_validation, show};
 use super::request::{Body, required_template, template};
@@ -43,7 +45,7 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         .with("save", arguments.save.then_some(true))
         .build();
     let client = session.client().clone().with_timeout(None);
-    let query = session.in_environment(taking_over(arguments.take_over));
+    let query = session.in_environment(take_over_query(arguments.take_over));
     let answer = client.request(HttpMethod::Post, "/formations/plan", &query, Some(&body)).await;
     let mut planned =
         answer.map_err(|error| CommandError::from(error).in_source(source.clone()))?.body.unwrap_or_default();
@@ -59,15 +61,15 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
     super::unread::reject_blind_plan(&planned.warnings)?;
     // Scripts for `soat` rely on the result of a plan being only in its output.
     if let Some(exit) = super::refusals::report(&planned.refusals, &std::sync::Arc::default())
-        .filter(|_| !crate::args::called_as_soat())
+        && !crate::args::called_as_soat()
     {
         return Ok(exit);
     }
     Ok(if arguments.detailed_exitcode && changed { Exit::Changes } else { Exit::Done })
 }
 
-/// Warns of the secrets and properties that the revision in an `update` keeps. The response to a deploy has no warnings, so this plans it,
-/// without reads. The update itself reports any error.
+/// For an update to an earlier revision, warns of the secrets and properties that keep their current values. The
+/// response to a deploy has no warnings, so this plans the update, without reads. The update itself reports any error.
 pub(super) async fn warn_of_kept_secrets(session: &Session, arguments: &UpdateFormation, update: &Value) {
     let Some(revision) = arguments.revision else { return };
     let body = Body::default()
@@ -76,7 +78,7 @@ pub(super) async fn warn_of_kept_secrets(session: &Session, arguments: &UpdateFo
         .with("revision", Some(revision))
         .with("observe", Some("off"))
         .build();
-    let query = session.in_environment(taking_over(arguments.take_over));
+    let query = session.in_environment(take_over_query(arguments.take_over));
     let answer = session.client().request(HttpMethod::Post, "/formations/plan", &query, Some(&body)).await;
     let Ok(answer) = answer else { return };
     let Ok(mut planned) = decode::<Plan>(&answer.body.unwrap_or_default()) else { return };
@@ -111,7 +113,7 @@ pub(crate) fn path(formation: &FormationId) -> String {
     format!("/formations/{}", Client::segment(formation.get()))
 }
 
-/// The query of `--take-over`. It is empty without the flag, since an older agent would reject it.
-pub(super) fn taking_over(take_over: bool) -> &'static [(&'static str, &'static str)] {
+/// The query of `--take-over`. It is empty without the flag, since an older server would reject it.
+pub(super) fn take_over_query(take_over: bool) -> &'static [(&'static str, &'static str)] {
     if take_over { &[("take_over", "true")] } else { &[] }
 }

@@ -49,7 +49,7 @@ pub(super) async fn require(
 ) -> Result<StoredFormation, CommandError> {
     find(session, name, project).await?.ok_or_else(|| {
         let program = hint::program();
-        CommandError::Nothing(format!(
+        CommandError::Unavailable(format!(
             "there is no formation `{name}`; `{program} list-formations` lists them"
         ))
     })
@@ -62,14 +62,16 @@ pub(super) async fn require(
 pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(), CommandError> {
     let formation = match command {
         Static::GetFormation(formation) => formation,
-        Static::UpdateFormation(it) => &mut it.formation,
-        Static::DeleteFormation(it) => &mut it.formation,
-        Static::ListFormationEvents(it) | Static::ListFormationRevisions(it) => &mut it.formation,
-        Static::GetFormationRevision(it) => &mut it.formation,
-        Static::DiffFormationRevisions(it) => &mut it.formation,
-        Static::PlanFormation(it) => {
-            if let Some(given) = &mut it.formation_id
-                && let Some(id) = id_of(session, given, it.project_id.as_deref()).await?
+        Static::UpdateFormation(arguments) => &mut arguments.formation,
+        Static::DeleteFormation(arguments) => &mut arguments.formation,
+        Static::ListFormationEvents(arguments) | Static::ListFormationRevisions(arguments) => {
+            &mut arguments.formation
+        }
+        Static::GetFormationRevision(arguments) => &mut arguments.formation,
+        Static::DiffFormationRevisions(arguments) => &mut arguments.formation,
+        Static::PlanFormation(arguments) => {
+            if let Some(given) = &mut arguments.formation_id
+                && let Some(id) = id_of(session, given, arguments.project_id.as_deref()).await?
             {
                 *given = id;
             }
@@ -102,5 +104,5 @@ pub(super) async fn id_of(
 
 fn is_id(text: &str) -> bool {
     text.strip_prefix("form_")
-        .is_some_and(|rest| rest.len() == 16 && rest.bytes().all(|it| it.is_ascii_alphanumeric()))
+        .is_some_and(|rest| rest.len() == 16 && rest.bytes().all(|byte| byte.is_ascii_alphanumeric()))
 }

@@ -1,4 +1,4 @@
-//! The dependency graph of a forma or a template.
+//! `graph`: prints the dependency graph of a forma or a template.
 
 use super::request::required_template;
 use crate::args::{Graph, GraphFormat, TemplateArgs};

@@ -1,7 +1,10 @@
-//! `history` and `blame`, and the source that other commands report for them.
+//! `history` lists past operations, and `blame` shows which ones set a resource's properties.
+//!
+//! Both show an operation's *provenance*, such as the commit that it came from. The command that starts it reports
+//! that.
 
 use super::answer::{print_decoded, print_output, send_request};
-use super::command::{as_typed, fetch, fetch_details, search, single_command};
+use super::command::{decode_for_display, fetch, fetch_details, search, single_command};
 use crate::args::{Blame, Command, Global, History, Layout, Review, Static};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -18,12 +21,18 @@ use std::sync::Arc;
 pub(super) fn report_source(session: &mut Session, global: &Global, command: &Command) {
     let Command::Static(command) = command else { return };
     let file = match command {
-        Static::Apply(it) if !it.simulate || it.submit || it.plan_out.is_some() => it.forma.file.as_deref(),
-        Static::Destroy(it) if !it.simulate || it.plan_out.is_some() => it.forma.file.as_deref(),
-        Static::State(it) if !it.only_reads() => None,
-        Static::PlanFormation(it) if it.save => it.template.file().map(PathBuf::as_path),
-        Static::CreateFormation(it) => it.template.file().map(PathBuf::as_path),
-        Static::UpdateFormation(it) => it.template.file().map(PathBuf::as_path),
+        Static::Apply(arguments)
+            if !arguments.simulate || arguments.submit || arguments.plan_out.is_some() =>
+        {
+            arguments.forma.file.as_deref()
+        }
+        Static::Destroy(arguments) if !arguments.simulate || arguments.plan_out.is_some() => {
+            arguments.forma.file.as_deref()
+        }
+        Static::State(arguments) if !arguments.only_reads() => None,
+        Static::PlanFormation(arguments) if arguments.save => arguments.template.file().map(PathBuf::as_path),
+        Static::CreateFormation(arguments) => arguments.template.file().map(PathBuf::as_path),
+        Static::UpdateFormation(arguments) => arguments.template.file().map(PathBuf::as_path),
         Static::Rollback(_)
         | Static::Rotate(_)
         | Static::DeleteFormation(_)
@@ -49,7 +58,7 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
     let filters: Vec<_> = filters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     let list = &arguments.list;
     let mut found = match (search(session, list, &filters).await, filters.as_slice()) {
-        // An older agent finds a stack only by a query.
+        // An older server finds a stack only by a query.
         (Err(CommandError::Refused { error, .. }), [("stack", name)])
             if error.body.known_meta().unknown_fields.is_some() =>
         {
@@ -61,9 +70,11 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
     if list.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }
-    let commands = as_typed(&found)?;
+    let commands = decode_for_display(&found)?;
     let about = provenances(&found)?;
-    if let Some(name) = arguments.stack().filter(|_| commands.commands.is_empty()) {
+    if commands.commands.is_empty()
+        && let Some(name) = arguments.stack()
+    {
         super::stacks::note_unknown(session, name, list.project_id.as_deref()).await;
     }
     print_output(&list.output, &found, || match list.output_layout {
@@ -73,10 +84,10 @@ pub(super) async fn run(session: &Session, arguments: &History) -> Result<Exit, 
     Ok(Exit::Done)
 }
 
-/// The circumstances of each command of a list.
+/// The provenance of each command of a list.
 fn provenances(found: &Value) -> Result<Vec<Provenance>, CommandError> {
     let commands = found["Commands"].as_array().into_iter().flatten();
-    commands.map(|it| Ok(decode::<CommandDetails>(it)?.provenance.unwrap_or_default())).collect()
+    commands.map(|command| Ok(decode::<CommandDetails>(command)?.provenance.unwrap_or_default())).collect()
 }
 
 /// Prints an operation with the plan that it applied.
@@ -112,10 +123,14 @@ pub(super) async fn blame(session: &Session, arguments: &Blame) -> Result<Exit, 
     let Blame { resource, stack, scope, .. } = arguments;
     let address = stack.as_ref().map_or_else(|| resource.clone(), |stack| format!("{stack}/{resource}"));
     let mut query = vec![("address", address.as_str())];
-    query.extend((!arguments.no_refresh).then_some(("live", "true")));
+    if !arguments.no_refresh {
+        query.push(("live", "true"));
+    }
     query.extend(scope.project_id.as_deref().map(|id| ("project_id", id)));
     let found = send_request(session, HttpMethod::Get, "/blame", &query, None, &Arc::default()).await;
-    if let Some(stack) = stack.as_ref().filter(|_| found.is_err()) {
+    if found.is_err()
+        && let Some(stack) = stack
+    {
         super::stacks::note_unknown(session, stack, scope.project_id.as_deref()).await;
     }
     print_decoded(&scope.output, &found?, |blame| json::print_text(&ui::blame(&blame)))?;

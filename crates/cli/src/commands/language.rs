@@ -60,7 +60,7 @@ pub(super) fn reject_other_files(file: &Path) -> Result<(), CommandError> {
         _ if is_json() => format!("`{name}` is not a forma. To apply a saved plan, pass it with `--plan`"),
         _ => return Ok(()),
     };
-    Err(CommandError::Nothing(message))
+    Err(CommandError::Unavailable(message))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ pub(super) fn run(global: &Global, arguments: &Lsp) -> Result<Exit, CommandError
     let mut settings = Settings::default();
     settings.live_state = arguments.live_state;
     settings.environment =
-        global.environment.clone().or(variable.map(|it| it.to_string_lossy().into_owned()));
+        global.environment.clone().or(variable.map(|name| name.to_string_lossy().into_owned()));
     Ok(match formwork_lsp::serve(context(), settings, std::io::stdin(), std::io::stdout())? {
         Ending::ShutDown => Exit::Done,
         Ending::Abandoned => Exit::Failed,

@@ -95,6 +95,7 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     execute(invocation).inspect_err(machine::print_error)
 }
 
+/// Runs a command with what it needs: nothing, an async runtime, or also a session.
 fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
     let Invocation { global, command } = invocation;
     // These commands need no async runtime, so they run before one is built.
@@ -115,8 +116,8 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
         command => command,
     };
     let runtime = activity::during(Phase::StartUp, || runtime(&command))?;
-    let is_agent = matches!(command, Command::Static(Static::Agent(Agent::Start(_)) | Static::Console(_)));
-    let finish_telemetry = telemetry::start((!is_agent).then_some(global.command.as_str()), notice::warn);
+    let is_server = matches!(command, Command::Static(Static::Agent(Agent::Start(_)) | Static::Console(_)));
+    let finish_telemetry = telemetry::start((!is_server).then_some(global.command.as_str()), notice::warn);
     let outcome = runtime.block_on(async {
         match command {
             Command::Static(Static::Agent(command)) => agent::run(&global, command).await,
@@ -133,7 +134,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                 drop(command);
                 let message =
                     "this `formwork` was built without the feature `terraform`, so it has no providers";
-                Err(CommandError::Nothing(message.to_owned()))
+                Err(CommandError::Unavailable(message.to_owned()))
             }
             Command::Static(Static::Admin(command)) => admin::run(&global, command).await,
             Command::Static(Static::Schema(Schema::Add(arguments))) => kubernetes::add(&arguments).await,
@@ -159,7 +160,7 @@ fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
                     session.leave().await;
                     return Err(error);
                 }
-                let outcome = Box::pin(dispatch(&session, command)).await.map_err(rules::explain_old_agent);
+                let outcome = Box::pin(dispatch(&session, command)).await.map_err(rules::explain_old_server);
                 let was_canceled = session.leave().await;
                 outcome.map(|exit| if was_canceled { Exit::Interrupted } else { exit })
             }
@@ -262,6 +263,7 @@ fn need(command: &Command) -> Need {
     }
 }
 
+/// Runs a command that needs a session.
 #[allow(clippy::too_many_lines, reason = "one line for each command")]
 async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandError> {
     let mut command = match command {

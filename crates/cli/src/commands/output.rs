@@ -1,4 +1,4 @@
-//! `output`: the outputs of a stack or a formation.
+//! `output`: prints the outputs of a stack or a formation, which are the named values that it publishes.
 
 use crate::args::ShowOutput;
 use crate::commands::answer::{print_output, send_request};
@@ -21,11 +21,16 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
     let project: Vec<_> = arguments.scope.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
     let stacks = send_request(session, HttpMethod::Get, "/outputs", &project, None, &Arc::default()).await?;
     let mut stacks: Vec<StackOutputs> = decode(&stacks)?;
-    let here = if arguments.stack.is_none() { Source::of_working_directory()?.project } else { None };
+    let current_project =
+        if arguments.stack.is_none() { Source::of_working_directory()?.project } else { None };
     // Inside a project, other projects' stacks are considered only with `--stack`.
-    stacks.retain(|it| here.is_none() || it.source_project.is_none() || it.source_project == here);
-    if let Some(own) = crate::context::context().environment().filter(|_| arguments.stack.is_none()) {
-        stacks.retain(|it| it.source_environment.as_deref().is_none_or(|name| name == own));
+    stacks.retain(|stack| {
+        current_project.is_none() || stack.source_project.is_none() || stack.source_project == current_project
+    });
+    if arguments.stack.is_none()
+        && let Some(own) = crate::context::context().environment()
+    {
+        stacks.retain(|stack| stack.source_environment.as_deref().is_none_or(|name| name == own));
     }
     // Formations are searched only if no forma's stack matches.
     let chosen = match choose(stacks, arguments)? {
@@ -36,7 +41,10 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
         (None, Some(stack)) => {
             crate::commands::stacks::note_unknown(session, stack, arguments.scope.project_id.as_deref())
                 .await;
-            return Err(CommandError::Nothing(format!("there is no stack or formation `{}`", clean(stack))));
+            return Err(CommandError::Unavailable(format!(
+                "there is no stack or formation `{}`",
+                clean(stack)
+            )));
         }
         (chosen, _) => chosen.unwrap_or_default(),
     };
@@ -48,22 +56,22 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
     }
     // A server leaves out the stacks that the caller may not list.
     let may_be_hidden = chosen.stack.is_empty() && !session.is_embedded();
-    let Some(name) = &arguments.name else { return all(&chosen, arguments, may_be_hidden) };
+    let Some(name) = &arguments.name else { return print_all(&chosen, arguments, may_be_hidden) };
     if may_be_hidden {
-        return Err(CommandError::Nothing(format!(
+        return Err(CommandError::Unavailable(format!(
             "{} that you may see; {PERMISSION}",
             unknown(name, &chosen)
         )));
     }
     if chosen.secret.contains(name) {
-        return Err(CommandError::Nothing(format!(
+        return Err(CommandError::Unavailable(format!(
             "the output `{}` is secret: pass `--reveal` to print it",
             clean(name)
         )));
     }
     let Some(value) = chosen.outputs.get(name) else {
         let why = if chosen.unavailable.contains(name) { unavailable(name) } else { unknown(name, &chosen) };
-        return Err(CommandError::Nothing(why));
+        return Err(CommandError::Unavailable(why));
     };
     print_output(&arguments.scope.output, value, || match value {
         // Scripts get the exact value. A terminal gets it without control sequences.
@@ -93,7 +101,11 @@ async fn reveal(
     Ok(())
 }
 
-fn all(stack: &StackOutputs, arguments: &ShowOutput, may_be_hidden: bool) -> Result<Exit, CommandError> {
+fn print_all(
+    stack: &StackOutputs,
+    arguments: &ShowOutput,
+    may_be_hidden: bool,
+) -> Result<Exit, CommandError> {
     for name in &stack.unavailable {
         say(format_args!("warning: {}", unavailable(name)));
     }
@@ -141,17 +153,17 @@ fn choose(
     arguments: &ShowOutput,
 ) -> Result<Option<StackOutputs>, CommandError> {
     if let Some(name) = &arguments.stack {
-        return Ok(stacks.into_iter().find(|it| it.stack == *name));
+        return Ok(stacks.into_iter().find(|stack| stack.stack == *name));
     }
-    stacks.retain(|it| names(it).next().is_some());
+    stacks.retain(|stack| names(stack).next().is_some());
     if let Some(name) = &arguments.name {
-        let has_it = |it: &StackOutputs| names(it).any(|known| known == name);
-        if stacks.iter().any(has_it) {
-            stacks.retain(has_it);
+        let has_output = |stack: &StackOutputs| names(stack).any(|known| known == name);
+        if stacks.iter().any(has_output) {
+            stacks.retain(has_output);
         }
     }
     if stacks.len() > 1 {
-        let names: Vec<&str> = stacks.iter().map(|it| it.stack.as_str()).collect();
+        let names: Vec<&str> = stacks.iter().map(|stack| stack.stack.as_str()).collect();
         let message =
             format!("several stacks have outputs: `{}`. Choose one with `--stack`", names.join("`, `"));
         return Err(CommandError::Argument(clean(&message)));

@@ -54,7 +54,7 @@ pub(super) fn print(
 /// The warning for `--parameter NAME=@VARIABLE`, or for `--parameter NAME` if there is no `variable`, when the
 /// variable is not set.
 fn unset_variable(name: &str, variable: Option<&str>, declaration: Option<&Value>) -> Option<String> {
-    let has = |flag: &str| declaration.is_some_and(|it| it[flag] == true);
+    let has = |flag: &str| declaration.is_some_and(|declaration| declaration[flag] == true);
     let effect = match declaration {
         Some(declaration) if declaration["default"].is_string() => "gets its default",
         // Leaving the variable unset is the documented way to keep a stored value.
@@ -79,5 +79,5 @@ fn unset_variable(name: &str, variable: Option<&str>, declaration: Option<&Value
 /// The template's parameter declarations; none if it does not parse, which the server reports.
 fn declared_parameters(template: &SourceText) -> Map<String, Value> {
     let document = parse(&template.name, template.text.as_bytes(), &Limits::default()).ok();
-    document.and_then(|it| it.value.get("parameters")?.as_object().cloned()).unwrap_or_default()
+    document.and_then(|document| document.value.get("parameters")?.as_object().cloned()).unwrap_or_default()
 }

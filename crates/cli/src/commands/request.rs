@@ -74,8 +74,8 @@ pub(super) fn unreadable(name: &str, bytes: &[u8]) -> CommandError {
     let parsed = formwork_formation::parse(name, bytes, &formwork_formation::Limits::default());
     // The quoted line may contain a credential, so mask it.
     let text = String::from_utf8_lossy(bytes);
-    let drawn = drawable(text.trim_start_matches('\u{feff}'), &*Platform::catalog()).into_owned();
-    let map = Box::new(SourceMap { files: vec![SourceFile::new(name, drawn)], ..SourceMap::default() });
+    let masked = drawable(text.trim_start_matches('\u{feff}'), &*Platform::catalog()).into_owned();
+    let map = Box::new(SourceMap { files: vec![SourceFile::new(name, masked)], ..SourceMap::default() });
     CommandError::Encoding { diagnostics: parsed.err().unwrap_or_default(), map }
 }
 
@@ -83,7 +83,7 @@ pub(super) fn unreadable(name: &str, bytes: &[u8]) -> CommandError {
 ///
 /// # Errors
 /// A parameter or the env file can't be used.
-pub(crate) fn parameter_bag(
+pub(crate) fn parameters_from_flags(
     arguments: &ParameterArgs,
     template: Option<&SourceText>,
 ) -> Result<Option<Map<String, Value>>, CommandError> {

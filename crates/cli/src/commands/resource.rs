@@ -1,4 +1,4 @@
-//! CRUD of the resource types.
+//! The generated commands that create, list, get, update and delete objects of the built-in platform types.
 
 use super::basics::show;
 use crate::args::{ResourceAction, ResourceCall, asks_for_whole_history, called_as_soat};

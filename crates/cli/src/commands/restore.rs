@@ -1,4 +1,6 @@
 //! Follows the restore of an apply that has failed, and shows its report.
+//!
+//! A *restore* is the operation that `--on-failure restore` starts to return to the state from before the apply.
 
 use super::deploy;
 use crate::error::CommandError;
@@ -11,7 +13,7 @@ use formwork_client::session::Involvement;
 use formwork_rules::Backoff;
 use serde_json::{Value, json};
 
-/// The pauses between the questions whether a restore has started.
+/// The pauses between polls for the start of a restore.
 const BACKOFF: Backoff = Backoff::from_millis(20, 1_000);
 
 /// Waits for the restore of a failed apply, if it has one. The report is added to the `document` of machine output, or else

@@ -1,4 +1,6 @@
 //! `review`, and the last step of a command with `--submit`.
+//!
+//! A *review* is a plan that was submitted for approval. A *requirement* makes a stack's changes need one.
 
 use super::answer::{exit_code, print_decoded, print_output, send_request};
 use super::applied_outputs;
@@ -8,7 +10,7 @@ use crate::context::context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::{Session, lock_wait};
-use crate::ui::progress::Next;
+use crate::ui::progress::NextStep;
 use crate::ui::text::{lines, shell_word};
 use crate::ui::{error, hint, inventory, json, plan, plan_report, review as shown, say, table};
 use formwork_api::view::{FormaResult, decode};
@@ -25,12 +27,14 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
     match command {
         args::Review::List { status, stack, source, page, scope } => {
             let paging = super::basics::page_query(page);
-            let mut query = [super::basics::borrowed(&paging), in_project(scope)].concat();
+            let mut query = [super::basics::borrowed(&paging), project_query(scope)].concat();
             query.extend(status.as_deref().map(|status| ("status", status)));
             query.extend(stack.as_deref().map(|stack| ("stack", stack)));
             query.extend(source.as_deref().map(|source| (SOURCE, source)));
             let found = get(session, "/reviews", &query).await.map_err(explain_old_server)?;
-            if let Some(stack) = stack.as_ref().filter(|_| found["total"] == 0) {
+            if let Some(stack) = stack
+                && found["total"] == 0
+            {
                 if context().environment().is_some() {
                     // This fails for another environment's stack, whose reviews were left out.
                     super::stacks::exists(session, stack, scope.project_id.as_deref()).await?;
@@ -54,7 +58,7 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
         }
         args::Review::Apply { review, decisions, .. } => return apply(session, review, decisions).await,
         args::Review::Require { stack, scope, .. } if stack.given().is_none() => {
-            let found = get(session, REQUIREMENTS, &in_project(scope)).await?;
+            let found = get(session, REQUIREMENTS, &project_query(scope)).await?;
             let row = |required: ApprovalRequirement| [required.stack.clone(), approvers_in_words(&required)];
             print_decoded(&scope.output, &found, |all: Vec<ApprovalRequirement>| {
                 json::print_text(&table::of(
@@ -81,7 +85,7 @@ pub(super) async fn run(session: &Session, command: &args::Review) -> Result<Exi
             }
             let lift = requirement(scope, stack.get(), *allow_self, *approvers);
             let query = session.in_environment(&[]);
-            submit(session, &json!({ "lift": lift }), &query, (&scope.output, &Arc::default())).await?;
+            submit(session, &json!({ "lift": lift }), &query, &scope.output, &Arc::default()).await?;
         }
     }
     Ok(Exit::Done)
@@ -101,7 +105,7 @@ async fn stored_requirement(
     scope: &StateScope,
     stack: &str,
 ) -> Result<Option<ApprovalRequirement>, CommandError> {
-    let all: Vec<ApprovalRequirement> = decode(&get(session, REQUIREMENTS, &in_project(scope)).await?)?;
+    let all: Vec<ApprovalRequirement> = decode(&get(session, REQUIREMENTS, &project_query(scope)).await?)?;
     Ok(all.into_iter().find(|required| required.stack == stack))
 }
 
@@ -139,7 +143,7 @@ fn approvers_in_words(required: &ApprovalRequirement) -> String {
     if required.allow_self { people } else { format!("{people} other than the submitter") }
 }
 
-fn in_project(scope: &StateScope) -> Vec<(&'static str, &str)> {
+fn project_query(scope: &StateScope) -> Vec<(&'static str, &str)> {
     Vec::from_iter(scope.project_id.as_deref().map(|id| ("project_id", id)))
 }
 
@@ -156,9 +160,10 @@ pub(super) async fn send(
     session: &Session,
     body: &Value,
     query: &[(&str, &str)],
-    drawn: &Arc<SourceMap>,
+    sources: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
-    let mut response = post_review(session, body.clone(), query, drawn).await.map_err(explain_old_server)?;
+    let mut response =
+        post_review(session, body.clone(), query, sources).await.map_err(explain_old_server)?;
     let review: Review = decode(&response)?;
     let server = session.address().filter(|address| address.starts_with("http"));
     let url =
@@ -173,26 +178,26 @@ async fn post_review(
     session: &Session,
     mut body: Value,
     query: &[(&str, &str)],
-    drawn: &Arc<SourceMap>,
+    sources: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
     if let Some(source) = session.review_source() {
         body[SOURCE] = source.into();
     }
     let client = session.submitting_client().with_timeout(None);
     let answer = client.request(HttpMethod::Post, "/reviews", query, Some(&body)).await;
-    super::answer::response_body(answer, drawn)
+    super::answer::response_body(answer, sources)
 }
 
 /// Whether a server has refused a request because it does not know this field.
-pub(super) fn is_unknown(error: &CommandError, field: &str) -> bool {
+pub(super) fn is_unknown_field(error: &CommandError, field: &str) -> bool {
     let CommandError::Refused { error, .. } = error else { return false };
     error.body.known_meta().unknown_fields.is_some_and(|fields| fields.iter().any(|name| name == field))
 }
 
 fn explain_old_server(error: CommandError) -> CommandError {
     for (field, flag) in [(SOURCE, "--review-source"), ("approvers", "--approvers")] {
-        if is_unknown(&error, field) {
-            return CommandError::Agent(format!(
+        if is_unknown_field(&error, field) {
+            return CommandError::Server(format!(
                 "the server is too old for `{flag}`; upgrade and restart it"
             ));
         }
@@ -205,13 +210,13 @@ pub(super) async fn submit_unchanged(
     session: &Session,
     mut body: Value,
     query: &[(&str, &str)],
-    drawn: &Arc<SourceMap>,
+    sources: &Arc<SourceMap>,
 ) -> Result<(), CommandError> {
     body[UNCHANGED] = true.into();
-    match post_review(session, body, query, drawn).await {
+    match post_review(session, body, query, sources).await {
         Ok(response) => report_superseded(&decode::<SupersededReviews>(&response)?.supersedes),
         // Such a server lets no submission outdate a review.
-        Err(error) if is_unknown(&error, UNCHANGED) && session.review_source().is_none() => {}
+        Err(error) if is_unknown_field(&error, UNCHANGED) && session.review_source().is_none() => {}
         Err(error) => return Err(explain_old_server(error)),
     }
     Ok(())
@@ -228,9 +233,10 @@ pub(super) async fn submit(
     session: &Session,
     body: &Value,
     query: &[(&str, &str)],
-    (output, drawn): (&FormaOutput, &Arc<SourceMap>),
+    output: &FormaOutput,
+    sources: &Arc<SourceMap>,
 ) -> Result<(), CommandError> {
-    let response = send(session, body, query, drawn).await?;
+    let response = send(session, body, query, sources).await?;
     let review: Review = decode(&response)?;
     let id = lines(&review.id);
     let url = review.url.as_deref().map(lines);
@@ -290,8 +296,12 @@ fn check_environment(review: &Review, verb: &str) -> Result<(), CommandError> {
     )))
 }
 
-/// The same for a review that is not fetched yet.
-async fn demand_environment(session: &Session, id: &ReviewId, verb: &str) -> Result<(), CommandError> {
+/// Like [`check_environment`], but fetches the review if an environment is selected.
+async fn fetch_and_check_environment(
+    session: &Session,
+    id: &ReviewId,
+    verb: &str,
+) -> Result<(), CommandError> {
     if context().environment().is_none() {
         return Ok(());
     }
@@ -315,7 +325,7 @@ async fn preview(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -
     Ok(exit)
 }
 
-/// Has the server make the checks of an approved review's run.
+/// Asks the server whether an approved review could be applied, without applying it.
 async fn check_approved(
     session: &Session,
     id: &ReviewId,
@@ -369,8 +379,9 @@ fn show(output: &FormaOutput, response: &Value, all_properties: bool) -> Result<
     })
 }
 
+/// Approves or rejects a review, as `verb` says.
 async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), CommandError> {
-    demand_environment(session, &verdict.review, verb).await?;
+    fetch_and_check_environment(session, &verdict.review, verb).await?;
     let path = path(&verdict.review, &format!("/{verb}"));
     let body = json!({ "comment": verdict.comment });
     let response = send_request(session, HttpMethod::Post, &path, &[], Some(&body), &Arc::default()).await?;
@@ -378,7 +389,7 @@ async fn decide(session: &Session, verdict: &Verdict, verb: &str) -> Result<(), 
 }
 
 async fn apply(session: &Session, id: &ReviewId, decisions: &FormaDecisions) -> Result<Exit, CommandError> {
-    demand_environment(session, id, "apply").await?;
+    fetch_and_check_environment(session, id, "apply").await?;
     let send = async || post_apply(session, id, decisions, &[]).await;
     let response = lock_wait::retry(session, lock_wait::NEVER, send).await?;
     follow_applied(session, id, &response).await
@@ -396,7 +407,7 @@ pub(super) async fn follow_applied(
         return Ok(Exit::Done);
     };
     let again = format!("{} plan --submit", hint::program());
-    if let Some(exit) = follow(session, operation, Some(Next::Replan(&again))).await? {
+    if let Some(exit) = follow(session, operation, Some(NextStep::Replan(&again))).await? {
         return Ok(exit);
     }
     let apply = operation;

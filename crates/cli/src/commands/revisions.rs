@@ -1,4 +1,4 @@
-//! Lists, shows and compares a formation's revisions.
+//! Lists, shows and compares a formation's revisions: the versions of its template that were deployed.
 
 use super::basics::{borrowed, page_query, show, show_at};
 use super::formation::path;
@@ -6,7 +6,7 @@ use crate::args::{DiffFormationRevisions, FormationEvents, FormationId, Formatio
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::diff::PATIENCE;
+use crate::ui::diff::DIFF_TIMEOUT;
 use crate::ui::json;
 use formwork_api::HttpMethod;
 use formwork_api::view::decode;
@@ -29,7 +29,7 @@ pub(crate) async fn diff(
 ) -> Result<Exit, CommandError> {
     let from = template(session, &arguments.formation, arguments.from).await?;
     let to = template(session, &arguments.formation, arguments.to).await?;
-    let text = unified((arguments.from, &from), (arguments.to, &to));
+    let text = unified(arguments.from, &from, arguments.to, &to);
     json::print_text(&text)?;
     Ok(Exit::Done)
 }
@@ -44,11 +44,11 @@ fn revision(formation: &FormationId, number: u64) -> String {
     format!("{}/revisions/{number}", path(formation))
 }
 
-fn unified((from, old): (u64, &Value), (to, new): (u64, &Value)) -> String {
+fn unified(from: u64, old: &Value, to: u64, new: &Value) -> String {
     let lines = |template: &Value| format!("{}\n", json::pretty(template));
     let old = lines(old);
     let new = lines(new);
-    let diff = TextDiff::configure().timeout(PATIENCE).diff_lines(&old, &new);
+    let diff = TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(&old, &new);
     diff.unified_diff().header(&format!("revision {from}"), &format!("revision {to}")).to_string()
 }
 
@@ -63,7 +63,7 @@ mod tests {
             let memory = json!({ "type": "memory", "properties": { "name": name } });
             json!({ "resources": { "M": memory } })
         };
-        insta::assert_snapshot!(unified((1, &template("one")), (3, &template("two"))), @r#"
+        insta::assert_snapshot!(unified(1, &template("one"), 3, &template("two")), @r#"
         --- revision 1
         +++ revision 3
         @@ -3,7 +3,7 @@
@@ -80,6 +80,6 @@ mod tests {
 
     #[test]
     fn the_same_template_twice_has_no_diff() {
-        assert_eq!(unified((1, &json!({ "resources": {} })), (2, &json!({ "resources": {} }))), "");
+        assert_eq!(unified(1, &json!({ "resources": {} }), 2, &json!({ "resources": {} })), "");
     }
 }

@@ -1,4 +1,4 @@
-//! The commands of the agent runtime: one request each.
+//! The commands that are generated from the routes of the AI agent runtime. Each sends one request.
 
 use super::basics::borrowed;
 use crate::args::RoutedCall;

@@ -1,4 +1,6 @@
 //! `rules`, and the project's rules that other commands send with their requests.
+//!
+//! A *rule* is a Pkl file that checks a plan, and may stop it or warn.
 
 use super::answer::{print_output, send_request};
 use crate::args::{Command, Review, Rules, State, StateScope, Static};
@@ -22,11 +24,11 @@ use std::sync::Arc;
 pub(super) fn to_send(command: &Command) -> Result<BTreeMap<String, String>, CommandError> {
     let Command::Static(command) = command else { return Ok(BTreeMap::new()) };
     let file = match command {
-        Static::Apply(it) => it.forma.file.as_deref(),
-        Static::Destroy(it) => it.forma.file.as_deref(),
-        Static::PlanFormation(it) => it.template.file().map(PathBuf::as_path),
-        Static::CreateFormation(it) => it.template.file().map(PathBuf::as_path),
-        Static::UpdateFormation(it) => it.template.file().map(PathBuf::as_path),
+        Static::Apply(arguments) => arguments.forma.file.as_deref(),
+        Static::Destroy(arguments) => arguments.forma.file.as_deref(),
+        Static::PlanFormation(arguments) => arguments.template.file().map(PathBuf::as_path),
+        Static::CreateFormation(arguments) => arguments.template.file().map(PathBuf::as_path),
+        Static::UpdateFormation(arguments) => arguments.template.file().map(PathBuf::as_path),
         Static::State(State::Mv { .. } | State::Rm { .. })
         | Static::Rollback(_)
         | Static::Rotate(_)
@@ -38,12 +40,13 @@ pub(super) fn to_send(command: &Command) -> Result<BTreeMap<String, String>, Com
     of_project(file)
 }
 
+/// The source of each of the project's rules, by name.
 pub(super) fn of_project(file: Option<&Path>) -> Result<BTreeMap<String, String>, CommandError> {
     Ok(project_rules::of_command(context().project()?, file)?)
 }
 
-/// Explains the error of an agent that does not know rules, `--parallelism` or `--on-failure restore`.
-pub(super) fn explain_old_agent(error: CommandError) -> CommandError {
+/// Explains the error of a server that does not know rules, `--parallelism` or `--on-failure restore`.
+pub(super) fn explain_old_server(error: CommandError) -> CommandError {
     let (CommandError::Api { error: refused, .. } | CommandError::Refused { error: refused, .. }) = &error
     else {
         return error;
@@ -62,7 +65,7 @@ pub(super) fn explain_old_agent(error: CommandError) -> CommandError {
     } else {
         return error;
     };
-    CommandError::Agent(format!("the server is too old {lacks}; upgrade and restart it"))
+    CommandError::Server(format!("the server is too old {lacks}; upgrade and restart it"))
 }
 
 pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, CommandError> {
@@ -72,7 +75,7 @@ pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, Comm
         Rules::Show { name, .. } => {
             let found = stored(session, scope).await?.into_iter().find(|rule| rule.name == *name);
             let rule = found.ok_or_else(|| {
-                CommandError::Nothing(format!(
+                CommandError::Unavailable(format!(
                     "there is no stored rule `{name}`. To list them, run `formwork rules list`"
                 ))
             })?;
@@ -91,7 +94,7 @@ pub(super) async fn run(session: &Session, command: &Rules) -> Result<Exit, Comm
         }
         Rules::Remove { name, .. } => {
             let path = format!("/rules/{}", Client::segment(name));
-            send_request(session, HttpMethod::Delete, &path, &in_project(scope), None, &Arc::default())
+            send_request(session, HttpMethod::Delete, &path, &project_query(scope), None, &Arc::default())
                 .await?;
             let text = format!("Removed the rule {}\n", clean(name));
             print_output(&scope.output, &json!({ "name": name }), || json::print_text(&text))?;
@@ -113,7 +116,7 @@ async fn list(session: &Session, scope: &StateScope) -> Result<(), CommandError>
     };
     let unstored = own
         .iter()
-        .filter(|(name, source)| !stored.iter().any(|it| it.name == **name && it.source == **source));
+        .filter(|(name, source)| !stored.iter().any(|rule| rule.name == **name && rule.source == **source));
     let unstored =
         unstored.map(|(name, _)| [name.clone(), "project".to_owned(), String::new(), String::new()]);
     let document = json!({ "stored": stored, "project": own.keys().collect::<Vec<_>>() });
@@ -200,7 +203,8 @@ fn report(test: &RuleTest) -> String {
 
 async fn stored(session: &Session, scope: &StateScope) -> Result<Vec<Rule>, CommandError> {
     Ok(decode(
-        &send_request(session, HttpMethod::Get, "/rules", &in_project(scope), None, &Arc::default()).await?,
+        &send_request(session, HttpMethod::Get, "/rules", &project_query(scope), None, &Arc::default())
+            .await?,
     )?)
 }
 
@@ -208,6 +212,6 @@ async fn post(session: &Session, path: &str, body: &Value) -> Result<Value, Comm
     send_request(session, HttpMethod::Post, path, &[], Some(body), &Arc::default()).await
 }
 
-fn in_project(scope: &StateScope) -> Vec<(&'static str, &str)> {
+fn project_query(scope: &StateScope) -> Vec<(&'static str, &str)> {
     Vec::from_iter(scope.project_id.as_deref().map(|id| ("project_id", id)))
 }

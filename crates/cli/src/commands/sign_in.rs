@@ -75,15 +75,15 @@ pub(super) async fn login(arguments: &Login) -> Result<Exit, CommandError> {
         clean(&sign_in.user_code)
     ));
     let Some(login) = sign_in.finish().await? else {
-        return Err(CommandError::Nothing("the code has expired: run the command again".to_owned()));
+        return Err(CommandError::Unavailable("the code has expired: run the command again".to_owned()));
     };
     // Read only now, since the file may have changed while the person was signing in.
     let mut profiles = read(&path)?;
     let entry = profiles.entry(profile.as_str()).or_insert_with(|| json!({}));
     entry["baseUrl"] = url.into();
     entry["token"] = login.access_token.into();
-    if let Some(ca_cert) =
-        saved_ca_cert.filter(|_| environment.is_set(name::CA_CERT) || entry["caCert"].is_null())
+    if let Some(ca_cert) = saved_ca_cert
+        && (environment.is_set(name::CA_CERT) || entry["caCert"].is_null())
     {
         entry["caCert"] = ca_cert.into();
     }

@@ -1,4 +1,6 @@
-//! Stacks and formations under one name: what `--stack` refers to, and the nearest name to a misspelt one.
+//! Resolves `--stack`, which may name a stack or a formation, and suggests the nearest name for a misspelt one.
+//!
+//! A *stack* is a group of resources that a forma declares. A *formation* is one named deployment of a template.
 
 use super::formation_name::{self, StoredFormation};
 use crate::args::{Commands, Drift, FormaDestroy, Inventory, Static};
@@ -13,10 +15,10 @@ use formwork_diagnostics::clean;
 use serde::de::DeserializeOwned;
 
 /// How many formations are requested at once.
-const PAGE: usize = 100;
+const PAGE_SIZE: usize = 100;
 
 /// Requests a list; `None` if the caller may not see it.
-async fn listed<T: DeserializeOwned>(
+async fn list_if_permitted<T: DeserializeOwned>(
     session: &Session,
     path: &str,
     project: Option<&str>,
@@ -44,17 +46,18 @@ pub(super) async fn named_tenant(
     let Some(given) = context.project()?.map(Project::tenant).transpose()?.flatten() else { return Ok(None) };
     let mut offset = 0;
     loop {
-        let paging = [PAGE, offset].map(|number| number.to_string());
+        let paging = [PAGE_SIZE, offset].map(|number| number.to_string());
         let page =
-            listed(session, "/projects", None, &[("limit", &paging[0]), ("offset", &paging[1])]).await?;
+            list_if_permitted(session, "/projects", None, &[("limit", &paging[0]), ("offset", &paging[1])])
+                .await?;
         let tenants = page.map(|page: Page<formwork_api::Project>| page.data).unwrap_or_default();
         if let Some(tenant) = tenants.iter().find(|tenant| tenant.id == given || tenant.name == given) {
             return Ok(Some(tenant.id.clone()));
         }
-        if tenants.len() < PAGE {
+        if tenants.len() < PAGE_SIZE {
             return Ok(Some(given.to_owned()));
         }
-        offset += PAGE;
+        offset += PAGE_SIZE;
     }
 }
 
@@ -67,11 +70,13 @@ pub(super) async fn formations(
     let project = project.as_deref();
     let mut all = Vec::new();
     loop {
-        let limit = PAGE.to_string();
+        let limit = PAGE_SIZE.to_string();
         let offset = all.len().to_string();
-        let page = listed(session, "/formations", project, &[("limit", &limit), ("offset", &offset)]).await?;
+        let page =
+            list_if_permitted(session, "/formations", project, &[("limit", &limit), ("offset", &offset)])
+                .await?;
         let page = page.map(|page: Page<StoredFormation>| page.data).unwrap_or_default();
-        let is_last = page.len() < PAGE;
+        let is_last = page.len() < PAGE_SIZE;
         all.extend(page);
         if is_last {
             return Ok(all);
@@ -80,8 +85,8 @@ pub(super) async fn formations(
 }
 
 async fn labels(session: &Session, project: Option<&str>) -> Result<Option<Vec<String>>, CommandError> {
-    let stacks: Option<Vec<FormaStack>> = listed(session, "/stacks", project, &[]).await?;
-    Ok(stacks.map(|stacks| stacks.into_iter().map(|it| it.label).collect()))
+    let stacks: Option<Vec<FormaStack>> = list_if_permitted(session, "/stacks", project, &[]).await?;
+    Ok(stacks.map(|stacks| stacks.into_iter().map(|stack| stack.label).collect()))
 }
 
 /// Whether the caller can see a stack with this name.
@@ -90,7 +95,7 @@ pub(super) async fn exists(
     name: &str,
     project: Option<&str>,
 ) -> Result<bool, CommandError> {
-    Ok(labels(session, project).await?.is_some_and(|labels| labels.iter().any(|it| it == name)))
+    Ok(labels(session, project).await?.is_some_and(|labels| labels.iter().any(|label| label == name)))
 }
 
 /// The id of the formation that a name refers to. A stack of the same name wins.
@@ -146,12 +151,12 @@ pub(super) async fn already_destroyed<'a>(
 /// A request fails, or `destroy` cannot tell what the name refers to.
 pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(), CommandError> {
     let (stack, text) = match command {
-        Static::Destroy(it) => {
-            let Some(name) = it.stack.take() else { return Ok(()) };
-            let project = it.project_id.as_deref();
-            let is_formation =
-                it.forma.file.is_some() || formation_name::id_of(session, &name, project).await?.is_some();
-            if is_formation && it.forma.file.is_none() && exists(session, &name, project).await? {
+        Static::Destroy(arguments) => {
+            let Some(name) = arguments.stack.take() else { return Ok(()) };
+            let project = arguments.project_id.as_deref();
+            let is_formation = arguments.forma.file.is_some()
+                || formation_name::id_of(session, &name, project).await?.is_some();
+            if is_formation && arguments.forma.file.is_none() && exists(session, &name, project).await? {
                 let program = hint::program();
                 let name = crate::ui::text::shell_word(&name);
                 return Err(CommandError::Argument(format!(
@@ -160,25 +165,25 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
                 )));
             }
             if is_formation {
-                it.template.name = Some(name);
-            } else if !it.forma.property.is_empty() || !it.forma.var_files.paths.is_empty() {
+                arguments.template.name = Some(name);
+            } else if !arguments.forma.property.is_empty() || !arguments.forma.var_files.paths.is_empty() {
                 let message = "`--stack` destroys the whole stack and evaluates no forma, so it takes no properties. \
                                Leave them out, or name the forma in place of `--stack`";
                 return Err(CommandError::Argument(message.to_owned()));
             } else {
-                it.query = Some(query(&name, None)?);
+                arguments.query = Some(query(&name, None)?);
                 if !exists(session, &name, project).await? {
                     note_unknown(session, &name, project).await;
-                    return Err(CommandError::Nothing("nothing was destroyed".to_owned()));
+                    return Err(CommandError::Unavailable("nothing was destroyed".to_owned()));
                 }
             }
             return Ok(());
         }
-        Static::Drift(it) => return resolve_drift(session, it).await,
-        Static::Sync(it) => (&it.of.stack, &mut it.of.query),
-        Static::Inventory(Inventory::Resources(it)) => (&it.of.stack, &mut it.of.query),
-        Static::Command(Commands::List(it)) => (&it.stack, &mut it.list.query),
-        Static::Cancel(it) => (&it.stack, &mut it.query),
+        Static::Drift(arguments) => return resolve_drift(session, arguments).await,
+        Static::Sync(arguments) => (&arguments.of.stack, &mut arguments.of.query),
+        Static::Inventory(Inventory::Resources(arguments)) => (&arguments.of.stack, &mut arguments.of.query),
+        Static::Command(Commands::List(arguments)) => (&arguments.stack, &mut arguments.list.query),
+        Static::Cancel(arguments) => (&arguments.stack, &mut arguments.query),
         _ => return Ok(()),
     };
     if let Some(name) = stack {
@@ -198,7 +203,7 @@ pub(super) async fn check_property(
     project: Option<&str>,
 ) -> Result<(), CommandError> {
     let is_formation = formation_name::id_of(session, name, project).await?.is_some();
-    let is_declared = forma.resources.iter().any(|it| *it.stack == *name);
+    let is_declared = forma.resources.iter().any(|resource| *resource.stack == *name);
     if is_declared && !is_formation {
         return Ok(());
     }
@@ -232,17 +237,22 @@ pub(super) async fn check_property(
 async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), CommandError> {
     drift.take_file();
     let project = drift.project_id.as_deref();
-    let is_forma = drift.file.as_ref().map(|file| file.extension().is_some_and(|it| it == "pkl"));
+    let is_forma =
+        drift.file.as_ref().map(|file| file.extension().is_some_and(|extension| extension == "pkl"));
     let id = if let Some(name) = &drift.formation_name {
         Some(formation_name::require(session, name, project).await?.id)
-    } else if let Some(name) = drift.stack.as_deref().filter(|_| is_forma != Some(true)) {
+    } else if let Some(name) = drift.stack.as_deref()
+        && is_forma != Some(true)
+    {
         match is_forma {
             None => formation(session, name, project).await?,
             Some(_) => formation_name::id_of(session, name, project).await?,
         }
     } else if let Some(given) = drift.formation() {
         formation_name::id_of(session, given, project).await?
-    } else if let Some(name) = drift.positional().filter(|_| is_forma != Some(true)) {
+    } else if let Some(name) = drift.positional()
+        && is_forma != Some(true)
+    {
         match formation_name::id_of(session, name, project).await? {
             Some(_) if is_forma.is_none() && exists(session, name, project).await? => None,
             id => id,
@@ -260,7 +270,7 @@ async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), Comma
 pub(super) async fn note_unknown_in(session: &Session, query: &str, project: Option<&str>) {
     let names = query.split(' ').filter_map(|term| term.strip_prefix("stack:"));
     let unquoted =
-        names.map(|name| name.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(name));
+        names.map(|name| name.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(name));
     for name in unquoted.filter(|name| !name.contains(['*', '"', '\\'])) {
         note_unknown(session, name, project).await;
     }
@@ -268,24 +278,23 @@ pub(super) async fn note_unknown_in(session: &Session, query: &str, project: Opt
 
 /// Prints a note if no stack or formation has this name. It only advises, so a failed request prints nothing.
 pub(super) async fn note_unknown(session: &Session, name: &str, project: Option<&str>) {
-    let (Ok(Some(mut names)), Ok(formations)) =
-        (labels(session, project).await, formations(session, project).await)
-    else {
-        return;
-    };
-    names.extend(formations.into_iter().map(|it| it.name));
+    let labels = labels(session, project).await;
+    let formations = formations(session, project).await;
+    let (Ok(Some(mut names)), Ok(formations)) = (labels, formations) else { return };
+    names.extend(formations.into_iter().map(|formation| formation.name));
     note("stack", name, &names);
 }
 
-/// The same for a target.
+/// Prints a note if no target has this name. A failed request prints nothing.
 pub(super) async fn note_unknown_target(session: &Session, name: &str, project: Option<&str>) {
-    if let Ok(Some(targets)) = listed::<Vec<FormaTarget>>(session, "/targets", project, &[]).await {
-        note("target", name, &targets.into_iter().map(|it| it.label).collect::<Vec<_>>());
+    if let Ok(Some(targets)) = list_if_permitted::<Vec<FormaTarget>>(session, "/targets", project, &[]).await
+    {
+        note("target", name, &targets.into_iter().map(|target| target.label).collect::<Vec<_>>());
     }
 }
 
 fn note(noun: &str, name: &str, known: &[String]) {
-    if known.iter().any(|it| it == name) || name.starts_with('$') {
+    if known.iter().any(|label| label == name) || name.starts_with('$') {
         return;
     }
     let advice = match Suggest::default().nearest(name, known.iter().map(String::as_str)) {

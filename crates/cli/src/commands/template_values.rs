@@ -1,6 +1,6 @@
 //! The values of a template's parameters, from variable files and flags.
 
-use super::request::parameter_bag;
+use super::request::parameters_from_flags;
 use crate::args::{Assignment, ParameterArgs, VarFiles};
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
@@ -15,10 +15,11 @@ use serde_json::{Map, Value};
 /// A file cannot be read, or a parameter is malformed.
 pub(super) fn template_parameters(
     template: &SourceText,
-    (files, property): (&VarFiles, &[Assignment]),
+    files: &VarFiles,
+    property: &[Assignment],
     flags: &ParameterArgs,
 ) -> Result<Option<Map<String, Value>>, CommandError> {
-    let from_flags = parameter_bag(flags, Some(template))?;
+    let from_flags = parameters_from_flags(flags, Some(template))?;
     let paths = context().var_files(&files.paths);
     let is_given = !paths.is_empty() || !property.is_empty();
     if !is_given && !Variables::are_in_environment() {
@@ -55,12 +56,12 @@ pub(super) fn formation_parameters(
 ) -> Result<Option<Map<String, Value>>, CommandError> {
     match template {
         Some(template) if !context().var_files(&[]).is_empty() => {
-            template_parameters(template, (&VarFiles { paths: Vec::new() }, &[]), flags)
+            template_parameters(template, &VarFiles { paths: Vec::new() }, &[], flags)
         }
         None if !context().var_files(&[]).is_empty() => Err(CommandError::Argument(
             "the environment's variable files need the template: pass `--template-file`".to_owned(),
         )),
-        _ => parameter_bag(flags, template),
+        _ => parameters_from_flags(flags, template),
     }
 }
 

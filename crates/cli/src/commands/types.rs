@@ -9,9 +9,9 @@ use formwork_client::types::{self, AvailableTypes};
 use formwork_type_catalog::{Catalog, DescribeError, Description, Entry, Matches, Nesting};
 use serde_json::{Value, json};
 
-/// The most matches that are listed without `--all`. Later ones are rarely the wanted one.
+/// The maximum number of matches that are listed without `--all`. Later ones are rarely the wanted one.
 const MAX_LISTED: usize = 20;
-/// The most types that an error suggests.
+/// The maximum number of types that an error suggests.
 const MAX_SUGGESTED: usize = 5;
 
 pub(super) fn run(arguments: &Types) -> Result<Exit, CommandError> {
@@ -99,7 +99,7 @@ fn names(matches: &Matches<'_>) -> String {
 fn no_match(query: &str, nearest: &Matches<'_>) -> CommandError {
     let near =
         if nearest.entries.is_empty() { String::new() } else { format!(" The nearest: {}.", names(nearest)) };
-    CommandError::Nothing(format!(
+    CommandError::Unavailable(format!(
         "no installed type matches `{query}`.{near} `formwork types` lists the installed plugins, and `formwork provider \
          add NAMESPACE/NAME` adds a provider"
     ))
@@ -108,14 +108,14 @@ fn no_match(query: &str, nearest: &Matches<'_>) -> CommandError {
 fn failure(type_name: &str, error: DescribeError) -> CommandError {
     match error {
         DescribeError::UnknownType => {
-            CommandError::Nothing(format!("no installed schema has the class `{type_name}`"))
+            CommandError::Unavailable(format!("no installed schema has the class `{type_name}`"))
         }
         DescribeError::UnknownProperty { class, name, near } => {
             let advice = near.map_or_else(
                 || "leave out `--path` to list the properties".to_owned(),
                 |near| format!("did you mean `{near}`?"),
             );
-            CommandError::Nothing(format!("`{class}` has no property `{name}`: {advice}"))
+            CommandError::Unavailable(format!("`{class}` has no property `{name}`: {advice}"))
         }
         DescribeError::NotABlock { name } => {
             CommandError::Argument(format!("`{name}` is not a block, so `--path` must end with it"))

@@ -1,5 +1,5 @@
-//! The exit of a command that could not read everything that it checks. It is derived from members that every agent
-//! sends, so it holds with an older one too.
+//! Chooses the exit code of a command that could not read everything that it checks. It uses only members that every
+//! server sends, so it works with an older one too.
 
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -35,8 +35,10 @@ impl Gaps {
 
     /// The exit code, which outranks that of any drift; `None` if the check is complete.
     pub(super) fn exit(self) -> Option<Exit> {
-        let exit = if self.unread > 0 { Some(Exit::Failed) } else { self.is_busy.then_some(Exit::Conflict) };
-        exit.filter(|_| Law::Unread.is_enforced())
+        if self.unread == 0 && !self.is_busy || !Law::Unread.is_enforced() {
+            return None;
+        }
+        Some(if self.unread > 0 { Exit::Failed } else { Exit::Conflict })
     }
 
     /// Says why `what` is incomplete, if it is.

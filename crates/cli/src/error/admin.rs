@@ -1,4 +1,4 @@
-//! Errors of the commands that work directly on the ledger.
+//! Errors of the `admin` commands that work directly on the ledger (Formwork's database).
 
 use formwork_client::error::SessionError;
 use formwork_config::name;

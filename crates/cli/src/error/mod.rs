@@ -82,10 +82,10 @@ pub(crate) enum CommandError {
     EnvFile { path: PathBuf, reason: EnvFileError },
     /// Something that the command needs is missing or unusable. Machine output reports it as not found.
     #[error("{0}")]
-    Nothing(String),
+    Unavailable(String),
     /// A file that the command would generate already exists.
     #[error("`{}` already exists; nothing was written", path.display())]
-    Begun { path: PathBuf },
+    OutputExists { path: PathBuf },
     /// Kubernetes manifests have these errors.
     #[cfg(feature = "kubernetes")]
     #[error("cannot convert the manifests; nothing was written\n  {}", .0.join("\n  "))]
@@ -123,9 +123,9 @@ pub(crate) enum CommandError {
     /// An evaluation had to be stopped at a limit.
     #[error(transparent)]
     Overrun(#[from] Overrun),
-    /// The agent is not running, or cannot be started or stopped.
+    /// The server cannot be started or stopped, or is too old for the request.
     #[error("{0}")]
-    Agent(String),
+    Server(String),
     /// An assistant asks for something that only the person may do. The message says how they can.
     #[error("{message}")]
     ForPerson {

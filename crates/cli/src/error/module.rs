@@ -62,7 +62,8 @@ fn install_hint(cause: &Cause) -> Option<String> {
             return Some(format!("the newest available versions are {}", newest.join(", ")));
         }
         Cause::Empty { nested, .. } if !nested.is_empty() => {
-            let listed: Vec<String> = nested.iter().take(MAX_LISTED).map(|it| format!("`//{it}`")).collect();
+            let listed: Vec<String> =
+                nested.iter().take(MAX_LISTED).map(|directory| format!("`//{directory}`")).collect();
             return Some(format!("add the directory of a module to the source: {}", listed.join(", ")));
         }
         Cause::NotFound { .. } => "check the address. A local path must begin with `./` or `../`",

@@ -14,9 +14,9 @@ use formwork_rules::Backoff;
 use std::cell::{Cell, OnceCell, RefCell};
 use std::time::{Duration, Instant};
 
-/// No error makes the command plan again: its plan was approved.
+/// The `replans` of [`retry`] for a command that never plans again, because its plan was approved.
 pub(crate) const NEVER: &[WireCode] = &[];
-/// The command plans again if another operation got there first.
+/// The `replans` of [`retry`] for a command that plans again if another operation got there first.
 pub(crate) const OUTDATED: &[WireCode] = &[WireCode::PlanOutdated];
 
 /// How many races in a row a request may lose without having to wait in between.
@@ -70,7 +70,7 @@ pub(crate) async fn retry<T>(
         let has_lost = replans.iter().any(|code| code.as_str() == error.body.code);
         if has_lost && lost < MAX_REPLANS && session.lock_wait().left().is_some() {
             lost += 1;
-        } else if outwait(session, &error.body).await? {
+        } else if wait_for_holder(session, &error.body).await? {
             lost = 0;
         } else {
             return result;
@@ -83,10 +83,12 @@ pub(crate) async fn retry<T>(
 ///
 /// # Errors
 /// This process is the server, and cannot use its store.
-pub(crate) async fn outwait(session: &Session, refusal: &ErrorDetail) -> Result<bool, CommandError> {
+pub(crate) async fn wait_for_holder(session: &Session, refusal: &ErrorDetail) -> Result<bool, CommandError> {
     let wait = session.lock_wait();
-    let left = (refusal.code == WireCode::OperationInProgress.as_str()).then(|| wait.left()).flatten();
-    let Some(left) = left else { return Ok(false) };
+    if refusal.code != WireCode::OperationInProgress.as_str() {
+        return Ok(false);
+    }
+    let Some(left) = wait.left() else { return Ok(false) };
     if wait.shown.replace(refusal.message.clone()) != refusal.message {
         // The last sentence is advice, which the command is already following.
         let reason = refusal.message.rsplit_once(". ").map_or(&*refusal.message, |(reason, _)| reason);

@@ -1,4 +1,6 @@
-//! A command's session: the library's, with the command's way of showing progress and the handling of signals.
+//! A command's connection to a server. It wraps the client library's session, and adds progress and signal handling.
+//!
+//! If no server is running, the session is *embedded*: this process serves its own requests and runs their operations.
 
 pub(crate) mod lock_wait;
 mod signals;
@@ -129,8 +131,9 @@ impl Session {
         self.inner.limit_to_environment(named);
     }
 
-    /// Fails if a plan would create again what this machine's own state has.
-    pub(crate) async fn demand_nothing_left_behind(
+    /// Fails if a plan would create resources again that are only in this machine's own state, while the project keeps
+    /// its state elsewhere.
+    pub(crate) async fn check_nothing_left_behind(
         &self,
         planned: Planned<'_>,
         project_id: Option<&str>,

@@ -14,11 +14,11 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 
 /// A SIGTERM this soon after the first signal is a copy of it: `timeout` signals its child, and then its whole group.
-const ECHO: Duration = Duration::from_millis(200);
+const DUPLICATE_SIGNAL_WINDOW: Duration = Duration::from_millis(200);
 /// How often a command that is stopping looks for operations that are not canceled yet.
 const CANCEL_INTERVAL: Duration = Duration::from_millis(250);
-/// How long a command gets to end by itself, once it is to exit at once.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+/// How long a command gets to print its last message and end by itself, before the process exits.
+const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(2);
 
 /// How far the user has asked the command to stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,7 +65,7 @@ impl Signals {
             let is_awaited = sender.receiver_count() > 1;
             sender.send_replace(Stopping::Now);
             if is_awaited {
-                tokio::time::sleep(LAST_WORDS).await;
+                tokio::time::sleep(EXIT_GRACE_PERIOD).await;
             }
             std::process::exit(Exit::Interrupted.number(false).into());
         });
@@ -109,7 +109,7 @@ async fn second_signal(request: &mut StopRequest) {
     loop {
         match request.next().await {
             StopSignal::Interrupt => return,
-            StopSignal::Terminate if first.elapsed() > ECHO => return,
+            StopSignal::Terminate if first.elapsed() > DUPLICATE_SIGNAL_WINDOW => return,
             StopSignal::Terminate | StopSignal::Hangup => {}
         }
     }

@@ -1,4 +1,5 @@
-//! The hold that `formwork mcp` has on a command: it checks each forma first, and takes the plan instead of its output.
+//! The limits on a command that `formwork mcp` runs for a coding assistant. Each forma is checked before it is planned,
+//! and the plan is handed to the MCP server instead of being printed.
 
 #![cfg_attr(not(feature = "mcp"), allow(dead_code, reason = "only `mcp` supervises"))]
 
@@ -17,10 +18,10 @@ pub(crate) type Check = Arc<dyn Fn(&Value) -> Result<(), String> + Send + Sync>;
 pub(crate) struct Warnings(Arc<Mutex<Vec<Detail>>>);
 
 impl Warnings {
-    /// A forma may be evaluated more than once, so a warning that is known is dropped.
+    /// Adds warnings, except those that are already there: a forma may be evaluated more than once.
     pub(crate) fn add(&self, warnings: impl IntoIterator<Item = Detail>) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let new: Vec<Detail> = warnings.into_iter().filter(|it| !all.contains(it)).collect();
+        let new: Vec<Detail> = warnings.into_iter().filter(|warning| !all.contains(warning)).collect();
         all.extend(new);
     }
 
@@ -29,14 +30,15 @@ impl Warnings {
     }
 }
 
+/// The check that a supervised command must pass, and the places for its results.
 pub(crate) struct Supervision {
     pub(crate) check: Check,
     pub(crate) warnings: Warnings,
-    pub(crate) plan: RefCell<Option<TakenPlan>>,
+    pub(crate) plan: RefCell<Option<CapturedPlan>>,
 }
 
 /// A plan that was saved and not shown.
-pub(crate) struct TakenPlan {
+pub(crate) struct CapturedPlan {
     /// The server's response.
     pub(crate) answer: Value,
     /// The text of its plan file; `None` if it would be refused.
@@ -60,7 +62,7 @@ impl ReviewRequest {
 
 impl Supervision {
     /// Fails if a forma in JSON may not be planned.
-    pub(crate) fn demand_allowed(&self, forma: &Value) -> Result<(), CommandError> {
+    pub(crate) fn check_allowed(&self, forma: &Value) -> Result<(), CommandError> {
         (self.check)(forma).map_err(|reason| forbidden(&reason))
     }
 }

@@ -20,11 +20,11 @@ pub(crate) fn print(absorbed: &Absorbed<'_>) {
         (edited, left) => format!("{edited} to write · {left} to edit by hand\n"),
     };
     let mut text = format!("{}   {summary}\n", "Absorb".style(style.strong));
-    text.extend(absorbed.outcomes.iter().map(|it| outcome(it, style)));
+    text.extend(absorbed.outcomes.iter().map(|outcome| format_outcome(outcome, style)));
     for file in &absorbed.files {
         let _ = writeln!(text, "\n{}", clean(&file.name).style(style.strong));
         // No context lines, since a nearby line may hold the input of a secret.
-        text.push_str(&hunks([&file.shown[0], &file.shown[1]], 0, "", style));
+        text.push_str(&hunks(&file.shown[0], &file.shown[1], 0, "", style));
     }
     super::write(format_args!("{text}"));
 }
@@ -32,7 +32,7 @@ pub(crate) fn print(absorbed: &Absorbed<'_>) {
 /// Prints the other stacks that are `applied` from the edited files, of which the edits may have `changed` some.
 pub(crate) fn print_sharing(absorbed: &Absorbed<'_>, applied: &[String], changed: &[String]) {
     let list = |labels: &[String]| clean(&labels.join("`, `"));
-    let unchanged: Vec<String> = applied.iter().filter(|it| !changed.contains(it)).cloned().collect();
+    let unchanged: Vec<String> = applied.iter().filter(|label| !changed.contains(label)).cloned().collect();
     if !unchanged.is_empty() {
         let labels = list(&unchanged);
         super::say(format_args!(
@@ -46,8 +46,8 @@ pub(crate) fn print_sharing(absorbed: &Absorbed<'_>, applied: &[String], changed
             list(changed)
         ));
     }
-    let mut refusals = absorbed.outcomes.iter().filter_map(|it| it.refusal.as_ref());
-    if refusals.any(|it| matches!(it.obstacle, Obstacle::OtherStacks(_))) {
+    let mut refusals = absorbed.outcomes.iter().filter_map(|outcome| outcome.refusal.as_ref());
+    if refusals.any(|refusal| matches!(refusal.obstacle, Obstacle::OtherStacks(_))) {
         super::say(format_args!(
             "\nTo keep a change in one environment, make its value a variable. To write it for all of them, pass \
              `--include-shared`."
@@ -55,7 +55,7 @@ pub(crate) fn print_sharing(absorbed: &Absorbed<'_>, applied: &[String], changed
     }
 }
 
-fn outcome(outcome: &Outcome<'_>, style: Styles) -> String {
+fn format_outcome(outcome: &Outcome<'_>, style: Styles) -> String {
     let Outcome { change, place, refusal } = outcome;
     let symbol = match (refusal, change.property) {
         (Some(_), _) => "!".style(style.error),
@@ -63,8 +63,10 @@ fn outcome(outcome: &Outcome<'_>, style: Styles) -> String {
         (None, None) => "-".style(style.error),
     };
     let label = &change.resource.label;
-    let name = change.property.map_or_else(|| format!("{label} (gone)"), |it| format!("{label}.{}", it.name));
-    let place = place.as_ref().map(|it| format!("   {}:{}", it.file, it.line)).unwrap_or_default();
+    let name = change
+        .property
+        .map_or_else(|| format!("{label} (gone)"), |property| format!("{label}.{}", property.name));
+    let place = place.as_ref().map(|place| format!("   {}:{}", place.file, place.line)).unwrap_or_default();
     let mut text = format!("  {symbol} {}{}\n", clean(&name), clean(&place).style(style.quiet));
     if let Some(refusal) = refusal {
         let _ =
@@ -77,7 +79,7 @@ fn outcome(outcome: &Outcome<'_>, style: Styles) -> String {
 }
 
 fn advice(Outcome { change, .. }: &Outcome<'_>, refusal: &Refusal) -> &'static str {
-    let stays = change.property.is_some_and(|it| change.wanted(&Path::of([&it.name])).is_some());
+    let stays = change.property.is_some_and(|property| change.wanted(&Path::of([&property.name])).is_some());
     match refusal.fragment {
         Some(_) => "the live value is:",
         None if stays || refusal.obstacle == Obstacle::Secret => "change it by hand",
@@ -89,7 +91,7 @@ fn advice(Outcome { change, .. }: &Outcome<'_>, refusal: &Refusal) -> &'static s
 #[cfg(feature = "mcp")]
 pub(crate) fn edits(file: &formwork_absorb::EditedFile) -> Vec<Value> {
     let diff = similar::TextDiff::configure()
-        .timeout(super::diff::PATIENCE)
+        .timeout(super::diff::DIFF_TIMEOUT)
         .diff_lines(&file.shown[0], &file.shown[1]);
     let edit = |change: &similar::DiffOp| {
         let old = diff.old_slices()[change.old_range()].concat();
@@ -97,7 +99,7 @@ pub(crate) fn edits(file: &formwork_absorb::EditedFile) -> Vec<Value> {
         let is_masked = !file.before.contains(&old) || !file.after.contains(&new);
         json!({ "file": &*file.name, "line": change.old_range().start + 1, "old": old, "new": new, "masked": is_masked })
     };
-    diff.ops().iter().filter(|it| it.tag() != similar::DiffTag::Equal).map(edit).collect()
+    diff.ops().iter().filter(|operation| operation.tag() != similar::DiffTag::Equal).map(edit).collect()
 }
 
 /// The report as machine output. `drifted` is whether drift remains that the source does not reflect, and
@@ -108,11 +110,11 @@ pub(crate) fn document(absorbed: &Absorbed<'_>, drifted: bool, also_changed: &[S
             "stack": change.resource.stack,
             "logical_id": change.resource.label,
             "resource_type": change.resource.type_name,
-            "property": change.property.map(|it| &it.name),
+            "property": change.property.map(|property| &property.name),
             "place": place.as_ref().map(SourcePlace::from),
             "absorbed": refusal.is_none(),
-            "reason": refusal.as_ref().map(|it| it.obstacle.to_string()),
-            "fragment": refusal.as_ref().and_then(|it| it.fragment.as_ref()),
+            "reason": refusal.as_ref().map(|refusal| refusal.obstacle.to_string()),
+            "fragment": refusal.as_ref().and_then(|refusal| refusal.fragment.as_ref()),
         })
     };
     let files: Vec<_> = absorbed.files.iter().map(|file| &file.name).collect();

@@ -1,4 +1,4 @@
-//! The status of commands, as text on stdout.
+//! Prints the status of commands on stdout. A *command* here is an operation: one execution of a plan.
 
 use super::{json, table, text};
 use crate::args::Layout;
@@ -13,11 +13,18 @@ use std::io;
 /// Stdout can't be written.
 pub(crate) fn print_all(found: &CommandStatuses, layout: Layout) -> io::Result<()> {
     let columns = ["Id", "Command", "State", "Stacks", "Started", "By"];
-    let row = |it: CommandStatus| {
-        [it.command_id, it.command, it.state, it.stacks.join(", "), it.start_ts.to_string(), it.subject]
+    let row = |command: CommandStatus| {
+        [
+            command.command_id,
+            command.command,
+            command.state,
+            command.stacks.join(", "),
+            command.start_ts.to_string(),
+            command.subject,
+        ]
     };
     let mut text = if layout == Layout::Detailed && !found.commands.is_empty() {
-        found.commands.iter().map(|command| one(command, layout)).collect::<Vec<_>>().join("\n")
+        found.commands.iter().map(|command| format_command(command, layout)).collect::<Vec<_>>().join("\n")
     } else {
         table::of(columns, found.commands.iter().cloned().map(row), "no commands")
     };
@@ -32,10 +39,10 @@ pub(crate) fn print_all(found: &CommandStatuses, layout: Layout) -> io::Result<(
 /// # Errors
 /// Stdout can't be written.
 pub(crate) fn print_one(command: &CommandStatus, layout: Layout) -> io::Result<()> {
-    json::print_text(&one(command, layout))
+    json::print_text(&format_command(command, layout))
 }
 
-fn one(command: &CommandStatus, layout: Layout) -> String {
+fn format_command(command: &CommandStatus, layout: Layout) -> String {
     let title =
         format!("{}  {} by {}, {}", command.command_id, command.command, command.subject, command.state);
     let mut shown = format!("{}\nbegan {}\n", clean(&title), command.start_ts);
@@ -49,9 +56,16 @@ fn one(command: &CommandStatus, layout: Layout) -> String {
         return shown;
     }
     let columns = ["Operation", "Type", "Label", "Stack", "State", "Error"];
-    let row = |it: CommandUpdate| {
-        let error = it.error_message.unwrap_or_default();
-        [it.operation, it.resource_type, it.resource_label, it.stack_name, it.state, error]
+    let row = |update: CommandUpdate| {
+        let error = update.error_message.unwrap_or_default();
+        [
+            update.operation,
+            update.resource_type,
+            update.resource_label,
+            update.stack_name,
+            update.state,
+            error,
+        ]
     };
     let rows = command.resource_updates.iter().flatten().cloned().map(row);
     shown.push('\n');
@@ -77,7 +91,7 @@ mod tests {
                   "State": "Rejected", "ErrorMessage": "`one` failed" },
             ],
         })).expect("a command");
-        insta::assert_snapshot!(one(&command, Layout::Detailed), @r"
+        insta::assert_snapshot!(format_command(&command, Layout::Detailed), @r"
         op_1  apply by token_1, Failed
         began 2026-01-01T00:00:00.000Z
         ended 2026-01-01T00:00:01.000Z

@@ -21,12 +21,12 @@ const MIN_SHARERS: usize = 3;
 const FRAME_LINES: usize = 4;
 
 /// The difference of one field.
-pub(super) struct Field {
+pub(super) struct FieldDifference {
     path: String,
     lines: Vec<Line>,
 }
 
-impl Field {
+impl FieldDifference {
     /// Its text, if that is one line.
     fn one_line(&self) -> Option<&str> {
         if let [line] = self.lines.as_slice() { Some(&line.text) } else { None }
@@ -47,7 +47,7 @@ impl Field {
 }
 
 /// The innermost fields that differ in an update's properties.
-pub(super) fn fields(properties: &[PropertyChange], indent: usize) -> Vec<Field> {
+pub(super) fn fields(properties: &[PropertyChange], indent: usize) -> Vec<FieldDifference> {
     let mut found = Vec::new();
     for property in properties {
         let before = property.before.as_ref();
@@ -58,16 +58,17 @@ pub(super) fn fields(properties: &[PropertyChange], indent: usize) -> Vec<Field>
     found
 }
 
-fn collect(entry: Entry<'_>, indent: usize, found: &mut Vec<Field>) {
+/// Descends into the parts of a value that differ, and adds a field for each that has no such parts itself.
+fn collect(entry: Entry<'_>, indent: usize, found: &mut Vec<FieldDifference>) {
     let differs =
         |(_, before, after): &Part<'_>| !before.zip(*after).is_some_and(|(old, new)| same(old, new));
     let parts: Vec<Part<'_>> = parts(entry).into_iter().filter(differs).collect();
     if parts.is_empty() {
-        let mut lines = value_diff::changed(entry, (indent, 0), Extent::Excerpt);
+        let mut lines = value_diff::changed(entry, indent, 0, Extent::Excerpt);
         if entry.after.is_some_and(Value::is_array) {
             lines.retain(|line| !line.counts_elements);
         }
-        found.push(Field { path: entry.name.to_owned(), lines });
+        found.push(FieldDifference { path: entry.name.to_owned(), lines });
     }
     for (step, before, after) in parts {
         let name = format!("{}{step}", entry.name);
@@ -111,11 +112,11 @@ fn step_to(key: &str) -> String {
 }
 
 /// The differences that several objects have. The first has the number 1.
-pub(super) struct Shared(Vec<String>);
+pub(super) struct SharedDifferences(Vec<String>);
 
-impl Shared {
+impl SharedDifferences {
     /// Finds them among the fields of each update. `None` if the updates are short enough as they are.
-    pub(super) fn among(updates: &[&[Field]]) -> Option<Self> {
+    pub(super) fn among(updates: &[&[FieldDifference]]) -> Option<Self> {
         let all = || updates.iter().copied().flatten();
         let lines: usize = all().map(|field| field.lines.len() + FRAME_LINES).sum();
         if updates.len() < MIN_UPDATES || lines + updates.len() * FRAME_LINES <= MAX_PLAIN_LINES {
@@ -123,7 +124,7 @@ impl Shared {
         }
         let mut counts = HashMap::<&str, usize>::new();
         let mut shared = Vec::new();
-        for text in all().filter_map(Field::one_line) {
+        for text in all().filter_map(FieldDifference::one_line) {
             let count = counts.entry(text).or_default();
             *count += 1;
             if *count == MIN_SHARERS {
@@ -134,11 +135,11 @@ impl Shared {
     }
 
     /// The marks of an object's shared differences, and the lines of its own.
-    pub(super) fn split(&self, fields: &[Field], indent: usize) -> (String, Vec<Line>) {
+    pub(super) fn split(&self, fields: &[FieldDifference], indent: usize) -> (String, Vec<Line>) {
         let mut marks = Vec::new();
         let mut own = Vec::new();
         for field in fields {
-            match field.one_line().and_then(|text| self.0.iter().position(|it| it == text)) {
+            match field.one_line().and_then(|text| self.0.iter().position(|shared| shared == text)) {
                 Some(at) => marks.push(format!("({})", at + 1)),
                 None => own.push(field),
             }

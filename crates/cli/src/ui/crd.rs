@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A change that affects no more fields than this is shown in full.
 const FEW_FIELDS: usize = 5;
-/// The most removed fields that are named.
+/// The maximum number of removed fields that are named.
 const MAX_NAMED: usize = 3;
 
 /// The fields of all versions by their dotted paths, each with its schema apart from the fields in it.
@@ -17,10 +17,12 @@ type Fields = BTreeMap<String, Value>;
 /// Takes the schemas out of a CRD's `spec` if many of their fields differ, and returns the line that stands for them. The
 /// other changes of the `spec`, such as to the versions that are served, stay.
 pub(super) fn summarise(resource_type: &str, properties: &mut Vec<PropertyChange>) -> Option<String> {
-    let at = properties.iter().position(|it| it.name == "spec" && resource_type.starts_with("K8S::"))?;
+    let at = properties
+        .iter()
+        .position(|property| property.name == "spec" && resource_type.starts_with("K8S::"))?;
     let mut spec = properties[at].clone();
     let [old, new] =
-        [&mut spec.before, &mut spec.after].map(|it| it.as_mut().map(take_fields).unwrap_or_default());
+        [&mut spec.before, &mut spec.after].map(|side| side.as_mut().map(take_fields).unwrap_or_default());
     let added = only_in(&new, &old);
     let removed = only_in(&old, &new);
     let changed = new.iter().filter(|(path, is)| old.get(*path).is_some_and(|was| !same(was, is))).count();
@@ -33,8 +35,11 @@ pub(super) fn summarise(resource_type: &str, properties: &mut Vec<PropertyChange
         properties[at] = spec;
     }
     let counts = [(added.len(), "added"), (changed, "changed"), (removed.len(), "removed")];
-    let counts: Vec<String> =
-        counts.iter().filter(|it| it.0 > 0).map(|(count, what)| format!("{count} {what}")).collect();
+    let counts: Vec<String> = counts
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, what)| format!("{count} {what}"))
+        .collect();
     let whole = canonical(&serde_json::json!([old, new]));
     Some(format!(
         "schema fields: {}{}   {}",
@@ -62,7 +67,7 @@ fn named(removed: &BTreeSet<&str>) -> String {
 fn take_fields(spec: &mut Value) -> Fields {
     let mut fields = Fields::new();
     let versions = spec.get_mut("versions").and_then(Value::as_array_mut).into_iter().flatten();
-    for version in versions.filter(|it| it["schema"]["openAPIV3Schema"].is_object()) {
+    for version in versions.filter(|version| version["schema"]["openAPIV3Schema"].is_object()) {
         let schema = version["schema"]["openAPIV3Schema"].take();
         collect(version["name"].as_str().unwrap_or_default().to_owned(), schema, &mut fields);
         if let Some(members) = version.as_object_mut() {
@@ -123,7 +128,7 @@ mod tests {
         let new = spec(2..310, "New.", true);
         let text = shown(&old, &new, false);
         let line = "      schema fields: 10 added, 298 changed, 2 removed (v1.rules.f0, v1.rules.f1)   ‹details left out";
-        assert!(text.lines().nth(3).is_some_and(|it| it.starts_with(line)), "{text}");
+        assert!(text.lines().nth(3).is_some_and(|shown_line| shown_line.starts_with(line)), "{text}");
         assert!(text.lines().count() == 6 && text.contains("`--all-properties`"), "{text}");
         assert_eq!(shown(&old, &new, true).matches("\"Old.\" → \"New.\"").count(), 298);
     }

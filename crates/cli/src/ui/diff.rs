@@ -8,12 +8,12 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 /// The time limit for finding a minimal diff. After that, an approximate one is used.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const DIFF_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The hunks of a unified diff with `context` lines of context. Each line begins with `margin`.
-pub(super) fn hunks([old, new]: [&str; 2], context: usize, margin: &str, style: Styles) -> String {
+pub(super) fn hunks(old: &str, new: &str, context: usize, margin: &str, style: Styles) -> String {
     let mut text = String::new();
-    let diff = TextDiff::configure().timeout(PATIENCE).diff_lines(old, new);
+    let diff = TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(old, new);
     for hunk in diff.unified_diff().context_radius(context).iter_hunks() {
         let _ = writeln!(text, "{margin}{}", hunk.header().style(style.quiet));
         for change in hunk.iter_changes() {

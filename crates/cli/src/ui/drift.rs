@@ -1,4 +1,4 @@
-//! Drift, as text on stderr.
+//! Prints a drift report on stderr. *Drift* is a change to an object that was made outside Formwork.
 
 use super::diff::hunks;
 use super::excerpt::{self, Extent};
@@ -18,7 +18,7 @@ use std::fmt::Write as _;
 /// The maximum width of a value that is shown on one line with its counterpart.
 const VALUE_WIDTH: usize = 60;
 /// Lists with more elements than this are compared as sequences, not index by index.
-const FEW: usize = 20;
+const MAX_INDEXED_ELEMENTS: usize = 20;
 
 /// How changed values are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -74,8 +74,8 @@ fn since(resource: &DriftedResource) -> Option<String> {
 /// Lists the drifted objects with their details.
 pub(super) fn listed(resources: &[DriftedResource], values: Values, style: Styles) -> String {
     let mut text = String::new();
-    let types = widest(resources.iter().map(|it| clean(&it.resource_type)));
-    let labels = widest(resources.iter().map(|it| clean(&it.logical_id)));
+    let types = widest(resources.iter().map(|resource| clean(&resource.resource_type)));
+    let labels = widest(resources.iter().map(|resource| clean(&resource.logical_id)));
     for resource in resources {
         let (symbol, tone) = match resource.status.as_str() {
             "changed" => ("~", style.warning),
@@ -125,6 +125,7 @@ fn summary(stacks: &[DriftReport]) -> String {
     format!("{} (of {checked} checked)", parts.join(" · "))
 }
 
+/// Appends the old and new value of each drifted property.
 fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style: Styles) {
     let name = |change: &DriftedProperty| clean(change.path.strip_prefix('/').unwrap_or(&change.path));
     let width = widest(changes.iter().map(name));
@@ -134,9 +135,10 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
         let place = place.style(style.quiet);
         let both = [change.was.as_ref(), change.is.as_ref()];
         // A secret has no lines to compare.
-        if values == Values::Diff && !both.iter().all(|value| value.is_none_or(|it| *it == mask())) {
+        if values == Values::Diff && !both.iter().all(|value| value.is_none_or(|present| *present == mask()))
+        {
             let [was, is] = both.map(in_full);
-            let _ = write!(text, "      {name}{place}\n{}", hunks([&was, &is], 3, "        ", style));
+            let _ = write!(text, "      {name}{place}\n{}", hunks(&was, &is, 3, "        ", style));
             continue;
         }
         let mut lines = differences(&name, both, width);
@@ -172,7 +174,9 @@ fn differences(name: &str, both: [Option<&Value>; 2], width: usize) -> Vec<Line>
             let keys = was.keys().chain(is.keys().filter(|key| !was.contains_key(*key)));
             keys.map(|key| (key.clone(), [was.get(key), is.get(key)])).collect()
         }
-        [Some(Value::Array(was)), Some(Value::Array(is))] if was.len() == is.len() && is.len() <= FEW => {
+        [Some(Value::Array(was)), Some(Value::Array(is))]
+            if was.len() == is.len() && is.len() <= MAX_INDEXED_ELEMENTS =>
+        {
             (0..is.len()).map(|at| (at.to_string(), [was.get(at), is.get(at)])).collect()
         }
         _ => Vec::new(),
@@ -180,7 +184,7 @@ fn differences(name: &str, both: [Option<&Value>; 2], width: usize) -> Vec<Line>
     if parts.is_empty() {
         let [before, after] = both.map(|value| value.map(literal::with_secrets));
         let entry = Entry { name, before: before.as_ref(), after: after.as_ref(), unordered: false };
-        return value_diff::changed(entry, (6, width), Extent::Excerpt);
+        return value_diff::changed(entry, 6, width, Extent::Excerpt);
     }
     let differing = parts.into_iter().filter(|(_, [was, is])| was != is);
     differing.flat_map(|(key, both)| differences(&format!("{name}/{}", clean(&key)), both, width)).collect()

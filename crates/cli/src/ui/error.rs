@@ -120,7 +120,7 @@ fn in_words(value: &Value) -> String {
         Value::String(text) => return text.clone(),
         Value::Array(items) => items.iter().map(in_words).collect(),
         Value::Object(members) => {
-            members.iter().map(|(name, it)| format!("{name} {}", in_words(it))).collect()
+            members.iter().map(|(name, member)| format!("{name} {}", in_words(member))).collect()
         }
         other => return other.to_string(),
     };
@@ -129,8 +129,10 @@ fn in_words(value: &Value) -> String {
 
 /// The resources that a destroy cannot delete, each with its cause.
 fn undeleted(error: &ApiError) -> &[Value] {
-    let meta = error.body.meta.as_ref().filter(|_| error.body.code == "FORMATION_DELETE_FAILED");
-    meta.and_then(|meta| meta["failures"].as_array()).map_or(&[], Vec::as_slice)
+    if error.body.code != "FORMATION_DELETE_FAILED" {
+        return &[];
+    }
+    error.body.meta.as_ref().and_then(|meta| meta["failures"].as_array()).map_or(&[], Vec::as_slice)
 }
 
 /// Prints what a rejection says apart from its details.
@@ -190,8 +192,8 @@ pub(crate) fn print_details(details: &[Detail], severity: Severity, source: Opti
     if details.is_empty() {
         return;
     }
-    let drawn = |source: &SourceText| drawable(&source.text, &*Platform::catalog()).into_owned();
-    let files = source.map(|source| SourceFile::new(source.name.as_str(), drawn(source)));
+    let masked = |source: &SourceText| drawable(&source.text, &*Platform::catalog()).into_owned();
+    let files = source.map(|source| SourceFile::new(source.name.as_str(), masked(source)));
     let map = SourceMap { files: files.into_iter().collect(), ..SourceMap::default() };
     let map = super::source_lines::overlaid(&map, details);
     for detail in details {
@@ -211,6 +213,7 @@ fn print_diagnostic(diagnostic: &Diagnostic, source: &SourceMap) {
     say(format_args!("{}\n", render_human(diagnostic, source, color).trim_end_matches('\n')));
 }
 
+/// Converts a detail of a server's response to a diagnostic that can be rendered with its source line.
 fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) -> Diagnostic {
     let code =
         detail.code.as_deref().and_then(DiagnosticCode::parse).unwrap_or(DiagnosticCode::InvalidTemplate);

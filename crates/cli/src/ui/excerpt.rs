@@ -13,21 +13,21 @@ pub(super) enum Extent {
     Whole,
 }
 
-/// The most lines and bytes that are shown.
+/// A limit on the lines and bytes that are shown.
 #[derive(Clone, Copy)]
-pub(super) struct Room {
+pub(super) struct SizeLimit {
     pub(super) lines: usize,
     bytes: usize,
 }
 
-/// The room of a top-level property.
-pub(super) const PROPERTY: Room = Room { lines: 400, bytes: 16_000 };
-/// The room of one value in it. It is smaller, so that a large difference does not hide those after it.
-pub(super) const VALUE: Room = Room { lines: 300, bytes: 12_000 };
-/// The room of the old or the new side of a difference that has both.
-pub(super) const SIDE: Room = Room { lines: 140, bytes: 5_500 };
-/// The room of an object in a condensed plan.
-pub(super) const OBJECT: Room = Room { lines: 16, bytes: 4_000 };
+/// The limit for a top-level property.
+pub(super) const PROPERTY: SizeLimit = SizeLimit { lines: 400, bytes: 16_000 };
+/// The limit for one value in it. It is smaller, so that a large difference does not hide those after it.
+pub(super) const VALUE: SizeLimit = SizeLimit { lines: 300, bytes: 12_000 };
+/// The limit for the old or the new side of a difference that has both.
+pub(super) const SIDE: SizeLimit = SizeLimit { lines: 140, bytes: 5_500 };
+/// The limit for an object in a condensed plan.
+pub(super) const OBJECT: SizeLimit = SizeLimit { lines: 16, bytes: 4_000 };
 
 /// The most characters of a line that differs.
 const CHANGED_LINE: usize = 1000;
@@ -57,7 +57,7 @@ pub(super) fn shortened(line: Line) -> Line {
 }
 
 /// Replaces the lines from the index `first` on that do not fit with a note.
-pub(super) fn limit(lines: &mut Vec<Line>, first: usize, room: Room) {
+pub(super) fn limit(lines: &mut Vec<Line>, first: usize, room: SizeLimit) {
     let mut bytes = 0;
     let fitting = lines[first..].iter().take(room.lines).take_while(|line| {
         bytes += line.text.len();
@@ -77,8 +77,8 @@ pub(super) fn limit(lines: &mut Vec<Line>, first: usize, room: Room) {
         _ => format!("{count} more lines"),
     };
     let hidden = rest.iter().map(|line| line.text.as_str()).collect::<Vec<_>>().join("\n");
-    let tone =
-        Some(rest[0].tone).filter(|tone| rest.iter().all(|line| line.tone == *tone)).unwrap_or(Tone::Plain);
+    let has_one_tone = rest.iter().all(|line| line.tone == rest[0].tone);
+    let tone = if has_one_tone { rest[0].tone } else { Tone::Plain };
     let sign = match tone {
         Tone::Removed => "- ",
         Tone::Added => "+ ",

@@ -70,7 +70,7 @@ fn with_flags(hint: &str, profile: &str, environment: &str) -> String {
         needs_them.then(|| format!("{program}{profile}{environment} {rest}"))
     };
     let parts: Vec<String> =
-        hint.split('`').map(|it| extended(it).unwrap_or_else(|| it.to_owned())).collect();
+        hint.split('`').map(|part| extended(part).unwrap_or_else(|| part.to_owned())).collect();
     parts.join("`")
 }
 
@@ -94,8 +94,8 @@ fn respelled(flags: &str, line: &[String]) -> String {
 pub(crate) fn variables(files: &VarFiles, properties: &[Assignment]) -> String {
     let files = files.paths.iter().map(|path| file_flag("--var-file", path));
     // Without `=`, a word may be a secret that was meant as a value.
-    let properties = properties.iter().map(|it| match it.value {
-        Some(_) => format!(" -p {}={OMITTED}", shell_word(&it.name)),
+    let properties = properties.iter().map(|property| match property.value {
+        Some(_) => format!(" -p {}={OMITTED}", shell_word(&property.name)),
         None => format!(" -p {OMITTED}"),
     });
     files.chain(properties).collect()

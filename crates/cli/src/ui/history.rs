@@ -1,4 +1,6 @@
-//! Operations with their circumstances, and the origin of properties, as text.
+//! Formats the output of `history` and `blame`: past operations, and the one that set each property.
+//!
+//! An operation's *provenance* is the person, commit and message that it was started with.
 
 use super::{literal, table, text};
 use formwork_api::{Blame, BlamedProperty, CommandStatus, CommandStatuses, DriftStatus, Provenance};
@@ -12,17 +14,17 @@ use std::fmt::Write as _;
 const VALUE_WIDTH: usize = 100;
 const MESSAGE_WIDTH: usize = 50;
 
-/// A table of commands. `about` has the circumstances of each.
+/// A table of commands. `about` has the provenance of each.
 pub(crate) fn list(found: &CommandStatuses, about: &[Provenance]) -> String {
     let columns = ["Id", "Command", "State", "Stacks", "Started", "By", "Changes", "Commit", "Message"];
-    let row = |(it, about): (&CommandStatus, &Provenance)| {
+    let row = |(status, about): (&CommandStatus, &Provenance)| {
         [
-            it.command_id.clone(),
-            command(it, about).to_owned(),
-            it.state.clone(),
-            it.stacks.join(", "),
-            it.start_ts.to_string(),
-            about.person.clone().unwrap_or_else(|| it.subject.clone()),
+            status.command_id.clone(),
+            command(status, about).to_owned(),
+            status.state.clone(),
+            status.stacks.join(", "),
+            status.start_ts.to_string(),
+            about.person.clone().unwrap_or_else(|| status.subject.clone()),
             counts(&about.changes),
             commit(about.commit.as_deref(), about.dirty),
             text::fitted(
@@ -32,7 +34,9 @@ pub(crate) fn list(found: &CommandStatuses, about: &[Provenance]) -> String {
         ]
     };
     let mut shown = table::of(columns, found.commands.iter().zip(about).map(row), "no commands");
-    if let Some(last) = found.commands.last().filter(|_| found.more) {
+    if found.more
+        && let Some(last) = found.commands.last()
+    {
         let _ = writeln!(shown, "there are more: add `--before {}`", clean(&last.command_id));
     }
     shown
@@ -58,7 +62,9 @@ pub(super) fn counts(changes: &BTreeMap<String, u64>) -> String {
         .filter_map(|(action, symbol)| Some(format!("{symbol}{}", changes.get(*action)?)))
         .collect();
     let gone: u64 = ["delete", "forget"].iter().filter_map(|action| changes.get(*action)).sum();
-    parts.extend((gone > 0).then(|| format!("-{gone}")));
+    if gone > 0 {
+        parts.push(format!("-{gone}"));
+    }
     parts.join(" ")
 }
 
@@ -81,14 +87,16 @@ pub(super) fn full_commit(hash: Option<&str>, dirty: Option<bool>) -> Option<Str
 }
 
 /// The facts about one operation.
-pub(crate) fn heading(it: &CommandStatus, about: &Provenance) -> String {
-    let person =
-        about.person.as_ref().map_or_else(|| it.subject.clone(), |name| format!("{name} ({})", it.subject));
+pub(crate) fn heading(status: &CommandStatus, about: &Provenance) -> String {
+    let person = about
+        .person
+        .as_ref()
+        .map_or_else(|| status.subject.clone(), |name| format!("{name} ({})", status.subject));
     let variable = |(name, given): (&String, &Value)| format!("{name} = {}", value(given));
     let variables: Vec<String> = about.variables.iter().map(variable).collect();
     let review = about.review_id.as_ref().zip(about.approved_by.as_ref());
     fields(&[
-        ("operation", Some(format!("{}  {}, {}", it.command_id, command(it, about), it.state))),
+        ("operation", Some(format!("{}  {}, {}", status.command_id, command(status, about), status.state))),
         ("back to", about.rollback_to.clone()),
         ("rotates", about.rotates.clone()),
         ("message", about.message.clone()),
@@ -100,19 +108,26 @@ pub(crate) fn heading(it: &CommandStatus, about: &Provenance) -> String {
         ("commit", full_commit(about.commit.as_deref(), about.dirty)),
         ("file", about.file.clone()),
         ("variables", (!variables.is_empty()).then(|| variables.join(", "))),
-        ("began", Some(it.start_ts.to_string())),
-        ("ended", it.end_ts.map(|end| end.to_string())),
-        ("error", it.error.as_ref().map(|error| format!("{}: {}", error.code, error.message))),
+        ("began", Some(status.start_ts.to_string())),
+        ("ended", status.end_ts.map(|end| end.to_string())),
+        ("error", status.error.as_ref().map(|error| format!("{}: {}", error.code, error.message))),
     ])
 }
 
 /// The changes of an operation that did not take full effect; empty if there are none.
 pub(crate) fn unfinished(command: &CommandStatus) -> String {
     let updates = command.resource_updates.iter().flatten();
-    let rows: Vec<_> = (updates.filter(|it| it.state != "Success" || it.state_message.is_some()))
-        .map(|it| {
-            let reason = it.error_message.clone().or_else(|| it.state_message.clone()).unwrap_or_default();
-            [it.operation.clone(), it.resource_label.clone(), it.stack_name.clone(), it.state.clone(), reason]
+    let rows: Vec<_> = (updates.filter(|update| update.state != "Success" || update.state_message.is_some()))
+        .map(|update| {
+            let reason =
+                update.error_message.clone().or_else(|| update.state_message.clone()).unwrap_or_default();
+            [
+                update.operation.clone(),
+                update.resource_label.clone(),
+                update.stack_name.clone(),
+                update.state.clone(),
+                reason,
+            ]
         })
         .collect();
     if rows.is_empty() {
@@ -128,7 +143,7 @@ fn value(value: &Value) -> String {
 /// Each property of a resource with its origin and its drift.
 pub(crate) fn blame(blame: &Blame) -> String {
     let mut shown = format!("{}\n", clean(&blame.address));
-    let mut drift: Vec<_> = blame.drift.iter().flat_map(|it| &it.changes).collect();
+    let mut drift: Vec<_> = blame.drift.iter().flat_map(|drift| &drift.changes).collect();
     let drifted = |change: &formwork_api::DriftChange| {
         let is = change.is.as_ref().map_or_else(|| "not set".to_owned(), value);
         format!("  drift   {} is now {is}\n", clean(&change.path))
@@ -137,7 +152,7 @@ pub(crate) fn blame(blame: &Blame) -> String {
         let _ = writeln!(shown, "\n{} = {}", clean(&property.path), value(&property.value));
         shown += &origin(blame, property);
         let is_within = |path: &str| {
-            path.strip_prefix(&property.pointer).is_some_and(|it| it.is_empty() || it.starts_with('/'))
+            path.strip_prefix(&property.pointer).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
         shown.extend(drift.extract_if(.., |change| is_within(&change.path)).map(drifted));
     }
@@ -162,7 +177,8 @@ pub(crate) fn blame(blame: &Blame) -> String {
 }
 
 fn origin(blame: &Blame, property: &BlamedProperty) -> String {
-    let Some(operation) = blame.operations.iter().find(|it| Some(&it.id) == property.operation_id.as_ref())
+    let Some(operation) =
+        blame.operations.iter().find(|operation| Some(&operation.id) == property.operation_id.as_ref())
     else {
         return "  set by  an operation that was pruned, or that you may not see\n".to_owned();
     };
@@ -182,7 +198,10 @@ fn origin(blame: &Blame, property: &BlamedProperty) -> String {
         (about.emergency.as_deref())
             .map(|reason| format!("emergency {}", literal::quoted(&text::fitted(reason, MESSAGE_WIDTH))))
             .unwrap_or_default(),
-        about.message.map(|it| literal::quoted(&text::fitted(&it, MESSAGE_WIDTH))).unwrap_or_default(),
+        about
+            .message
+            .map(|message| literal::quoted(&text::fitted(&message, MESSAGE_WIDTH)))
+            .unwrap_or_default(),
     ];
     let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
     let mut shown = format!("  set by  {}\n", clean(&parts.join("  ")));

@@ -1,4 +1,4 @@
-//! The hooks of a plan, as text.
+//! Formats a plan's hooks, such as those of a Helm chart, which run at certain points of the apply.
 
 use formwork_api::PlannedHook;
 use formwork_diagnostics::clean;

@@ -9,8 +9,14 @@ use std::io;
 
 /// Prints a table of resources.
 pub(crate) fn print_resources(found: Vec<FormaResource>) -> io::Result<()> {
-    let row = |it: FormaResource| {
-        [it.stack, it.type_name, it.label, it.target, object_id::short(&it.native_id.unwrap_or_default())]
+    let row = |resource: FormaResource| {
+        [
+            resource.stack,
+            resource.type_name,
+            resource.label,
+            resource.target,
+            object_id::short(&resource.native_id.unwrap_or_default()),
+        ]
     };
     let columns = ["Stack", "Type", "Label", "Target", "NativeID"];
     json::print_text(&table::of(columns, found.into_iter().map(row), "no resources"))
@@ -18,7 +24,8 @@ pub(crate) fn print_resources(found: Vec<FormaResource>) -> io::Result<()> {
 
 /// Prints a table of stacks.
 pub(crate) fn print_stacks(found: Vec<FormaStack>) -> io::Result<()> {
-    let row = |it: FormaStack| [it.label, it.resources.to_string(), it.description.unwrap_or_default()];
+    let row =
+        |stack: FormaStack| [stack.label, stack.resources.to_string(), stack.description.unwrap_or_default()];
     json::print_text(&table::of(
         ["Label", "Resources", "Description"],
         found.into_iter().map(row),
@@ -28,15 +35,20 @@ pub(crate) fn print_stacks(found: Vec<FormaStack>) -> io::Result<()> {
 
 /// Prints a table of targets.
 pub(crate) fn print_targets(found: Vec<FormaTarget>) -> io::Result<()> {
-    let row = |it: FormaTarget| [it.label, it.namespace, it.health];
+    let row = |target: FormaTarget| [target.label, target.namespace, target.health];
     json::print_text(&table::of(["Label", "Namespace", "Health"], found.into_iter().map(row), "no targets"))
 }
 
 /// Prints a table of policies.
 pub(crate) fn print_policies(found: Vec<FormaPolicy>) -> io::Result<()> {
-    let row = |it: FormaPolicy| {
-        let stacks = it.attached_stacks.join(", ");
-        [it.label.unwrap_or_default(), it.type_name.unwrap_or_default(), stacks, table::cell(&it.config)]
+    let row = |policy: FormaPolicy| {
+        let stacks = policy.attached_stacks.join(", ");
+        [
+            policy.label.unwrap_or_default(),
+            policy.type_name.unwrap_or_default(),
+            stacks,
+            table::cell(&policy.config),
+        ]
     };
     let columns = ["Label", "Type", "AttachedStacks", "Config"];
     json::print_text(&table::of(columns, found.into_iter().map(row), "no policies"))
@@ -49,7 +61,8 @@ pub(crate) fn print_policies(found: Vec<FormaPolicy>) -> io::Result<()> {
 pub(crate) fn print_found(answer: DiscoverAnswer) -> io::Result<()> {
     let style = Styles::new();
     for one in &answer.left_out {
-        let [kind, target, reason] = [&one.type_name, &one.target, &one.reason].map(|it| text::lines(it));
+        let [kind, target, reason] =
+            [&one.type_name, &one.target, &one.reason].map(|field| text::lines(field));
         let kind = if kind == "*" { "anything" } else { &kind };
         super::say(format_args!(
             "{}: cannot list {kind} on the target `{target}`: {reason}",
@@ -57,7 +70,10 @@ pub(crate) fn print_found(answer: DiscoverAnswer) -> io::Result<()> {
         ));
     }
     let columns = ["Target", "Type", "Label", "NativeID"];
-    let rows = answer.found.into_iter().map(|it| [it.target, it.type_name, it.label, it.native_id]);
+    let rows = answer
+        .found
+        .into_iter()
+        .map(|resource| [resource.target, resource.type_name, resource.label, resource.native_id]);
     let nothing = if answer.left_out.is_empty() {
         "no unmanaged resources were found"
     } else {
@@ -71,7 +87,7 @@ pub(crate) fn print_drift(drift: &[DriftedResource]) {
     let style = Styles::new();
     for resource in drift {
         let [kind, label, status] = [&resource.resource_type, &resource.logical_id, &resource.status]
-            .map(|it| formwork_diagnostics::clean(it));
+            .map(|field| formwork_diagnostics::clean(field));
         let finding = if status == "unreadable" {
             "could not be read, so it may have changed: retry when its provider is reachable".to_owned()
         } else {

@@ -70,7 +70,7 @@ pub(super) fn inline(value: &Value) -> String {
                 return format!("({secret}known after apply{colon}{})", references.join(", "));
             }
             let members: Vec<_> =
-                members.iter().map(|(name, it)| format!("{} = {}", key(name), inline(it))).collect();
+                members.iter().map(|(name, member)| format!("{} = {}", key(name), inline(member))).collect();
             format!("{{ {} }}", members.join("; "))
         }
         scalar => scalar.to_string(),
@@ -83,22 +83,24 @@ pub(super) fn fitting(value: &Value, room: usize) -> Option<String> {
         return None;
     }
     let text = inline(value);
-    let breaks =
-        members(value).is_some_and(|it| !it.is_empty()) || value.as_array().is_some_and(|it| !it.is_empty());
+    let breaks = members(value).is_some_and(|fields| !fields.is_empty())
+        || value.as_array().is_some_and(|items| !items.is_empty());
     (!breaks || columns(&text) <= room).then_some(text)
 }
 
 fn has_multiline(value: &Value) -> bool {
     match value {
         Value::Array(items) => items.iter().any(has_multiline),
-        _ => members(value).map_or_else(|| is_multiline(value), |it| it.values().any(has_multiline)),
+        _ => members(value).map_or_else(|| is_multiline(value), |fields| fields.values().any(has_multiline)),
     }
 }
 
 /// A value on as many lines as it needs. The first begins with `lead`.
 pub(super) fn block(lead: &str, value: &Value, room: usize, extent: Extent) -> Vec<String> {
     let breaks_json = extent == Extent::Excerpt && has_long_json(value);
-    if let Some(text) = fitting(value, room.saturating_sub(columns(lead))).filter(|_| !breaks_json) {
+    if let Some(text) = fitting(value, room.saturating_sub(columns(lead)))
+        && !breaks_json
+    {
         return vec![format!("{lead}{text}")];
     }
     let room = room.saturating_sub(2);
@@ -114,7 +116,8 @@ pub(super) fn block(lead: &str, value: &Value, room: usize, extent: Extent) -> V
         }
         _ => {
             let text = Marked::of(value).unwrap_or_default();
-            match long_line::json_lines(&text).filter(|_| breaks_json) {
+            let json = if breaks_json { long_line::json_lines(&text) } else { None };
+            match json {
                 Some(json) => (JSON_NOTE, lines(&json), ""),
                 None => (r#"""""#, lines(&text), r#"""""#),
             }

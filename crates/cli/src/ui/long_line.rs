@@ -11,9 +11,9 @@ const CONTEXT: usize = 30;
 /// The number of equal characters that ends a difference.
 const ANCHOR: usize = 16;
 /// The number of characters in which the end of a difference is looked for. Without one, it lasts to the common ending.
-const REACH: usize = 50_000;
+const MAX_SEARCH: usize = 50_000;
 /// The depth beyond which JSON is not indented further.
-const DEEPEST: usize = 20;
+const MAX_INDENT_DEPTH: usize = 20;
 
 /// A part of two compared lines.
 #[derive(Debug, PartialEq, Eq)]
@@ -63,12 +63,16 @@ pub(super) fn stretches<'t>(old: &'t str, new: &'t str) -> Vec<Stretch<'t>> {
     for [from, to] in differences(&old, &new) {
         // Equal characters are as many in both lines, so the old one decides.
         let [lead, trail] = [from.0 - shown, old.count() - to.0].map(|equal| equal.min(CONTEXT));
-        stretches.extend((from.0 - lead > shown).then(|| Stretch::Same(from.0 - lead - shown)));
+        if from.0 - lead > shown {
+            stretches.push(Stretch::Same(from.0 - lead - shown));
+        }
         shown = to.0 + trail;
         stretches
             .push(Stretch::Different(old.part(from.0 - lead, shown), new.part(from.1 - lead, to.1 + trail)));
     }
-    stretches.extend((old.count() > shown).then(|| Stretch::Same(old.count() - shown)));
+    if old.count() > shown {
+        stretches.push(Stretch::Same(old.count() - shown));
+    }
     stretches
 }
 
@@ -104,7 +108,7 @@ fn next_anchor(
 ) -> Option<(usize, usize)> {
     let mut in_old = HashMap::new();
     let mut in_new = HashMap::new();
-    for distance in 0..REACH.min((end.0 - at.0).max(end.1 - at.1)) {
+    for distance in 0..MAX_SEARCH.min((end.0 - at.0).max(end.1 - at.1)) {
         let left = at.0 + distance;
         let right = at.1 + distance;
         if left + ANCHOR <= end.0 {
@@ -147,7 +151,7 @@ pub(super) fn json_lines(text: &str) -> Option<String> {
         depth -= usize::from(closes);
         if closes != follows_opening || is_syntax && previous == ',' {
             lines.push('\n');
-            lines.push_str(&"  ".repeat(depth.min(DEEPEST)));
+            lines.push_str(&"  ".repeat(depth.min(MAX_INDENT_DEPTH)));
         }
         lines.push(letter);
         depth += usize::from(is_syntax && matches!(letter, '{' | '['));

@@ -1,4 +1,4 @@
-//! The lookups of a plan, as text.
+//! Formats a plan's *lookups*: the data sources and other stacks' outputs that were read while the forma was evaluated.
 
 use super::literal;
 use super::text::fitted;
@@ -6,7 +6,7 @@ use formwork_api::Lookup;
 use formwork_diagnostics::clean;
 use std::fmt::Write as _;
 
-/// The most values that are shown of one lookup, unless all are asked for.
+/// The maximum number of values that are shown of one lookup, unless all are asked for.
 const MAX_VALUES: usize = 12;
 
 /// A block for each lookup. Unless `is_whole`, long values are cut and only the first ones are shown.
@@ -24,7 +24,7 @@ pub(super) fn render(lookups: &[Lookup], is_whole: bool) -> String {
             Some(target) => format!("  ? looked up {} at {}", clean(&lookup.name), clean(target)),
             None => format!("  ? looked up the outputs of {} {}", clean(&lookup.kind), clean(&lookup.name)),
         };
-        if lookup.arguments.as_object().is_some_and(|it| !it.is_empty()) {
+        if lookup.arguments.as_object().is_some_and(|arguments| !arguments.is_empty()) {
             let _ = write!(heading, " {}", literal::inline(&lookup.arguments));
         }
         text.push('\n');

@@ -112,7 +112,7 @@ pub(crate) fn detail(error: &CommandError) -> ErrorDetail {
         | CommandError::Overrun(_) => of(WireCode::ValidationFailed),
         CommandError::Session(error) if error.is_operation_left() => of(WireCode::OperationInProgress),
         CommandError::ForPerson { code, .. } => of(*code),
-        CommandError::Nothing(_) => of(WireCode::ResourceNotFound),
+        CommandError::Unavailable(_) => of(WireCode::ResourceNotFound),
         CommandError::Read { source, .. }
         | CommandError::Pkl(PklError::Read { source, .. } | PklError::Eval(EvalError::Read { source, .. }))
             if source.kind() == io::ErrorKind::NotFound =>

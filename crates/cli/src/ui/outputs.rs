@@ -30,7 +30,7 @@ fn lines(stack: &StackOutputs, indent: usize, extent: Extent) -> String {
         stack.outputs.keys().chain(&stack.secret).map(|name| literal::name(name)).collect();
     let width = value_diff::name_width(names.iter().map(String::as_str));
     let values = names.iter().zip(stack.outputs.values()).flat_map(|(name, value)| {
-        value_diff::added(name, &literal::with_secrets(value), (indent, width), extent)
+        value_diff::added(name, &literal::with_secrets(value), indent, width, extent)
     });
     let masks =
         names[stack.outputs.len()..].iter().map(|name| format!("{:indent$}{name:width$}  (secret)", ""));

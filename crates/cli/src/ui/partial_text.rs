@@ -53,7 +53,7 @@ pub(super) fn has_secret(value: &Value) -> bool {
     value
         .get(PARTS)
         .and_then(Value::as_array)
-        .is_some_and(|parts| parts.iter().any(|it| it.get("secret").is_some()))
+        .is_some_and(|parts| parts.iter().any(|part| part.get("secret").is_some()))
 }
 
 /// Strings in which each marker is between two [`FENCE`]s. A marker is ready to print, and has no line break.

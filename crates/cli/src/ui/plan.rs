@@ -1,6 +1,8 @@
-//! A plan, as text on stderr.
+//! Formats a plan, the list of changes that an apply would make, and prints it on stderr.
+//!
+//! Each change has a title with its symbol, followed by its causes, its properties and its warnings.
 
-use super::condensed::{self, Field, Shared};
+use super::condensed::{self, FieldDifference, SharedDifferences};
 use super::excerpt::{self, Extent};
 use super::plan_summary::{self, Coverage, Summary, TargetChange};
 use super::value_diff::{self, Entry, Line};
@@ -117,23 +119,23 @@ pub(crate) fn print_target_notes(planned: &Plan) {
 struct Change<'a>(&'a view::Change);
 
 /// The part of an update that a condensed plan shows.
-struct Brief<'a> {
+struct CondensedUpdate<'a> {
     causes: Vec<&'a str>,
-    fields: Vec<Field>,
+    fields: Vec<FieldDifference>,
     /// The line that stands for the schemas of a CRD.
     summary: Option<String>,
 }
 
 impl Change<'_> {
     /// The short form, if it is an update of a Kubernetes object.
-    fn brief(&self) -> Option<Brief<'_>> {
+    fn brief(&self) -> Option<CondensedUpdate<'_>> {
         if self.action() != ShownAction::Update || !self.0.resource_type.starts_with("K8S::") {
             return None;
         }
         let mut properties = self.properties();
         let causes = self.causes(&properties);
         let summary = super::crd::summarise(&self.0.resource_type, &mut properties);
-        Some(Brief { causes, fields: condensed::fields(&properties, INDENT), summary })
+        Some(CondensedUpdate { causes, fields: condensed::fields(&properties, INDENT), summary })
     }
 
     fn action(&self) -> ShownAction {
@@ -158,7 +160,9 @@ impl Change<'_> {
             {
                 for (key, name) in ANNOTATIONS {
                     let [before, after] = sides.map(|side| side.and_then(|members| members.get(key)));
-                    settings.extend((before != after).then(|| PropertyChange::plain(name, before, after)));
+                    if before != after {
+                        settings.push(PropertyChange::plain(name, before, after));
+                    }
                 }
             } else {
                 settings.push(setting.clone());
@@ -179,22 +183,25 @@ impl Change<'_> {
             })
         };
         let mut text = ["stack", "label", "target"].iter().filter_map(old).collect::<Vec<_>>().join(", ");
-        if let Some(new) =
-            self.0.details.target.as_ref().filter(|_| self.0.details.moved_from.contains_key("target"))
+        if let Some(new) = self.0.details.target.as_ref()
+            && self.0.details.moved_from.contains_key("target")
         {
             let _ = write!(text, " to {new}");
         }
         text
     }
 
-    /// The properties that it sets. An older agent sends only `diff`, and so does a create without placeholders.
+    /// The properties that it sets. An older server sends only `diff`, and so does a create without placeholders.
     fn properties(&self) -> Vec<PropertyChange> {
         if let Some(properties) = &self.0.details.properties {
             return properties.iter().map(partial_text::merged).collect();
         }
         let Some(PlanDiff { desired, current }) = &self.0.diff else { return Vec::new() };
+        if self.0.action == "no-op" {
+            return Vec::new();
+        }
         let current = current.as_ref().unwrap_or(&Value::Null);
-        let members = desired.as_object().filter(|_| self.0.action != "no-op").into_iter().flatten();
+        let members = desired.as_object().into_iter().flatten();
         let differing = members.filter(|(name, value)| current.get(*name) != Some(*value));
         differing.map(|(name, value)| PropertyChange::plain(name, current.get(name), Some(value))).collect()
     }
@@ -247,7 +254,7 @@ fn render_in_parts(
     let targets: BTreeSet<&String> = resources
         .flat_map(|change| change.0.details.target.iter().chain(&change.0.details.new_target))
         .collect();
-    let mut page = Page {
+    let mut page = PlanText {
         text: summary.heading(coverage, style),
         source: options.source,
         style,
@@ -258,9 +265,11 @@ fn render_in_parts(
         is_cut: false,
         is_spaced: true,
     };
-    let briefs: Vec<Option<Brief<'_>>> =
+    let briefs: Vec<Option<CondensedUpdate<'_>>> =
         shown.iter().map(|change| if options.all_properties { None } else { change.brief() }).collect();
-    let shared = Shared::among(&briefs.iter().flatten().map(|it| it.fields.as_slice()).collect::<Vec<_>>());
+    let shared = SharedDifferences::among(
+        &briefs.iter().flatten().map(|brief| brief.fields.as_slice()).collect::<Vec<_>>(),
+    );
     for (change, brief) in shown.iter().zip(&briefs) {
         match brief.as_ref().zip(shared.as_ref()) {
             Some((brief, shared)) => page.condensed(change, brief, shared),
@@ -323,10 +332,11 @@ pub(crate) fn drift_names(planned: &view::FormaResult) -> Vec<String> {
     };
     let mut names: Vec<String> = Vec::new();
     for drifted in &planned.drift {
-        let namesakes = by_label.get(drifted.logical_id.as_str()).map_or(&[][..], Vec::as_slice);
-        let is_ambiguous = namesakes.iter().any(|change| address(change) != address(namesakes[0]));
-        let own =
-            namesakes.iter().filter(|change| change.details.overwrites_drift && change.may_be_about(drifted));
+        let same_label = by_label.get(drifted.logical_id.as_str()).map_or(&[][..], Vec::as_slice);
+        let is_ambiguous = same_label.iter().any(|change| address(change) != address(same_label[0]));
+        let own = same_label
+            .iter()
+            .filter(|change| change.details.overwrites_drift && change.may_be_about(drifted));
         // Objects at two targets can have one id, and then each entry takes the next address.
         names.push(
             match own.map(|change| address(change)).find(|address| is_ambiguous && !names.contains(address)) {
@@ -347,12 +357,15 @@ pub(super) fn rule_checks(planned: &Plan) -> Option<String> {
 
 /// The text of a plan while it is written.
 #[expect(clippy::struct_excessive_bools, reason = "independent facts, not states")]
-struct Page<'a> {
+struct PlanText<'a> {
     text: String,
     source: Option<&'a SourceText>,
     style: Styles,
+    /// Whether each change names its stack, because the plan changes several.
     names_stacks: bool,
+    /// Whether each change names its target, because the plan has several.
     names_targets: bool,
+    /// Whether the properties of new resources are shown.
     lists_creates: bool,
     extent: Extent,
     /// Whether any part of a difference was left out.
@@ -361,10 +374,12 @@ struct Page<'a> {
     is_spaced: bool,
 }
 
-impl Page<'_> {
+impl PlanText<'_> {
     fn name_of(&self, change: &Change<'_>) -> String {
         let mut title = format!("{}  {}", change.0.resource_type, change.0.logical_id);
-        if let Some(stack) = change.stack().filter(|_| self.names_stacks) {
+        if self.names_stacks
+            && let Some(stack) = change.stack()
+        {
             let _ = write!(title, "   in stack {stack}");
         }
         title
@@ -372,7 +387,7 @@ impl Page<'_> {
 
     /// The target of a change unless that goes without saying, and the object that it removes. A label says neither,
     /// since the author chooses it.
-    fn whereabouts(&self, change: &Change<'_>) -> String {
+    fn target_and_id(&self, change: &Change<'_>) -> String {
         let action = change.action();
         let details = &change.0.details;
         let mut text = String::new();
@@ -396,9 +411,9 @@ impl Page<'_> {
     }
 
     /// An update in its short form.
-    fn condensed(&mut self, change: &Change<'_>, brief: &Brief<'_>, shared: &Shared) {
+    fn condensed(&mut self, change: &Change<'_>, brief: &CondensedUpdate<'_>, shared: &SharedDifferences) {
         let (marks, lines) = shared.split(&brief.fields, INDENT);
-        let title = format!("{}{}   {marks}", self.name_of(change), self.whereabouts(change));
+        let title = format!("{}{}   {marks}", self.name_of(change), self.target_and_id(change));
         self.title(&ShownAction::Update, title.trim_end(), change.0.place.as_ref());
         for cause in &brief.causes {
             self.note(cause, self.style.quiet);
@@ -419,6 +434,7 @@ impl Page<'_> {
         self.is_spaced = false;
     }
 
+    /// Writes a change in its full form.
     fn change(&mut self, change: &Change<'_>, target_change: Option<TargetChange<'_>>) {
         let action = change.action();
         let mut title = self.name_of(change);
@@ -428,7 +444,7 @@ impl Page<'_> {
             self.is_spaced = false;
             return;
         }
-        title += &self.whereabouts(change);
+        title += &self.target_and_id(change);
         self.title(&action, &title, change.0.place.as_ref());
         let length = self.text.len();
         if matches!(action, ShownAction::ReplaceCleanup | ShownAction::ReplaceRetained) {
@@ -460,10 +476,11 @@ impl Page<'_> {
         for cause in causes {
             self.note(cause, self.style.quiet);
         }
-        let is_short = self.extent == Extent::Excerpt;
-        let summary =
-            is_short.then(|| super::crd::summarise(&change.0.resource_type, &mut properties)).flatten();
-        let named = properties.iter().map(|it| (literal::name(&it.name), it));
+        let summary = match self.extent {
+            Extent::Excerpt => super::crd::summarise(&change.0.resource_type, &mut properties),
+            Extent::Whole => None,
+        };
+        let named = properties.iter().map(|property| (literal::name(&property.name), property));
         let settings = change.settings();
         let settings = settings.iter().map(|setting| (format!("({})", clean(&setting.name)), setting));
         self.properties(&named.chain(settings).collect::<Vec<_>>(), action == ShownAction::Create);
@@ -498,7 +515,7 @@ impl Page<'_> {
         self.title(&action, &title, None);
         let is_new = action == ShownAction::Create;
         if !is_new || self.lists_creates {
-            let named = change.properties.iter().map(|it| (literal::name(&it.name), it));
+            let named = change.properties.iter().map(|property| (literal::name(&property.name), property));
             self.properties(&named.collect::<Vec<_>>(), is_new || change.action == INVOKE);
         }
         let inner = std::mem::replace(&mut self.text, outer);
@@ -553,6 +570,7 @@ impl Page<'_> {
         let _ = writeln!(self.text, "{:INDENT$}{}", "", clean(note).style(tone));
     }
 
+    /// Writes the differences of properties. If several are only known after the apply, they share one line.
     fn properties(&mut self, properties: &[(String, &PropertyChange)], is_new: bool) {
         let unknown: Vec<&str> = properties
             .iter()
@@ -567,10 +585,11 @@ impl Page<'_> {
             let before = property.before.as_ref();
             let after = property.after.as_ref();
             let lines = match after {
-                Some(value) if is_new => value_diff::added(name, value, (INDENT, width), self.extent),
+                Some(value) if is_new => value_diff::added(name, value, INDENT, width, self.extent),
                 _ => value_diff::changed(
                     Entry { name, before, after, unordered: property.unordered },
-                    (INDENT, width),
+                    INDENT,
+                    width,
                     self.extent,
                 ),
             };
@@ -595,7 +614,7 @@ impl Page<'_> {
     /// A source location with the padding that aligns it after `used` columns.
     fn place(&self, used: usize, place: Option<&SourcePlace>) -> String {
         let Some(place) = place else { return String::new() };
-        let Some(file) = self.source.map(|it| it.name.as_str()).or(place.file.as_deref()) else {
+        let Some(file) = self.source.map(|source| source.name.as_str()).or(place.file.as_deref()) else {
             return String::new();
         };
         let padding = PLACE_COLUMN.saturating_sub(used).max(3);

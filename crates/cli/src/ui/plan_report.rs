@@ -58,8 +58,11 @@ fn markdown(planned: &FormaResult, summary: &Summary<'_>, text: &str) -> String 
     if let Some(checks) = plan::rule_checks(&planned.plan).filter(|line| !comment.contains(line.as_str())) {
         let _ = writeln!(comment, "\n{checks}");
     }
-    let refusals =
-        planned.plan.refusals.iter().map(|it| format!("apply would fail: {}: {}", it.code, it.message));
+    let refusals = planned
+        .plan
+        .refusals
+        .iter()
+        .map(|refusal| format!("apply would fail: {}: {}", refusal.code, refusal.message));
     let drift = planned.drift.iter().zip(plan::drift_names(planned)).map(|(drifted, name)| {
         format!(
             "drift: {} {} ({}); apply overwrites it only with --force={}",
@@ -101,7 +104,8 @@ fn code_block(language: &str, lines: &[&str], limit: usize) -> String {
             break;
         }
         let _ = writeln!(body, "{line}");
-        (fence, shown) = (needed, shown + 1);
+        fence = needed;
+        shown += 1;
     }
     let fence = "`".repeat(fence);
     let mut block = format!("\n{fence}{language}\n{body}{fence}\n");

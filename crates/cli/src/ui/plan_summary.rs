@@ -12,7 +12,7 @@ use owo_colors::{OwoColorize as _, Style};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write as _;
 
-/// The most lines that name objects. With the counts and the question, they fit a terminal of 24 rows.
+/// The maximum number of lines that name objects. With the counts and the question, they fit a terminal of 24 rows.
 const MAX_RISK_LINES: usize = 16;
 /// The columns for the labels of one type, and for a plugin's warnings.
 const DETAIL_WIDTH: usize = 60;
@@ -65,7 +65,7 @@ impl Risk {
 }
 
 /// An object that a plan puts at risk.
-struct Endangered<'a> {
+struct ObjectAtRisk<'a> {
     type_name: &'a str,
     name: String,
     warnings: &'a [String],
@@ -79,7 +79,7 @@ pub(super) struct RiskLine {
     pub(super) deletes: bool,
 }
 
-/// A plan as a whole.
+/// The facts about a whole plan that its heading and its closing lines show.
 pub(super) struct Summary<'a> {
     planned: &'a Plan,
     /// The settings that are shown and counted.
@@ -212,14 +212,16 @@ impl<'a> Summary<'a> {
             inner.extend(counted(count_inner(action.as_str()), action, words));
         }
         inner.extend(counted(count_inner(INVOKE), &ShownAction::from(INVOKE), "to invoke"));
-        parts.extend((!inner.is_empty()).then(|| format!("in modules: {}", inner.join(", "))));
+        if !inner.is_empty() {
+            parts.push(format!("in modules: {}", inner.join(", ")));
+        }
         parts.join(" · ")
     }
 
     /// The lines that name the objects at risk. Each risk has its share of them, so that many deletes cannot hide a
     /// replacement.
     pub(super) fn risk_lines(&self) -> Vec<RiskLine> {
-        let by_risk = self.endangered();
+        let by_risk = self.objects_at_risk();
         let needs: Vec<usize> = by_risk.values().map(Vec::len).collect();
         let width = by_risk.keys().map(|risk| risk.word().len()).max().unwrap_or(0);
         let mut lines = Vec::new();
@@ -237,8 +239,8 @@ impl<'a> Summary<'a> {
         lines
     }
 
-    fn endangered(&self) -> BTreeMap<Risk, Vec<Endangered<'a>>> {
-        let mut found: BTreeMap<Risk, Vec<Endangered<'a>>> = BTreeMap::new();
+    fn objects_at_risk(&self) -> BTreeMap<Risk, Vec<ObjectAtRisk<'a>>> {
+        let mut found: BTreeMap<Risk, Vec<ObjectAtRisk<'a>>> = BTreeMap::new();
         for change in &self.planned.changes {
             let type_name = change.resource_type.as_str();
             let label = match stack_of(change) {
@@ -260,7 +262,7 @@ impl<'a> Summary<'a> {
                     None if is_old => format!("{label} (its old object)"),
                     None => label.clone(),
                 };
-                found.entry(risk).or_default().push(Endangered { type_name, name, warnings });
+                found.entry(risk).or_default().push(ObjectAtRisk { type_name, name, warnings });
             }
             for inner in &change.details.inner_changes {
                 let action = match ShownAction::from(inner.action.as_str()) {
@@ -269,7 +271,7 @@ impl<'a> Summary<'a> {
                 };
                 if let Some(risk) = Risk::of(&action) {
                     let name = format!("{label}/{}", inner.address);
-                    found.entry(risk).or_default().push(Endangered { type_name, name, warnings: &[] });
+                    found.entry(risk).or_default().push(ObjectAtRisk { type_name, name, warnings: &[] });
                 }
             }
         }
@@ -336,7 +338,7 @@ fn is_bookkeeping(setting: &SettingChange) -> bool {
         }
 }
 
-fn named(object: &Endangered<'_>) -> String {
+fn named(object: &ObjectAtRisk<'_>) -> String {
     let mut line = format!("{}  {}", object.type_name, object.name);
     if !object.warnings.is_empty() {
         let _ = write!(line, "   {}", fitted(&object.warnings.join("; "), DETAIL_WIDTH));
@@ -345,8 +347,8 @@ fn named(object: &Endangered<'_>) -> String {
 }
 
 /// At most `most` lines, which the types share. The types that a plugin warns of come first, since they may hold data.
-fn by_type(objects: &[Endangered<'_>], most: usize) -> Vec<String> {
-    let mut ordered: Vec<&Endangered<'_>> = objects.iter().collect();
+fn by_type(objects: &[ObjectAtRisk<'_>], most: usize) -> Vec<String> {
+    let mut ordered: Vec<&ObjectAtRisk<'_>> = objects.iter().collect();
     ordered.sort_by_key(|object| object.warnings.is_empty());
     let mut types: IndexMap<&str, Vec<&str>> = IndexMap::new();
     for object in ordered {

@@ -1,4 +1,4 @@
-//! Reviews, as text.
+//! Formats *reviews*: plans that were submitted for approval.
 
 use super::history::{commit, counts, fields, full_commit};
 use super::{table, text};
@@ -12,17 +12,17 @@ const MESSAGE_WIDTH: usize = 50;
 pub(crate) fn list(page: Page<Review>) -> String {
     let columns = ["Id", "Status", "Command", "Stacks", "Changes", "Submitted", "By", "Commit", "Message"];
     let next = page.offset + page.data.len() as u64;
-    let row = |it: Review| {
+    let row = |review: Review| {
         [
-            it.id.clone(),
-            status(&it),
-            it.command,
-            it.stacks.join(", "),
-            counts(&it.changes),
-            it.submitted_at.to_string(),
-            it.submitted_by,
-            commit(it.commit.as_deref(), it.dirty),
-            text::fitted(&it.message.unwrap_or_default(), MESSAGE_WIDTH),
+            review.id.clone(),
+            status(&review),
+            review.command,
+            review.stacks.join(", "),
+            counts(&review.changes),
+            review.submitted_at.to_string(),
+            review.submitted_by,
+            commit(review.commit.as_deref(), review.dirty),
+            text::fitted(&review.message.unwrap_or_default(), MESSAGE_WIDTH),
         ]
     };
     let more =
@@ -66,27 +66,32 @@ pub(crate) fn plan_facts(planned: &FormaResult) -> String {
 }
 
 /// The facts about one review.
-pub(crate) fn heading(it: &Review) -> String {
-    let decision = it.decided_by.as_ref().zip(it.decided_at).map(|(person, at)| format!("{at} by {person}"));
+pub(crate) fn heading(review: &Review) -> String {
+    let decision =
+        review.decided_by.as_ref().zip(review.decided_at).map(|(person, at)| format!("{at} by {person}"));
     fields(&[
-        ("review", Some(format!("{}  {}, {}", it.id, it.command, status(it)))),
-        ("reason", it.reason.clone()),
-        ("message", it.message.clone()),
-        ("stacks", (!it.stacks.is_empty()).then(|| it.stacks.join(", "))),
-        ("for", it.environment.as_ref().map(|name| format!("the environment {name}"))),
-        ("submitted", Some(format!("{} by {}", it.submitted_at, it.submitted_by))),
+        ("review", Some(format!("{}  {}, {}", review.id, review.command, status(review)))),
+        ("reason", review.reason.clone()),
+        ("message", review.message.clone()),
+        ("stacks", (!review.stacks.is_empty()).then(|| review.stacks.join(", "))),
+        ("for", review.environment.as_ref().map(|name| format!("the environment {name}"))),
+        ("submitted", Some(format!("{} by {}", review.submitted_at, review.submitted_by))),
         (
             "again",
-            it.resubmitted_at
+            review
+                .resubmitted_at
                 .map(|at| format!("{at}, with an equal plan; the commit and message are from then")),
         ),
-        ("source", it.source.clone()),
-        ("commit", full_commit(it.commit.as_deref(), it.dirty)),
-        ("link", it.commit_url.clone()),
-        ("triggered", (!it.triggered_by.is_empty()).then(|| format!("by {}", it.triggered_by.join(", ")))),
-        ("approvals", approvals(it)),
-        (if it.status == "rejected" { "rejected" } else { "approved" }, decision),
-        ("comment", it.comment.clone()),
-        ("operation", it.operation_id.clone()),
+        ("source", review.source.clone()),
+        ("commit", full_commit(review.commit.as_deref(), review.dirty)),
+        ("link", review.commit_url.clone()),
+        (
+            "triggered",
+            (!review.triggered_by.is_empty()).then(|| format!("by {}", review.triggered_by.join(", "))),
+        ),
+        ("approvals", approvals(review)),
+        (if review.status == "rejected" { "rejected" } else { "approved" }, decision),
+        ("comment", review.comment.clone()),
+        ("operation", review.operation_id.clone()),
     ])
 }

@@ -12,7 +12,10 @@ pub(super) fn overlaid<'m>(map: &'m SourceMap, details: &[Detail]) -> Cow<'m, So
     for part in details.iter().flat_map(|detail| &detail.notes).filter_map(|note| SourceLine::of_note(note)) {
         parts.entry(part.line).or_default().push(part);
     }
-    let ([file], false) = (map.files.as_slice(), parts.is_empty()) else { return Cow::Borrowed(map) };
+    let [file] = map.files.as_slice() else { return Cow::Borrowed(map) };
+    if parts.is_empty() {
+        return Cow::Borrowed(map);
+    }
     let mut text = String::with_capacity(file.text.len());
     for (line, number) in file.text.split_inclusive('\n').zip(1..) {
         let Some(parts) = parts.get(&number) else {

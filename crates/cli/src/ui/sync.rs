@@ -1,4 +1,4 @@
-//! The report of a sync, as text on stderr.
+//! Prints on stderr the report of a *sync*, which reads the managed objects and records their live values.
 
 use super::drift;
 use super::style::Styles;
@@ -26,7 +26,7 @@ fn render(seen: &SyncReport, style: Styles) -> String {
     let summary = if parts.is_empty() { "nothing to check".to_owned() } else { parts.join(" · ") };
     let _ = writeln!(text, "{}   {summary}", "Sync".style(style.strong));
     for group in seen.resources.chunk_by(|one, next| one.stack == next.stack) {
-        let own: Vec<_> = group.iter().map(|it| it.drift.clone()).collect();
+        let own: Vec<_> = group.iter().map(|resource| resource.drift.clone()).collect();
         let _ = write!(
             text,
             "\n{}\n{}",

@@ -1,6 +1,6 @@
 //! The difference between two values of a plan, down to the changed key, element or line.
 
-use super::diff::PATIENCE;
+use super::diff::DIFF_TIMEOUT;
 use super::excerpt::{self, Extent};
 use super::literal::{
     self, JSON_NOTE, WIDTH, block, fitting, has_long_json, holds_secret, inline, is_multiline, is_secret,
@@ -77,12 +77,12 @@ pub(crate) fn name_width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
 
 /// The lines of a named value, in full.
 pub(crate) fn created(name: &str, value: &Value, indent: usize, width: usize) -> Vec<Line> {
-    added(name, value, (indent, width), Extent::Whole)
+    added(name, value, indent, width, Extent::Whole)
 }
 
 /// The lines of a property of a new resource.
-pub(super) fn added(name: &str, value: &Value, (indent, width): (usize, usize), extent: Extent) -> Vec<Line> {
-    let mut lines = Lines { all: Vec::new(), extent };
+pub(super) fn added(name: &str, value: &Value, indent: usize, width: usize, extent: Extent) -> Vec<Line> {
+    let mut lines = DiffWriter { all: Vec::new(), extent };
     lines.all(
         Tone::Plain,
         indent,
@@ -94,8 +94,8 @@ pub(super) fn added(name: &str, value: &Value, (indent, width): (usize, usize), 
 }
 
 /// The lines of a property that changes; the first has its name.
-pub(super) fn changed(entry: Entry<'_>, (indent, width): (usize, usize), extent: Extent) -> Vec<Line> {
-    let mut lines = Lines { all: Vec::new(), extent };
+pub(super) fn changed(entry: Entry<'_>, indent: usize, width: usize, extent: Extent) -> Vec<Line> {
+    let mut lines = DiffWriter { all: Vec::new(), extent };
     lines.entry(entry, indent, width);
     lines.limit(0, excerpt::PROPERTY);
     lines.all
@@ -107,7 +107,7 @@ fn padded(name: &str, width: usize) -> String {
 
 /// Runs of equal and of differing items, as ranges of the old and the new list.
 fn runs<T: std::hash::Hash + Ord>(old: &[T], new: &[T]) -> Vec<(bool, Range<usize>, Range<usize>)> {
-    let found = capture_diff_slices_deadline(Algorithm::Myers, old, new, Some(Instant::now() + PATIENCE));
+    let found = capture_diff_slices_deadline(Algorithm::Myers, old, new, Some(Instant::now() + DIFF_TIMEOUT));
     // Only the lengths are used: after compaction, the library's index of the untouched side can be off.
     let mut runs = Vec::<(bool, Range<usize>, Range<usize>)>::new();
     let mut from = 0;
@@ -120,26 +120,30 @@ fn runs<T: std::hash::Hash + Ord>(old: &[T], new: &[T]) -> Vec<(bool, Range<usiz
         from = old.end;
         to = new.end;
         match runs.last_mut() {
-            Some(last) if last.0 == is_equal => (last.1.end, last.2.end) = (old.end, new.end),
+            Some((was_equal, last_old, last_new)) if *was_equal == is_equal => {
+                last_old.end = old.end;
+                last_new.end = new.end;
+            }
             _ => runs.push((is_equal, old, new)),
         }
     }
     runs
 }
 
-struct Lines {
+/// Collects the lines of a difference. Each method writes one kind of value.
+struct DiffWriter {
     all: Vec<Line>,
     extent: Extent,
 }
 
-impl Lines {
+impl DiffWriter {
     fn push(&mut self, tone: Tone, indent: usize, text: &str) {
         let line = Line::new(tone, format!("{:indent$}{text}", "").trim_end_matches(' ').to_owned());
         self.all.push(if self.extent == Extent::Excerpt { excerpt::shortened(line) } else { line });
     }
 
     /// Counts the lines from the index `first` on that do not fit.
-    fn limit(&mut self, first: usize, room: excerpt::Room) {
+    fn limit(&mut self, first: usize, room: excerpt::SizeLimit) {
         if self.extent == Extent::Excerpt {
             excerpt::limit(&mut self.all, first, room);
         }
@@ -158,7 +162,10 @@ impl Lines {
     /// Two strings of JSON with line breaks, if either is too long without.
     fn as_json(old: &Value, new: &Value) -> Option<[String; 2]> {
         let lines = |value: &Value| long_line::json_lines(&Marked::of(value)?);
-        (has_long_json(old) || has_long_json(new)).then(|| Some([lines(old)?, lines(new)?])).flatten()
+        if !has_long_json(old) && !has_long_json(new) {
+            return None;
+        }
+        Some([lines(old)?, lines(new)?])
     }
 
     fn all(&mut self, tone: Tone, indent: usize, sign: &str, lines: impl IntoIterator<Item = String>) {
@@ -208,7 +215,9 @@ impl Lines {
             _ => {}
         }
         let room = WIDTH.saturating_sub(indent + columns(&lead));
-        let side = |value: Option<&Value>| value.map_or(Some("(not set)".to_owned()), |it| fitting(it, room));
+        let side = |value: Option<&Value>| {
+            value.map_or(Some("(not set)".to_owned()), |present| fitting(present, room))
+        };
         if let (Some(old), Some(new)) = (side(before), side(after))
             && columns(&old) + columns(&new) + 3 <= room
         {
@@ -217,8 +226,8 @@ impl Lines {
         }
         self.push(Tone::Plain, indent, name);
         let room = WIDTH.saturating_sub(indent + 4);
-        let [old, new] =
-            [before, after].map(|value| value.map(|it| block("", it, room, self.extent)).unwrap_or_default());
+        let [old, new] = [before, after]
+            .map(|value| value.map(|present| block("", present, room, self.extent)).unwrap_or_default());
         self.swap(indent + 2, old, new);
     }
 
@@ -234,7 +243,8 @@ impl Lines {
     fn strings(&mut self, old: &Value, new: &Value, indent: usize) {
         let first = self.all.len();
         let [was, is] = [old, new].map(|value| Marked::of(value).unwrap_or_default());
-        match Self::as_json(old, new).filter(|_| self.extent == Extent::Excerpt) {
+        let json = if self.extent == Extent::Excerpt { Self::as_json(old, new) } else { None };
+        match json {
             Some([was, is]) => {
                 self.push(Tone::Unchanged, indent + 2, JSON_NOTE);
                 self.text(&was, &is, indent);

@@ -8,7 +8,7 @@ fn shown(before: Option<&Value>, after: Option<&Value>, unordered: bool) -> Stri
     let sent = serde_json::to_string(&PropertyChange::plain("p", before, after)).expect("JSON");
     let change: PropertyChange = serde_json::from_str(&sent).expect("a change");
     let entry = Entry { name: "p", before: change.before.as_ref(), after: change.after.as_ref(), unordered };
-    changed(entry, (0, 0), Extent::Excerpt).into_iter().map(|line| line.text + "\n").collect()
+    changed(entry, 0, 0, Extent::Excerpt).into_iter().map(|line| line.text + "\n").collect()
 }
 
 fn diff(before: &Value, after: &Value) -> String {
@@ -111,7 +111,7 @@ fn too_many_differences_are_counted_and_still_tell_values_apart() {
             assert_ne!(one, two);
         }
         let entry = Entry { name: "p", before: Some(&before), after: Some(&one), unordered: false };
-        assert!(changed(entry, (0, 0), Extent::Whole).iter().any(|line| line.text.contains("new 1198")));
+        assert!(changed(entry, 0, 0, Extent::Whole).iter().any(|line| line.text.contains("new 1198")));
     }
 }
 

@@ -1,4 +1,4 @@
-//! `admin backup` and `admin verify`.
+//! `admin backup` and `admin verify`: writes a backup of the ledger (Formwork's database), and checks one.
 
 use super::{counted, open, place, print};
 use crate::context::context;
@@ -12,8 +12,8 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Seek as _};
 use std::path::Path;
 
-/// The name of standard input or output.
-pub(super) const STANDARD: &str = "-";
+/// The file name that stands for standard input or output.
+pub(super) const STDIO_PATH: &str = "-";
 
 pub(super) fn backup(
     settings: &Settings,
@@ -32,11 +32,12 @@ pub(super) fn backup(
     let mut ledger = open(settings, Access::Read).map_err(&failed)?;
     let report = |summary: &BackupSummary, to: &str| {
         let key = key_note(settings, summary.header.key_id.as_deref());
-        let is_unused = ["rows", "operations", "audit"].iter().all(|it| summary.tables.get(*it) == Some(&0));
+        let is_unused =
+            ["rows", "operations", "audit"].iter().all(|table| summary.tables.get(*table) == Some(&0));
         let unused = if is_unused { "\nwarning: nothing has been stored in this ledger yet" } else { "" };
         format!("Backed up {} to {to}.\n{}\n{key}{unused}", place(settings), format_summary(summary))
     };
-    if path == Path::new(STANDARD) {
+    if path == Path::new(STDIO_PATH) {
         if io::stdout().is_terminal() {
             return Err(OperatorError::Terminal);
         }
@@ -47,11 +48,14 @@ pub(super) fn backup(
     if path.is_dir() {
         return Err(OperatorError::Directory { path: path.to_owned() });
     }
-    if let Some(earlier) = earlier_backup(path)?.filter(|_| !force) {
+    // Even `--force` overwrites only a backup, so the file is examined first.
+    if let Some((file, header)) = earlier_backup(path)?
+        && !force
+    {
         let problem = if is_partial {
             Some("may have the changes that this copy lacks")
         } else {
-            loss_by_replacing(&mut ledger, &earlier).map_err(&failed)?
+            loss_by_replacing(&mut ledger, &file, &header).map_err(&failed)?
         };
         if let Some(problem) = problem {
             return Err(OperatorError::Irreplaceable { path: path.to_owned(), problem });
@@ -103,7 +107,8 @@ fn earlier_backup(path: &Path) -> Result<Option<(File, BackupHeader)>, OperatorE
 /// The reason why the ledger's backup must not replace an earlier one, if there is any.
 fn loss_by_replacing(
     ledger: &mut Ledger,
-    (file, header): &(File, BackupHeader),
+    file: &File,
+    header: &BackupHeader,
 ) -> Result<Option<&'static str>, AdminError> {
     Ok(match ledger.loss_by_replacing(file) {
         Ok(None) => None,
@@ -119,7 +124,7 @@ fn loss_by_replacing(
 }
 
 pub(super) fn verify(path: &Path) -> Result<(), OperatorError> {
-    let summary = if path == Path::new(STANDARD) {
+    let summary = if path == Path::new(STDIO_PATH) {
         admin::verify(io::stdin().lock())
     } else {
         admin::verify(File::open(path).map_err(OperatorError::file("read", path))?)

@@ -1,4 +1,6 @@
 //! Operator commands. All but `purge-secret-outputs` work without a server, directly on the ledger or a backup.
+//!
+//! The *ledger* is the SQLite or PostgreSQL database that holds the state, the history and the users.
 
 mod backup;
 mod prune;
@@ -94,7 +96,7 @@ fn place(settings: &Settings) -> String {
     }
 }
 
-/// Locks the data directory, or returns the process that holds the lock.
+/// Locks the data directory. If it is locked already, the inner error has the holder's process id, where known.
 fn try_lock(settings: &Settings) -> Result<Result<DataLock, Option<u32>>, SessionError> {
     settings.data_dir.prepare()?;
     let path = settings.data_dir.agent_lock();

@@ -1,4 +1,4 @@
-//! `admin prune`.
+//! `admin prune`: deletes old history from the ledger (Formwork's database).
 
 use super::{counted, open, place, print, try_lock};
 use crate::args::PruneHistory;
@@ -32,8 +32,12 @@ pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(),
     let found = run(Access::Read, true)?;
     let pruned = if dry_run { found } else { run(Access::Write, false)? };
     let mut parts = vec![counted(pruned.operations, "operation"), counted(pruned.saved_plans, "saved plan")];
-    parts.extend(audit.then(|| counted(pruned.audit_records, "audit record")));
-    parts.extend(usage.then(|| counted(pruned.objects_of(USAGE_EVENT), "usage event")));
+    if audit {
+        parts.push(counted(pruned.audit_records, "audit record"));
+    }
+    if usage {
+        parts.push(counted(pruned.objects_of(USAGE_EVENT), "usage event"));
+    }
     if deliveries {
         let noun = if pruned.objects_of(DELIVERY) == 1 { "delivery" } else { "deliveries" };
         parts.extend([

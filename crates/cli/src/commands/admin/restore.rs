@@ -1,6 +1,8 @@
-//! `admin restore`.
+//! `admin restore`: fills an empty ledger (Formwork's database) from a backup.
+//!
+//! The backup may be out of date, so its automation is paused and its unfinished operations are not continued.
 
-use super::backup::{STANDARD, format_summary};
+use super::backup::{STDIO_PATH, format_summary};
 use super::{blocking, local_settings, lock, open, place, print};
 use crate::args::Global;
 use crate::context::context;
@@ -17,8 +19,8 @@ use std::fs::File;
 use std::io::{self, Seek as _};
 use std::path::{Path, PathBuf};
 
-/// The most paused work that is named.
-const LISTED: usize = 20;
+/// The maximum number of paused items that are listed by name.
+const MAX_LISTED: usize = 20;
 
 pub(super) async fn run(
     global: &Global,
@@ -27,8 +29,9 @@ pub(super) async fn run(
     later: Option<PathBuf>,
 ) -> Result<(), CommandError> {
     let settings = local_settings()?;
-    let (done, held) =
-        blocking(move || fill(&settings, &file, key_file.as_deref(), later.as_deref())).await?;
+    let (done, data_lock) =
+        blocking(move || restore_into_empty_ledger(&settings, &file, key_file.as_deref(), later.as_deref()))
+            .await?;
     match &done.revocations {
         Some(revocations) => print(&format_revocations(revocations)),
         None => print(
@@ -44,7 +47,7 @@ pub(super) async fn run(
         }
     }
     let paused = restored::pause(&context(), &local_settings()?).await?;
-    drop(held);
+    drop(data_lock);
     if !paused.is_empty() {
         print(&format_paused(&paused));
     }
@@ -77,13 +80,13 @@ fn format_revocations(Revocations { revoked, changed }: &Revocations) -> String 
 
 fn format_paused(paused: &[PausedWork]) -> String {
     let mut text = format!("Paused until an admin decides: {}.\n", restored::summary(paused));
-    for work in paused.iter().take(LISTED) {
+    for work in paused.iter().take(MAX_LISTED) {
         let name = work.details.get("name").and_then(|name| name.as_str());
         let name = name.map(|name| format!("  {}", formwork_diagnostics::clean(name))).unwrap_or_default();
         let _ = writeln!(text, "  {:<17}  {}{name}", work.kind, work.id);
     }
-    if paused.len() > LISTED {
-        let _ = writeln!(text, "  and {} more", paused.len() - LISTED);
+    if paused.len() > MAX_LISTED {
+        let _ = writeln!(text, "  and {} more", paused.len() - MAX_LISTED);
     }
     if paused.iter().any(|work| work.details.get("rotations").is_some()) {
         text.push_str(
@@ -96,7 +99,7 @@ fn format_paused(paused: &[PausedWork]) -> String {
 }
 
 /// Restores a backup into an empty ledger. Returns the data directory's lock too.
-fn fill(
+fn restore_into_empty_ledger(
     settings: &Settings,
     path: &Path,
     key_file: Option<&Path>,
@@ -114,7 +117,7 @@ fn fill(
         Err(error) => return Err(failed(error)),
     }
     let missing_key = header.key_id.map(|id| key_to_install(settings, id, key_file)).transpose()?.flatten();
-    let held = lock(settings)?;
+    let data_lock = lock(settings)?;
     // This directory's admin token must not take the place of one in the backup.
     settings.data_dir.ensure_id().map_err(SessionError::Config)?;
     if let Some(key) = missing_key {
@@ -125,9 +128,10 @@ fn fill(
         .and_then(|mut ledger| ledger.restore_revoking(&file, later.as_ref()))
         .map_err(failed)?;
     print(&format!("Restored into {}.\n{}", place(settings), format_summary(&restored.summary)));
-    Ok((restored, held))
+    Ok((restored, data_lock))
 }
 
+/// Reads the revocations from the later backup that `--revocations-from` names.
 fn read_later(path: &Path) -> Result<LaterAccess, OperatorError> {
     let file = File::open(path).map_err(OperatorError::file("read", path))?;
     LaterAccess::read(file).map_err(OperatorError::ledger(format!("read `{}`", path.display())))
@@ -135,7 +139,7 @@ fn read_later(path: &Path) -> Result<LaterAccess, OperatorError> {
 
 /// Opens the backup so that it can be read twice. Piped input is copied to a temporary file.
 fn open_seekable(path: &Path) -> io::Result<File> {
-    let mut input: Box<dyn io::Read> = if path == Path::new(STANDARD) {
+    let mut input: Box<dyn io::Read> = if path == Path::new(STDIO_PATH) {
         Box::new(io::stdin())
     } else {
         let file = File::open(path)?;
@@ -161,9 +165,10 @@ fn key_to_install(
         None => Err(OperatorError::file("read", path)(io::ErrorKind::NotFound.into())),
     });
     let given = given.transpose()?;
-    let found = own.clone().map(|key| (key, keys::place(settings))).into_iter().chain(given.clone());
-    let problem = match found.map(|(key, place)| (key.id(), place)).find(|(found, _)| found.to_string() != id)
-    {
+    let candidates = own.clone().map(|key| (key, keys::place(settings))).into_iter().chain(given.clone());
+    let wrong_key =
+        candidates.map(|(key, place)| (key.id(), place)).find(|(found, _)| found.to_string() != id);
+    let problem = match wrong_key {
         Some((found, place)) => format!("but {place} holds the key {found}"),
         None if own.is_some() => return Ok(None),
         None if given.is_some() => return Ok(given.map(|(key, _)| key)),

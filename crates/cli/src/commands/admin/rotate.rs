@@ -1,4 +1,4 @@
-//! `admin rotate-key`.
+//! `admin rotate-key`: replaces the instance key, which encrypts the secrets in the ledger (Formwork's database).
 //!
 //! The new key is written to disk before the ledger uses it, and replaces the old key only afterwards. If the command
 //! is killed at any point, one of the two files holds the ledger's key, and the next start detects which.
@@ -45,7 +45,7 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
         drop((std::fs::remove_file(&pending), std::fs::remove_file(&retired)));
     }
     let count = rotated.map_err(failed)?;
-    let next = if let Some(path) = new_key_file.filter(|_| !in_file) {
+    let next = if !in_file && let Some(path) = new_key_file {
         let variable = name::INSTANCE_KEY;
         let path = path.display();
         format!("Set `{variable}` to the contents of `{path}`. Earlier backups need the old key.")

@@ -1,4 +1,6 @@
 //! `drift --absorb`: plans, edits the source in memory, plans again, asks for confirmation and writes the edits.
+//!
+//! *Drift* is a change to an object that was made outside Formwork. To *absorb* it is to write it into the source.
 
 use super::sharing::Sharing;
 use super::source::Source;
@@ -18,7 +20,7 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -> Result<Exit, CommandError> {
-    let (mut planned, found, sharing) = find(session, arguments, source).await?;
+    let (mut planned, found, sharing) = plan_unedited(session, arguments, source).await?;
     // `--yes` accepts the edits of this stack. Those that reach others need an answer or a flag of their own.
     let may_share = arguments.include_shared || (!arguments.yes && is_attended());
     let guard = |edited: &[SourceFile]| {
@@ -27,7 +29,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     };
     let absorbed = source.absorb(&found, &guard)?;
     let edited: Vec<_> =
-        absorbed.files.iter().map(|it| SourceFile::new(it.name.clone(), it.after.as_str())).collect();
+        absorbed.files.iter().map(|file| SourceFile::new(file.name.clone(), file.after.as_str())).collect();
     let changed = sharing.changed_by(&edited);
     shown::print(&absorbed);
     shown::print_sharing(&absorbed, &sharing.applied_from(&edited), &changed);
@@ -68,7 +70,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
 }
 
 /// Plans the source as it is. Returns the plan, the drift that it would overwrite, and the source's other users.
-async fn find(
+async fn plan_unedited(
     session: &Session,
     arguments: &Drift,
     source: &Source,
@@ -86,14 +88,15 @@ async fn find(
     Ok((planned, found, sharing))
 }
 
-/// The machine output of an absorb that writes nothing, with its `edits`. It has none that changes another stack.
+/// The machine output of an absorb that writes nothing, with its `edits`. Edits that would change another stack are
+/// left out.
 #[cfg(feature = "mcp")]
 pub(super) async fn proposed(
     session: &Session,
     arguments: &Drift,
     source: &Source,
 ) -> Result<Value, CommandError> {
-    let (mut planned, found, sharing) = find(session, arguments, source).await?;
+    let (mut planned, found, sharing) = plan_unedited(session, arguments, source).await?;
     let guard = |edited: &[SourceFile]| {
         let changed = sharing.changed_by(edited);
         if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
@@ -123,8 +126,8 @@ pub(super) fn drifted(
             type_name: change.resource_type,
         })
     };
-    let is_selected = |it: &Drifted| {
-        let stack = it.stack.as_deref();
+    let is_selected = |drifted: &Drifted| {
+        let stack = drifted.stack.as_deref();
         arguments.stack().map_or_else(|| source.has_stack(stack), |named| stack == Some(named))
     };
     Ok(plan.changes.into_iter().filter_map(resource).filter(is_selected).collect())

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// The labels that a stack's declared resources have or had, each with its type.
-type Declared<'f> = BTreeSet<(&'f str, &'f str)>;
+type DeclaredLabels<'f> = BTreeSet<(&'f str, &'f str)>;
 
-/// A report in the form of a project's.
+/// Checks each stack of the forma, and combines the results in the format of a whole project's drift report.
 pub(super) async fn report(
     session: &Session,
     arguments: &Drift,
@@ -25,13 +25,17 @@ pub(super) async fn report(
     let mut busy = Vec::new();
     for name in names {
         let alias =
-            forma.stacks.iter().find(|stack| *stack.label == *name).and_then(|it| it.alias.as_deref());
+            forma.stacks.iter().find(|stack| *stack.label == *name).and_then(|stack| stack.alias.as_deref());
         let mut answer = fetch(session, arguments, &stack_path(name)).await;
         let has_failed = |answer: &Result<_, ClientError>, code: WireCode| {
-            answer.as_ref().is_err_and(|error| error.api().is_some_and(|it| it.body.code == code.as_str()))
+            answer
+                .as_ref()
+                .is_err_and(|error| error.api().is_some_and(|refusal| refusal.body.code == code.as_str()))
         };
         // Until the rename is applied, the stack has its old name.
-        if let Some(alias) = alias.filter(|_| has_failed(&answer, WireCode::ResourceNotFound)) {
+        if let Some(alias) = alias
+            && has_failed(&answer, WireCode::ResourceNotFound)
+        {
             answer = fetch(session, arguments, &stack_path(alias)).await;
         }
         if has_failed(&answer, WireCode::OperationInProgress) {
@@ -39,11 +43,14 @@ pub(super) async fn report(
         } else if has_failed(&answer, WireCode::ResourceNotFound) {
             warn(&format!("the stack `{name}` was not checked, because it has not been applied"));
         } else {
-            stacks.push(narrowed(answer?, &declared_in(forma, name)));
+            stacks.push(without_undeclared(answer?, &declared_in(forma, name)));
         }
     }
     // A mistyped project has no stacks either, and must not pass as free of drift.
-    if let Some(project) = arguments.project_id.as_deref().filter(|_| stacks.is_empty() && busy.is_empty()) {
+    if stacks.is_empty()
+        && busy.is_empty()
+        && let Some(project) = arguments.project_id.as_deref()
+    {
         let path = format!("/projects/{}", Client::segment(project));
         session.client().request(HttpMethod::Get, &path, &[], None).await?;
     }
@@ -58,8 +65,8 @@ pub(super) async fn report(
     Ok(report)
 }
 
-fn declared_in<'f>(forma: &'f Forma, stack: &str) -> Declared<'f> {
-    let mut declared = Declared::new();
+fn declared_in<'f>(forma: &'f Forma, stack: &str) -> DeclaredLabels<'f> {
+    let mut declared = DeclaredLabels::new();
     for resource in forma.resources.iter().filter(|resource| *resource.stack == *stack) {
         let labels = std::iter::once(&resource.label).chain(&resource.alias);
         declared.extend(labels.map(|label| (resource.type_name.as_str(), label.as_str())));
@@ -68,7 +75,7 @@ fn declared_in<'f>(forma: &'f Forma, stack: &str) -> Declared<'f> {
 }
 
 /// A stack's report without the resources that the forma does not declare, such as those of a patch.
-fn narrowed(mut report: Value, declared: &Declared<'_>) -> Value {
+fn without_undeclared(mut report: Value, declared: &DeclaredLabels<'_>) -> Value {
     let is_declared = |resource: &Value| {
         let [type_name, label] = ["resource_type", "logical_id"].map(|member| resource[member].as_str());
         type_name.zip(label).is_some_and(|key| declared.contains(&key))

@@ -23,7 +23,9 @@ use std::io::IsTerminal as _;
 
 pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, CommandError> {
     let source = Source::of(session, arguments)?;
-    if let Some(source) = source.as_ref().filter(|_| arguments.absorb) {
+    if arguments.absorb
+        && let Some(source) = &source
+    {
         return absorb::run(session, arguments, source).await;
     }
     let found = report(session, arguments, source.as_ref()).await?;
@@ -41,7 +43,9 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
 pub(super) async fn survey(session: &Session, arguments: &Drift) -> Result<Value, CommandError> {
     let source = Source::of(session, arguments)?;
     let mut found = report(session, arguments, source.as_ref()).await?;
-    if let Some(source) = source.filter(|_| found["drifted"] == true) {
+    if let Some(source) = source
+        && found["drifted"] == true
+    {
         let proposed = Box::pin(absorb::proposed(session, arguments, &source)).await;
         found["absorb"] =
             proposed.unwrap_or_else(|error| serde_json::json!({ "failure": error.to_string() }));
@@ -82,7 +86,9 @@ async fn report(
 /// An environment that was never applied must not look as if it had been checked.
 fn warn_of_empty_environment(report: &Value) {
     let is_empty = ["stacks", "busy"].iter().all(|list| report[*list].as_array().is_none_or(Vec::is_empty));
-    if let Some(name) = crate::context::context().environment().filter(|_| is_empty) {
+    if let Some(name) = crate::context::context().environment()
+        && is_empty
+    {
         notice::warn(&format!("nothing was checked: no stack of the environment `{name}` was found"));
     }
 }
@@ -106,6 +112,7 @@ fn print_if_piped(arguments: &Drift, document: &Value) -> Result<(), CommandErro
     })
 }
 
+/// The elements of the array `value[key]`; none if there is no such array.
 fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Value> + use<'v> {
     value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
 }
@@ -118,8 +125,7 @@ fn locate(report: &DriftReport, json: &mut Value, source: &Source) {
     let stack = report.stack.as_deref().unwrap_or_default();
     for (resource, json) in report.resources.iter().zip(items(json, "resources")) {
         let put = |into: &mut Value, property: Option<&str>| {
-            if let Some(place) =
-                source.place([stack, &resource.resource_type, &resource.logical_id], property)
+            if let Some(place) = source.place(stack, &resource.resource_type, &resource.logical_id, property)
             {
                 into["place"] = serde_json::json!(SourcePlace::from(&place));
             }

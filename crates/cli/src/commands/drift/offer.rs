@@ -95,6 +95,6 @@ fn command(apply: &FormaApply, file: &Path) -> String {
     };
     let variables = hint::variables(&apply.forma.var_files, &apply.forma.property);
     let parameters = hint::parameters(&apply.template.parameters);
-    let project = forma::in_project(apply.project_id.as_ref());
+    let project = forma::project_flag(apply.project_id.as_ref());
     format!("{program} drift --absorb{stack}{file}{variables}{parameters}{project}")
 }

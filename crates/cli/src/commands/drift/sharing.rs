@@ -26,7 +26,7 @@ pub(super) enum Sharing {
 }
 
 impl Sharing {
-    /// Those that are applied from any of these files.
+    /// The names of the stacks or formations that are applied from any of these files.
     pub(super) fn applied_from(&self, edited: &[SourceFile]) -> Vec<String> {
         match self {
             Self::Stacks(neighbours) => neighbours.applied_from(edited),
@@ -35,7 +35,7 @@ impl Sharing {
         }
     }
 
-    /// Those that these edited files may change.
+    /// The names of the stacks or formations that these edited files may change.
     pub(super) fn changed_by(&self, edited: &[SourceFile]) -> Vec<String> {
         match self {
             Self::Stacks(neighbours) => neighbours.changed_by(edited),
@@ -85,7 +85,7 @@ pub(super) async fn formations(
         for listed in page.into_iter().flat_map(|page| page.data) {
             let revision: Option<FormationRevision> =
                 get(session, &format!("{path}/{}", listed.revision), &[]).await?;
-            versions.extend(revision.and_then(|it| it.template));
+            versions.extend(revision.and_then(|revision| revision.template));
         }
     }
     others.retain(|other| versions.iter().any(|version| is_same_template(&other.template, version)));
@@ -100,11 +100,11 @@ fn is_same_template(stored: &Value, other: &Value) -> bool {
             members.len() == others.len()
                 && members
                     .iter()
-                    .all(|(key, it)| others.get(key).is_some_and(|other| is_same_template(it, other)))
+                    .all(|(key, member)| others.get(key).is_some_and(|other| is_same_template(member, other)))
         }
         (Value::Array(items), Value::Array(others)) => {
             items.len() == others.len()
-                && items.iter().zip(others).all(|(it, other)| is_same_template(it, other))
+                && items.iter().zip(others).all(|(item, other)| is_same_template(item, other))
         }
         _ => same(stored, other),
     }

@@ -20,12 +20,13 @@ use formwork_formation::{Document, Limits};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
+/// A loaded source file, which can be planned and edited.
 pub(super) struct Source {
     file: PathBuf,
-    language: Language,
+    parsed: ParsedSource,
 }
 
-enum Language {
+enum ParsedSource {
     Forma(Box<FormaHost>, Box<Evaluated>),
     Template(SourceText, Document),
 }
@@ -36,7 +37,7 @@ impl Source {
         Self::in_context(context(), session, arguments)
     }
 
-    /// The same in a context, whose observer gets the warnings of the evaluation.
+    /// Like [`Self::of`], in a given context, whose observer gets the warnings of the evaluation.
     pub(super) fn in_context(
         context: Context,
         session: &Session,
@@ -46,7 +47,7 @@ impl Source {
         let Some(file) = named else { return Ok(None) };
         let is_forma = file.extension().is_some_and(|extension| extension == "pkl");
         let wrong = |message: &str| Err(CommandError::Argument(message.to_owned()));
-        let language = match (is_forma, arguments.formation()) {
+        let parsed = match (is_forma, arguments.formation()) {
             (true, Some(_)) => {
                 return wrong(
                     "a formation's source is a template, not a forma: pass the template with `--file`",
@@ -56,23 +57,27 @@ impl Source {
                 return wrong("cannot tell which formation the template belongs to: pass the formation's id");
             }
             _ if file.as_os_str() == "-" => return wrong("`--file` must name a file"),
-            (true, None) => Language::forma(context, session, &file, arguments)?,
-            (false, Some(_)) => Language::template(&file)?,
+            (true, None) => ParsedSource::forma(context, session, &file, arguments)?,
+            (false, Some(_)) => ParsedSource::template(&file)?,
         };
-        Ok(Some(Self { file, language }))
+        Ok(Some(Self { file, parsed }))
     }
 
     /// The source location of a resource, or of one of its properties.
     pub(super) fn place(
         &self,
-        [stack, type_name, label]: [&str; 3],
+        stack: &str,
+        type_name: &str,
+        label: &str,
         property: Option<&str>,
     ) -> Option<Place> {
-        match &self.language {
-            Language::Template(_, document) => document.declared_at(label, property),
-            Language::Forma(_, evaluated) => {
-                let resource = evaluated.forma.resources.iter().find(|it| {
-                    it.label.as_str() == label && it.type_name.as_str() == type_name && *it.stack == *stack
+        match &self.parsed {
+            ParsedSource::Template(_, document) => document.declared_at(label, property),
+            ParsedSource::Forma(_, evaluated) => {
+                let resource = evaluated.forma.resources.iter().find(|resource| {
+                    resource.label.as_str() == label
+                        && resource.type_name.as_str() == type_name
+                        && *resource.stack == *stack
                 });
                 evaluated.forma.declared_at(resource?, property)
             }
@@ -81,18 +86,18 @@ impl Source {
 
     /// Whether the source declares resources in a stack. Always true for a template, whose stack has no name.
     pub(super) fn has_stack(&self, stack: Option<&str>) -> bool {
-        let Language::Forma(_, evaluated) = &self.language else { return true };
-        evaluated.forma.resources.iter().any(|it| Some(&*it.stack) == stack)
+        let ParsedSource::Forma(_, evaluated) = &self.parsed else { return true };
+        evaluated.forma.resources.iter().any(|resource| Some(&*resource.stack) == stack)
     }
 
     /// The evaluated source, if it is a forma.
     pub(super) fn forma(&self) -> Option<&Forma> {
-        if let Language::Forma(_, evaluated) = &self.language { Some(&evaluated.forma) } else { None }
+        if let ParsedSource::Forma(_, evaluated) = &self.parsed { Some(&evaluated.forma) } else { None }
     }
 
     /// The source's text, if it is a template.
     pub(super) fn template(&self) -> Option<&SourceText> {
-        if let Language::Template(text, _) = &self.language { Some(text) } else { None }
+        if let ParsedSource::Template(text, _) = &self.parsed { Some(text) } else { None }
     }
 
     /// Finds the other stacks or formations that are applied from the source.
@@ -101,8 +106,8 @@ impl Source {
         session: &Session,
         arguments: &Drift,
     ) -> Result<Sharing, CommandError> {
-        Ok(match &self.language {
-            Language::Forma(host, evaluated) => {
+        Ok(match &self.parsed {
+            ParsedSource::Forma(host, evaluated) => {
                 let stacks = sharing::stacks(session, arguments).await?;
                 Sharing::Stacks(Neighbours::find(
                     host,
@@ -111,21 +116,22 @@ impl Source {
                     stacks,
                 )?)
             }
-            Language::Template(_, document) => {
+            ParsedSource::Template(_, document) => {
                 let id = arguments.formation().unwrap_or_default();
                 Sharing::Formations(sharing::formations(session, id, &document.value).await?)
             }
         })
     }
 
+    /// Edits the source in memory to match the drifted resources. `guard` may reject an edit.
     pub(super) fn absorb<'d>(
         &self,
         drifted: &'d [Drifted],
         guard: Guard<'_>,
     ) -> Result<Absorbed<'d>, CommandError> {
-        match &self.language {
-            Language::Forma(host, evaluated) => Ok(host.absorb(&evaluated.forma, drifted, guard)?),
-            Language::Template(SourceText { name, text }, _) => {
+        match &self.parsed {
+            ParsedSource::Forma(host, evaluated) => Ok(host.absorb(&evaluated.forma, drifted, guard)?),
+            ParsedSource::Template(SourceText { name, text }, _) => {
                 formwork_formation::absorb(name, text, drifted, guard)
                     .map_err(|_| unreadable(name, text.as_bytes()))
             }
@@ -140,10 +146,12 @@ impl Source {
         absorbed: Option<&Absorbed<'_>>,
     ) -> Result<Value, CommandError> {
         let project = arguments.project_id.as_deref();
-        match (&self.language, absorbed.and_then(|absorbed| absorbed.files.first())) {
-            (Language::Forma(_, evaluated), None) => forma::planned(session, evaluated, project).await,
-            (Language::Forma(host, _), Some(_)) => forma::planned(session, &reevaluate(host)?, project).await,
-            (Language::Template(SourceText { name, text }, _), edited) => {
+        match (&self.parsed, absorbed.and_then(|absorbed| absorbed.files.first())) {
+            (ParsedSource::Forma(_, evaluated), None) => forma::planned(session, evaluated, project).await,
+            (ParsedSource::Forma(host, _), Some(_)) => {
+                forma::planned(session, &reevaluate(host)?, project).await
+            }
+            (ParsedSource::Template(SourceText { name, text }, _), edited) => {
                 let text = edited.map_or(text, |file| &file.after).clone();
                 plan_template(session, arguments, SourceText { name: name.clone(), text }).await
             }
@@ -152,9 +160,9 @@ impl Source {
 
     /// The path of the file that source locations call `name`.
     pub(super) fn path(&self, name: &str) -> PathBuf {
-        match self.language {
-            Language::Forma(..) => name.into(),
-            Language::Template(..) => self.file.clone(),
+        match self.parsed {
+            ParsedSource::Forma(..) => name.into(),
+            ParsedSource::Template(..) => self.file.clone(),
         }
     }
 
@@ -166,7 +174,7 @@ impl Source {
         let template_flags = hint::parameters(&arguments.parameters);
         let command = match arguments.formation() {
             None => {
-                let project = forma::in_project(arguments.project_id.as_ref());
+                let project = forma::project_flag(arguments.project_id.as_ref());
                 format!("{program} apply {file} --mode reconcile{forma_flags}{project}")
             }
             Some(id) if forma_flags.is_empty() => {
@@ -198,7 +206,7 @@ fn input<'a>(file: &'a Path, arguments: &'a Drift) -> FormaInput<'a> {
     }
 }
 
-impl Language {
+impl ParsedSource {
     fn forma(
         context: Context,
         session: &Session,
@@ -209,7 +217,7 @@ impl Language {
         let _phase = activity::enter(Phase::Evaluating);
         let (host, evaluated) = evaluate(&context.with_lookups(&lookups), &input(file, arguments))?;
         if let Some(stack) = arguments.stack()
-            && evaluated.forma.resources.iter().all(|it| *it.stack != *stack)
+            && evaluated.forma.resources.iter().all(|resource| *resource.stack != *stack)
         {
             let message = format!("`{}` declares no resources in the stack `{stack}`", file.display());
             return Err(CommandError::Argument(message));
@@ -231,11 +239,18 @@ async fn plan_template(
     arguments: &Drift,
     template: SourceText,
 ) -> Result<Value, CommandError> {
-    let given = (&arguments.var_files, arguments.property.as_slice());
     let body = Body::default()
         .with("formation_id", arguments.formation())
         .with("template", Some(template.text.as_str()))
-        .with("parameters", template_values::template_parameters(&template, given, &arguments.parameters)?)
+        .with(
+            "parameters",
+            template_values::template_parameters(
+                &template,
+                &arguments.var_files,
+                &arguments.property,
+                &arguments.parameters,
+            )?,
+        )
         .build();
     let client = session.client().clone().with_timeout(None);
     let query = session.in_environment(&[]);

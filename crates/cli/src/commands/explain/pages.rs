@@ -1,4 +1,4 @@
-//! The pages, compiled in from `crates/cli/explain`.
+//! The page that `formwork explain` prints for each error code, compiled in from `crates/cli/explain`.
 
 /// A page is named after its code. `"CODE" + "-suffix"` adds a suffix to the file name, for a code that differs from
 /// another only in case: their files would collide on macOS and Windows.
@@ -22,7 +22,7 @@ macro_rules! registered_pages {
         $variant:ident($name:literal, $status:literal, $exit:literal, $page:literal)
         $(refines $kind:ident($released:path))?;
     )+) => {
-        /// The page of a code of the registry.
+        /// The page of a code that `with_error_codes!` lists.
         pub(crate) fn registered_page(code: &str) -> Option<&'static str> {
             match code {
                 $($name => Some(include_str!(concat!(

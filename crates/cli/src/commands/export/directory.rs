@@ -1,6 +1,7 @@
-//! Puts an export into its directory, with copies of the files that it names by relative paths.
+//! Writes the files of `export terraform` to a directory, with copies of the files that it names by relative paths.
 //!
-//! Nothing is written unless every name is free. `.gitignore` comes first, and a file has its mode from its creation.
+//! Nothing is written unless every name is free. Some files hold secrets, so `.gitignore` is written first, and each
+//! file is created with its final mode.
 
 use crate::error::CommandError;
 use base64::Engine as _;
@@ -16,20 +17,20 @@ use std::path::{Component, Path, PathBuf};
 const IGNORE_FILE: &str = ".gitignore";
 /// The files that Terraform will write. Its states, their backups and its plans hold secrets too.
 const ALWAYS_IGNORED: &str = ".terraform/\n*.tfstate\n*.tfstate.*\n*.tfplan\n";
-const PRIVATE: u32 = 0o600;
-/// The most files that are copied for one path.
-const MOST_FILES: usize = 20_000;
+const PRIVATE_MODE: u32 = 0o600;
+/// The maximum number of files that are copied for one path.
+const MAX_FILES: usize = 20_000;
 const ADVICE: &str = "Put it there before you plan";
-const TAKEN: &str = "another file of the export has that path, and an apply could overwrite it. Search `main.tf` for the \
+const PATH_TAKEN: &str = "another file of the export has that path, and an apply could overwrite it. Search `main.tf` for the \
                      path, and change it there";
 
-enum Source {
+enum FileContent {
     Bytes(Secret<Vec<u8>>),
     File(PathBuf),
 }
 
 struct Entry {
-    source: Source,
+    source: FileContent,
     mode: u32,
     /// Whether it may hold secrets, so that git must ignore it.
     is_secret: bool,
@@ -39,19 +40,22 @@ struct Entry {
 #[derive(Default)]
 pub(super) struct Contents {
     entries: BTreeMap<PathBuf, Entry>,
-    /// The paths that could not be copied.
+    /// A warning for each path that could not be copied.
     pub(super) notes: Vec<String>,
 }
 
 impl Contents {
+    /// Collects the files of the server's export, and the local files that it refers to. `out` is the destination.
     pub(super) fn of(export: &TerraformExport, out: &Path) -> Result<Self, CommandError> {
         let mut contents = Self::default();
         for file in &export.files {
-            let malformed = || CommandError::Nothing("the server's export has a malformed file".to_owned());
+            let malformed =
+                || CommandError::Unavailable("the server's export has a malformed file".to_owned());
             let bytes = BASE64_STANDARD.decode(&file.content).map_err(|_| malformed())?;
             let public = if file.executable { 0o755 } else { 0o644 };
             let mode = if file.secret { public & 0o700 } else { public };
-            let entry = Entry { source: Source::Bytes(Secret::new(bytes)), mode, is_secret: file.secret };
+            let entry =
+                Entry { source: FileContent::Bytes(Secret::new(bytes)), mode, is_secret: file.secret };
             contents.entries.insert(inner_path(&file.path).ok_or_else(malformed)?, entry);
         }
         // A secret file may also lie in a directory that is copied.
@@ -97,16 +101,16 @@ impl Contents {
                 continue;
             }
             let executable = if copy.secret { 0 } else { mode & 0o100 };
-            let mode = if keeps_mode { mode } else { PRIVATE | executable };
+            let mode = if keeps_mode { mode } else { PRIVATE_MODE | executable };
             let is_reserved = to == Path::new(IGNORE_FILE) || is_configuration(&to.to_string_lossy());
             match self.entries.get(&to).map(|entry| &entry.source) {
                 None if !is_reserved => {
-                    self.entries.insert(to, Entry { source: Source::File(from), mode, is_secret: true });
+                    self.entries.insert(to, Entry { source: FileContent::File(from), mode, is_secret: true });
                 }
-                Some(Source::File(other)) if *other == from => {}
+                Some(FileContent::File(other)) if *other == from => {}
                 // A local module's own files take the place of the copy that Formwork ran.
-                Some(Source::Bytes(_)) if to.components().count() > 1 => {}
-                _ => problem = Some(TAKEN.to_owned()),
+                Some(FileContent::Bytes(_)) if to.components().count() > 1 => {}
+                _ => problem = Some(PATH_TAKEN.to_owned()),
             }
         }
         problem
@@ -119,19 +123,19 @@ impl Contents {
 
     /// Whether any file is a copy.
     pub(super) fn has_copies(&self) -> bool {
-        self.entries.values().any(|entry| matches!(entry.source, Source::File(_)))
+        self.entries.values().any(|entry| matches!(entry.source, FileContent::File(_)))
     }
 
     /// Writes all files or none.
     pub(super) fn write(&self, out: &Path) -> Result<(), CommandError> {
         let mut ignored = ALWAYS_IGNORED.to_owned();
         ignored.extend(self.secret_paths().map(|path| ignore_line(&path)));
-        let source = Source::Bytes(Secret::new(ignored.into_bytes()));
+        let source = FileContent::Bytes(Secret::new(ignored.into_bytes()));
         let ignore_file = Entry { source, mode: 0o644, is_secret: false };
         let mut all = vec![(out.join(IGNORE_FILE), &ignore_file)];
         all.extend(self.entries.iter().map(|(path, entry)| (out.join(path), entry)));
         if let Some((path, _)) = all.iter().find(|(path, _)| path.symlink_metadata().is_ok()) {
-            return Err(CommandError::Begun { path: path.clone() });
+            return Err(CommandError::OutputExists { path: path.clone() });
         }
         let names = fs::read_dir(out).into_iter().flatten().flatten().map(|entry| entry.file_name());
         if let Some(name) = names.filter(|name| is_configuration(&name.to_string_lossy())).min() {
@@ -159,6 +163,7 @@ fn is_configuration(path: &str) -> bool {
     !path.contains('/') && (has_ending || name == "terraform.tfvars")
 }
 
+/// Writes a new file. Its path is added to `created` as soon as it exists, so that a failure can remove it.
 fn create(path: &Path, entry: &Entry, created: &mut Vec<PathBuf>) -> io::Result<()> {
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent)?;
@@ -166,14 +171,14 @@ fn create(path: &Path, entry: &Entry, created: &mut Vec<PathBuf>) -> io::Result<
     let mut file = OpenOptions::new().write(true).create_new(true).mode(entry.mode).open(path)?;
     created.push(path.to_owned());
     match &entry.source {
-        Source::Bytes(bytes) => file.write_all(bytes.expose())?,
-        Source::File(from) => {
+        FileContent::Bytes(bytes) => file.write_all(bytes.expose())?,
+        FileContent::File(from) => {
             file.set_permissions(Permissions::from_mode(entry.mode))?;
             io::copy(&mut File::open(from)?, &mut file)?;
         }
     }
     // The state may be the only record of the objects once Formwork has forgotten them.
-    if entry.is_secret && matches!(entry.source, Source::Bytes(_)) {
+    if entry.is_secret && matches!(entry.source, FileContent::Bytes(_)) {
         file.sync_all()?;
         formwork_files::flush_name_if_possible(path)?;
     }
@@ -193,7 +198,7 @@ fn files_below(from: PathBuf, to: PathBuf) -> io::Result<Vec<CopiedFile>> {
     let mut seen = 0;
     while let Some((from, to)) = pending.pop() {
         seen += 1;
-        if seen > MOST_FILES {
+        if seen > MAX_FILES {
             return Err(io::Error::other("it has too many files"));
         }
         let metadata = fs::metadata(&from)?;
@@ -297,7 +302,7 @@ mod tests {
         assert!(Contents::of(&file("../main.tf"), out.path()).is_err());
         std::os::unix::fs::symlink("elsewhere", out.path().join("main.tf")).expect("a link");
         let written = Contents::of(&file("main.tf"), out.path()).expect("it is valid").write(out.path());
-        assert!(matches!(written, Err(CommandError::Begun { .. })));
+        assert!(matches!(written, Err(CommandError::OutputExists { .. })));
         let written = Contents::of(&file("outputs.tf"), out.path()).expect("it is valid").write(out.path());
         assert!(matches!(written, Err(CommandError::Argument(_))));
         assert_eq!(fs::read_dir(out.path()).expect("it is listed").count(), 1);

@@ -52,7 +52,7 @@ async fn fetch(session: &Session, arguments: &ExportTerraform) -> Result<Terrafo
     if matches!(&answer, Err(CommandError::Refused { error, .. }) if error.status == 404) {
         if super::stacks::exists(session, &arguments.stack, project).await? {
             let message = "the server is too old to export a stack. Upgrade it";
-            return Err(CommandError::Nothing(message.to_owned()));
+            return Err(CommandError::Unavailable(message.to_owned()));
         }
         note_unknown(session, &arguments.stack, project).await;
     }

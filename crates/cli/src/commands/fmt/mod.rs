@@ -16,14 +16,14 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// Directories of third-party or generated files. They are skipped, like hidden directories.
-const SKIPPED: [&str; 2] = ["node_modules", "target"];
+const SKIPPED_DIRECTORIES: [&str; 2] = ["node_modules", "target"];
 
 pub(super) fn run(arguments: &Fmt) -> Result<Exit, CommandError> {
     let mut files = Vec::new();
     for path in &arguments.paths {
         if path.is_dir() {
             collect(path, &mut files)?;
-        } else if is_pkl(path) || is_data(path) {
+        } else if is_pkl(path) || is_yaml_or_json(path) {
             files.push(path.clone());
         } else {
             return Err(CommandError::Argument(format!(
@@ -62,9 +62,9 @@ fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> Result<(), CommandErro
         if name.as_encoded_bytes().starts_with(b".") || path.is_symlink() {
             continue;
         }
-        if path.is_dir() && !SKIPPED.iter().any(|skipped| name == *skipped) {
+        if path.is_dir() && !SKIPPED_DIRECTORIES.iter().any(|skipped| name == *skipped) {
             collect(path, files)?;
-        } else if path.is_file() && (is_pkl(path) || is_data(path) && is_template(path)) {
+        } else if path.is_file() && (is_pkl(path) || is_yaml_or_json(path) && is_template(path)) {
             files.push(path.to_owned());
         }
     }
@@ -72,10 +72,11 @@ fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> Result<(), CommandErro
 }
 
 fn is_pkl(path: &Path) -> bool {
-    path.extension().is_some_and(|it| it == "pkl") || path.file_name().is_some_and(|it| it == "PklProject")
+    path.extension().is_some_and(|extension| extension == "pkl")
+        || path.file_name().is_some_and(|name| name == "PklProject")
 }
 
-fn is_data(path: &Path) -> bool {
+fn is_yaml_or_json(path: &Path) -> bool {
     matches!(files::extension(path).as_deref(), Some("yaml" | "yml" | "json"))
 }
 
@@ -84,7 +85,7 @@ fn is_template(path: &Path) -> bool {
     let value = files::text(path).ok().and_then(|text| parse(&text)).unwrap_or_default();
     value["resources"]
         .as_object()
-        .is_some_and(|all| !all.is_empty() && all.values().all(|it| it["type"].is_string()))
+        .is_some_and(|all| !all.is_empty() && all.values().all(|resource| resource["type"].is_string()))
 }
 
 fn parse(text: &str) -> Option<Value> {

@@ -74,12 +74,14 @@ fn write_line(
     let mut dash = level;
     // Each `- ` opens a level at the column of its item.
     while let Some(item) = rest.strip_prefix("- ").map(|item| item.trim_start_matches(' ')) {
-        (dash, level) = (level, Level { old: level.old + rest.len() - item.len(), new: level.new + 2 });
+        dash = level;
+        level = Level { old: dash.old + rest.len() - item.len(), new: dash.new + 2 };
         levels.push(level);
         formatted.push_str("- ");
         rest = item;
     }
     formatted.extend([rest, "\n"]);
+    // A block scalar's header is `|` or `>`, perhaps followed by `+` or `-` and a comment.
     let code = rest.split(" #").next().unwrap_or(rest).trim_end().trim_end_matches(['+', '-']);
     let before = code.strip_suffix(['|', '>'])?;
     if before.is_empty() {

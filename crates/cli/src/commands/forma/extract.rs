@@ -1,4 +1,6 @@
-//! `extract`: generates a forma from existing resources.
+//! `extract`: generates a forma (a Pkl file that declares resources) or a template from existing resources.
+//!
+//! The server generates the code; this module checks its paths and writes the files.
 
 use super::quoted_path;
 use crate::args::{ExtractAs, FormaExtract};
@@ -21,9 +23,10 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Result<Exit, CommandError> {
-    let destination = |path| Destination::of(path, arguments.output_schema, arguments.split.is_some());
-    let target = arguments.target.as_deref().map(destination).transpose()?;
-    let target = target.map(|it| Destination { project_id: arguments.project_id.as_ref(), ..it });
+    let to_destination = |path| Destination::of(path, arguments.output_schema, arguments.split.is_some());
+    let target = arguments.target.as_deref().map(to_destination).transpose()?;
+    let target =
+        target.map(|destination| Destination { project_id: arguments.project_id.as_ref(), ..destination });
     let parameters = [
         ("project_id", arguments.project_id.clone()),
         ("query", arguments.query.clone()),
@@ -71,8 +74,11 @@ fn note_stack_selects_nothing(arguments: &FormaExtract) {
     let selects = |term: &str| term == "managed:false" || term.starts_with("stack:");
     let mut terms = arguments.query.as_deref().unwrap_or_default().split_whitespace();
     let is_selected = terms.any(|term| selects(term.trim_start_matches('+')));
-    let Some(stack) = arguments.stack.as_ref().filter(|_| !is_selected) else { return };
-    let is_plain = stack.chars().all(|it| it.is_alphanumeric() || "-_.".contains(it));
+    if is_selected {
+        return;
+    }
+    let Some(stack) = &arguments.stack else { return };
+    let is_plain = stack.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter));
     let term = if is_plain { format!("stack:{stack}") } else { format!("stack:{stack:?}") };
     say(format_args!(
         "note: here `--stack` only names the stack for unmanaged resources, so other stacks are extracted too. To \
@@ -182,8 +188,10 @@ impl<'a> Destination<'a> {
             formwork_files::overwrite(path, file.text.as_bytes()).map_err(failed)?;
         }
         let files = if paths.len() == 1 { "1 file".to_owned() } else { format!("{} files", paths.len()) };
-        let next: Vec<String> =
-            first.into_iter().chain(paths.first().and_then(|main| self.next(main, written))).collect();
+        let next: Vec<String> = first
+            .into_iter()
+            .chain(paths.first().and_then(|main| self.plan_command(main, written)))
+            .collect();
         let next = if next.is_empty() { String::new() } else { format!("\n  {}\n", next.join("\n  ")) };
         Ok(format!("wrote {files} into {}\n{next}", self.directory.display()))
     }
@@ -191,15 +199,19 @@ impl<'a> Destination<'a> {
     /// Makes the directory a project if it is not one. Returns the command that the user must still run, if any.
     async fn make_project(&self, written: &ExtractedForma) -> Result<Option<String>, CommandError> {
         if is_project(self.directory) {
-            let has = pkl::dependencies(self.directory)?;
-            let lacks: Vec<&str> =
-                written.packages.iter().filter(|it| !has.contains(it)).map(String::as_str).collect();
+            let installed = pkl::dependencies(self.directory)?;
+            let missing_packages: Vec<&str> = written
+                .packages
+                .iter()
+                .filter(|package| !installed.contains(package))
+                .map(String::as_str)
+                .collect();
             let add = format!(
                 "formwork init {} --include {}",
                 quoted_path(self.directory),
-                lacks.join(" --include ")
+                missing_packages.join(" --include ")
             );
-            return Ok((!lacks.is_empty()).then_some(add));
+            return Ok((!missing_packages.is_empty()).then_some(add));
         }
         if !written.published.is_empty() {
             project::make_remote(self.directory, &written.published)?;
@@ -224,9 +236,9 @@ impl<'a> Destination<'a> {
     }
 
     /// The command line that plans the extracted code.
-    fn next(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
+    fn plan_command(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
         let program = crate::ui::hint::program();
-        let project = super::in_project(self.project_id);
+        let project = super::project_flag(self.project_id);
         let (command, flag) = match self.format {
             ExtractAs::Pkl => (format!("{program} plan {}{project}", quoted_path(main)), " -p "),
             ExtractAs::Formation => (

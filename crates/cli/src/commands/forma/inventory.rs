@@ -1,4 +1,4 @@
-//! `inventory`, `discover` and `sync`.
+//! `inventory` lists the state, `discover` finds unmanaged objects, and `sync` refreshes the state from live objects.
 
 use crate::args::{Consumer, FormaDiscover, FormaSync, Inventory, InventoryList};
 use crate::commands::answer::{print_decoded, print_output, query_source, send_request};
@@ -27,13 +27,18 @@ pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<
     let mut found = send_request(session, HttpMethod::Get, path, &parameters, None, &source).await?;
     if let Some(items) = found.as_array_mut() {
         items.extend(formations(session, command, list).await?);
-        narrow(command, arguments.stack.as_deref(), items)?;
-        if let Some(query) = arguments.query.as_ref().filter(|_| items.is_empty()) {
+        filter_by_stack(command, arguments.stack.as_deref(), items)?;
+        if items.is_empty()
+            && let Some(query) = &arguments.query
+        {
             stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
         }
         // For resources, `--stack` is a part of the query.
         let is_narrowed = !matches!(command, Inventory::Resources(_));
-        if let Some(stack) = arguments.stack.as_ref().filter(|_| is_narrowed && items.is_empty()) {
+        if is_narrowed
+            && items.is_empty()
+            && let Some(stack) = &arguments.stack
+        {
             stacks::note_unknown(session, stack, arguments.project_id.as_deref()).await;
         }
     }
@@ -52,13 +57,19 @@ pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<
 }
 
 /// Applies `--stack` to the lists whose queries have no such term.
-fn narrow(command: &Inventory, stack: Option<&str>, items: &mut Vec<Value>) -> Result<(), CommandError> {
+fn filter_by_stack(
+    command: &Inventory,
+    stack: Option<&str>,
+    items: &mut Vec<Value>,
+) -> Result<(), CommandError> {
     let Some(stack) = stack else { return Ok(()) };
     match command {
         Inventory::Resources(_) => {}
-        Inventory::Stacks(_) => items.retain(|it| it["Label"] == stack),
+        Inventory::Stacks(_) => items.retain(|item| item["Label"] == stack),
         Inventory::Policies(_) => {
-            items.retain(|it| it["AttachedStacks"].as_array().is_some_and(|all| all.contains(&json!(stack))));
+            items.retain(|policy| {
+                policy["AttachedStacks"].as_array().is_some_and(|all| all.contains(&json!(stack)))
+            });
         }
         Inventory::Targets(_) => {
             let message = "a target belongs to no stack. Leave out `--stack`";
@@ -96,10 +107,10 @@ async fn formations(
             }));
             continue;
         }
-        items.extend(entries.into_iter().map(|(it, _)| {
+        items.extend(entries.into_iter().map(|(entry, _)| {
             json!({
-                "Id": it.address, "Label": it.label, "Type": it.type_name, "Stack": it.stack, "Target": it.target,
-                "NativeID": it.id, "Managed": true, "FormationID": formation.id,
+                "Id": entry.address, "Label": entry.label, "Type": entry.type_name, "Stack": entry.stack, "Target": entry.target,
+                "NativeID": entry.id, "Managed": true, "FormationID": formation.id,
             })
         }));
     }
@@ -111,7 +122,9 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     let body = serde_json::to_value(&request).unwrap_or_default();
     let client = session.client().clone().with_timeout(None);
     let found = client.request(HttpMethod::Post, "/admin/discover", &[], Some(&body)).await;
-    if let Some(target) = arguments.target.as_ref().filter(|_| found.is_err()) {
+    if found.is_err()
+        && let Some(target) = &arguments.target
+    {
         stacks::note_unknown_target(session, target, arguments.project_id.as_deref()).await;
     }
     let found = found?.body.unwrap_or_default();

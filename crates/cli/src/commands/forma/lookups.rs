@@ -1,4 +1,6 @@
 //! Chooses how each command answers the lookups of its forma.
+//!
+//! A *lookup* reads a data source or another stack's outputs while the forma is evaluated, which needs a server.
 
 use crate::args::Global;
 use crate::error::CommandError;
@@ -20,10 +22,13 @@ pub(in crate::commands) fn through(
     of_session(session, options)
 }
 
-/// Under supervision, a data source is checked as if a forma declared it.
+/// For a command that runs for a coding assistant (under supervision), a data source
+/// is checked as if a forma declared it.
 fn of_session(session: &Session, options: LookupOptions) -> Lookups {
     let lookups = Lookups::through(session.client(), Handle::current(), options);
-    let Some(check) = session.supervision().map(|it| Arc::clone(&it.check)) else { return lookups };
+    let Some(check) = session.supervision().map(|supervision| Arc::clone(&supervision.check)) else {
+        return lookups;
+    };
     lookups.checked_by(Arc::new(move |request| match request.kind.as_str() {
         "data" => check(&json!({ "Targets": [request.target], "Resources": [{ "Type": request.name }] })),
         _ => Ok(()),
@@ -33,7 +38,8 @@ fn of_session(session: &Session, options: LookupOptions) -> Lookups {
 /// Loads a forma with the answers that its stacks were last applied with, so that it declares what was created then.
 pub(super) fn as_applied(
     session: &Session,
-    (project_id, take_over): (Option<&String>, bool),
+    project_id: Option<&String>,
+    take_over: bool,
     load: impl Fn(&Lookups) -> Result<Evaluated, CommandError>,
 ) -> Result<Evaluated, CommandError> {
     let options = LookupOptions { project_id: project_id.cloned(), take_over, as_applied: true };

@@ -1,4 +1,7 @@
-//! The commands on formae: apply, destroy, eval, graph, inventory.
+//! `apply`, `destroy`, `eval` and `graph` for a forma, and the related commands in the submodules.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. The CLI evaluates it and sends the result to
+//! the server. [`PlanWorkflow`] then plans, asks for confirmation and follows the operation.
 
 mod extract;
 mod inventory;
@@ -54,7 +57,7 @@ use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
 use crate::ui::machine::print;
 use crate::ui::text::shell_word;
-use crate::ui::{graph as drawn_graph, json, plan};
+use crate::ui::{graph as graph_view, json, plan};
 use formwork_api::view::decode;
 use formwork_api::{FormaCommand, FormaCommandKind, GraphForma, HttpMethod, OnDependents, OnFailure};
 use formwork_client::forma::{self, Evaluated, FormaInput, request};
@@ -67,11 +70,13 @@ use refresh::RefreshOption;
 use serde_json::Value;
 use std::path::Path;
 use std::sync::Arc;
-use work::{Route, Work};
+use work::{PlanWorkflow, Route};
 
+/// Evaluates a forma with the given variables. `command` and `mode` are visible to its code.
 fn load_forma(
     file: &Path,
-    (files, properties): (&VarFiles, &[Assignment]),
+    files: &VarFiles,
+    properties: &[Assignment],
     command: &str,
     mode: &str,
     lookups: &Lookups,
@@ -86,16 +91,16 @@ fn load_forma(
     )?)
 }
 
-/// Fails if one of a forma's stacks is only in this machine's own state, while the project names another.
-async fn demand_nothing_left_behind(
+/// Fails if one of a forma's stacks is only in this machine's own state, while the project keeps its state elsewhere.
+async fn check_no_stack_left_behind(
     session: &Session,
     forma: &formwork_forma::Forma,
     project_id: Option<&str>,
 ) -> Result<(), CommandError> {
-    let labels = forma.resources.iter().map(|it| &*it.stack);
-    let former = forma.stacks.iter().filter_map(|it| Some((&*it.label, it.alias.as_deref()?)));
+    let labels = forma.resources.iter().map(|resource| &*resource.stack);
+    let former = forma.stacks.iter().filter_map(|stack| Some((&*stack.label, stack.alias.as_deref()?)));
     let planned = Planned::Stacks { labels: &labels.collect(), former: &former.collect() };
-    Ok(session.demand_nothing_left_behind(planned, project_id).await?)
+    Ok(session.check_nothing_left_behind(planned, project_id).await?)
 }
 
 /// Plans a forma in reconcile mode.
@@ -104,16 +109,20 @@ pub(super) async fn planned(
     evaluated: &Evaluated,
     project_id: Option<&str>,
 ) -> Result<Value, CommandError> {
-    session.supervision().map_or(Ok(()), |it| it.demand_allowed(&wire::write(&evaluated.forma)))?;
+    session
+        .supervision()
+        .map_or(Ok(()), |supervision| supervision.check_allowed(&wire::write(&evaluated.forma)))?;
     forma::plan(session.client(), evaluated, project_id)
         .await
         .map_err(|error| request_error(error, &evaluated.drawn))
 }
 
+/// Prints the evaluated forma, with its secrets masked.
 pub(crate) fn eval(global: &Global, arguments: &FormaEval) -> Result<Exit, CommandError> {
-    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
-    let load =
-        |lookups: &Lookups| load_forma(&arguments.forma.file, given, "eval", arguments.mode(), lookups);
+    let input = &arguments.forma;
+    let load = |lookups: &Lookups| {
+        load_forma(&input.file, &input.var_files, &input.property, "eval", arguments.mode(), lookups)
+    };
     let Evaluated { forma, .. } = lookups::on_demand(global, load)?;
     forma::check_versions(&context(), &forma)?;
     let document = wire::masked(&forma);
@@ -126,6 +135,7 @@ pub(crate) fn eval(global: &Global, arguments: &FormaEval) -> Result<Exit, Comma
     Ok(Exit::Done)
 }
 
+/// Plans or applies a saved plan, a template or a forma, whichever the arguments name.
 pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<Exit, CommandError> {
     if arguments.detailed_exitcode && !arguments.only_looks() {
         let message = "`--detailed-exitcode` requires `--dry-run` or `--plan-out`";
@@ -169,13 +179,14 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
     unfinished_import::reject(file)?;
     let refresh = RefreshOption::of(session, arguments)?;
-    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
+    let input = &arguments.forma;
     let selection = selection::of(arguments);
     let may_move = arguments.take_over || !selection.readdress.is_empty();
     let lookups = lookups::through(session, arguments.project_id.as_ref(), may_move);
-    let Evaluated { mut forma, drawn } = load_forma(file, given, "apply", mode, &lookups)?;
+    let Evaluated { mut forma, drawn } =
+        load_forma(file, &input.var_files, &input.property, "apply", mode, &lookups)?;
     forma.selection = selection;
-    demand_nothing_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
+    check_no_stack_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
     let request = FormaCommand {
         forma: Some(wire::write(&forma)),
         places: Some(Places::of(&forma.source_map).to_json()),
@@ -188,7 +199,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     };
     // The request has its own copy of the resources, which may be large, so free this one.
     forma.resources = Vec::new();
-    let work = Work {
+    let work = PlanWorkflow {
         verb: "apply",
         question: "Apply this plan?",
         route: Route::Commands,
@@ -207,7 +218,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
         confirm: forma.description.as_ref(),
-        again: retry_command(given, || {
+        again: retry_command(&input.var_files, &input.property, || {
             let mut again = format!("{} apply {} --mode {mode}", hint::program(), quoted_path(file));
             let flags = [
                 (arguments.forces_all(), " --force"),
@@ -218,7 +229,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
             ];
             let flags: String = flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)).collect();
             again += &hint::as_given(&(flags + &selection::retry_flags(arguments)));
-            again + &session.parallelism_flag() + &in_project(arguments.project_id.as_ref())
+            again + &session.parallelism_flag() + &project_flag(arguments.project_id.as_ref())
         }),
     };
     work.run_source(session, arguments, request, drawn).await
@@ -234,7 +245,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         plan: Some(text),
         ..request(FormaCommandKind::Apply, arguments.project_id.as_deref())
     };
-    let work = Work {
+    let work = PlanWorkflow {
         verb: "apply",
         question: "Apply this plan?",
         route: Route::Commands,
@@ -259,6 +270,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
     let kept =
         (arguments.output.plan_format.is_some() && !arguments.detailed_exitcode).then(|| request.clone());
     match (work.run(session, request, Arc::default()).await, kept) {
+        // With `--plan-format`, an outdated plan is still shown, as it was saved.
         (Err(CommandError::Refused { error, map }), Some(request))
             if error.body.code == formwork_core_model::WireCode::PlanOutdated.as_str() =>
         {
@@ -275,6 +287,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
     }
 }
 
+/// Destroys a formation, the resources that a query selects, or those that a forma declares.
 pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Result<Exit, CommandError> {
     if let Some(query) = &arguments.query {
         super::stacks::note_unknown_in(session, query, arguments.project_id.as_deref()).await;
@@ -289,7 +302,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         return template::destroy(session, arguments).await;
     }
     template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
-    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
+    let input = &arguments.forma;
     let base = FormaCommand {
         on_dependents: arguments.on_dependents(),
         plan_out: arguments.plan_out.is_some(),
@@ -302,7 +315,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     let flags = format!(
         "{cascading}{taking_over}{}{}",
         session.parallelism_flag(),
-        in_project(arguments.project_id.as_ref())
+        project_flag(arguments.project_id.as_ref())
     );
     let (request, drawn, again) = match (&arguments.query, &arguments.forma.file) {
         (Some(query), _) => {
@@ -311,24 +324,28 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             (FormaCommand { query: Some(query.clone()), ..base }, query_source(query), again)
         }
         (None, Some(file)) => {
-            let load = |lookups: &Lookups| load_forma(file, given, "destroy", "none", lookups);
-            let scope = (arguments.project_id.as_ref(), arguments.take_over);
-            let Evaluated { forma, drawn } = lookups::as_applied(session, scope, load)?;
+            let load = |lookups: &Lookups| {
+                load_forma(file, &input.var_files, &input.property, "destroy", "none", lookups)
+            };
+            let Evaluated { forma, drawn } =
+                lookups::as_applied(session, arguments.project_id.as_ref(), arguments.take_over, load)?;
             if let Some(name) = &arguments.stack_property {
                 super::stacks::check_property(session, name, &forma, arguments.project_id.as_deref()).await?;
             }
-            demand_nothing_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
+            check_no_stack_left_behind(session, &forma, arguments.project_id.as_deref()).await?;
             let request = FormaCommand {
                 forma: Some(wire::write(&forma)),
                 places: Some(Places::of(&forma.source_map).to_json()),
                 ..base
             };
-            let again = retry_command(given, || format!("{program} destroy {}{flags}", quoted_path(file)));
+            let again = retry_command(&input.var_files, &input.property, || {
+                format!("{program} destroy {}{flags}", quoted_path(file))
+            });
             (request, drawn, again)
         }
         (None, None) => return Err(CommandError::Argument("pass a forma or `--query`".to_owned())),
     };
-    let work = Work {
+    let work = PlanWorkflow {
         verb: "destroy",
         question: "Destroy these resources?",
         route: Route::Commands,
@@ -373,7 +390,8 @@ pub(crate) fn report_destroyed(arguments: &FormaDestroy, name: &str) -> Result<E
 /// The retry command to suggest. `None` if properties or variable files were given: their values may be secret and
 /// cannot be printed, and the command would be wrong without them.
 fn retry_command(
-    (files, property): (&VarFiles, &[Assignment]),
+    files: &VarFiles,
+    property: &[Assignment],
     command: impl FnOnce() -> String,
 ) -> Option<String> {
     (files.paths.is_empty() && property.is_empty()).then(command)
@@ -383,7 +401,8 @@ fn quoted_path(file: &Path) -> String {
     shell_word(&file.display().to_string())
 }
 
-pub(super) fn in_project(project: Option<&String>) -> String {
+/// The `--project-id` flag for a suggested command, with a leading space; empty without a project.
+pub(super) fn project_flag(project: Option<&String>) -> String {
     project.map_or_else(String::new, |id| format!(" --project-id {}", shell_word(id)))
 }
 
@@ -391,7 +410,7 @@ pub(super) fn in_project(project: Option<&String>) -> String {
 pub(crate) async fn graph(session: &Session, arguments: &Graph, file: &Path) -> Result<Exit, CommandError> {
     let lookups = lookups::through(session, arguments.project_id.as_ref(), false);
     let Evaluated { forma, drawn } =
-        load_forma(file, (&arguments.var_files, &arguments.property), "eval", "none", &lookups)?;
+        load_forma(file, &arguments.var_files, &arguments.property, "eval", "none", &lookups)?;
     let body = GraphForma {
         project_id: arguments.project_id.clone(),
         forma: wire::write(&forma),
@@ -404,6 +423,6 @@ pub(crate) async fn graph(session: &Session, arguments: &Graph, file: &Path) -> 
         return Ok(Exit::Done);
     }
     let graph: formwork_api::Graph = decode(&answer)?;
-    json::print_text(&drawn_graph::render(&graph, arguments.format))?;
+    json::print_text(&graph_view::render(&graph, arguments.format))?;
     Ok(Exit::Done)
 }

@@ -1,4 +1,4 @@
-//! The options that a request has on every route, from the command's arguments to the query that carries them.
+//! The options that every request to plan or apply has, and the query parameters that carry them.
 
 use super::refresh::RefreshOption;
 use crate::args::FormaDecisions;
@@ -6,6 +6,7 @@ use formwork_client::project::id::Source;
 
 /// The options of one request. The server reads them into a struct of the same name.
 pub(super) struct RequestOptions<'a> {
+    /// `--adopt` and `--discard`.
     pub(super) decisions: &'a FormaDecisions,
     /// The project and the file that the request comes from. A template has none.
     pub(super) source: Source,

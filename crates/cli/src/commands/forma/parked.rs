@@ -12,7 +12,7 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 const RESOURCES: &str = "Resources";
 
 /// The total size of strings, in bytes, at which parking becomes worthwhile.
-const LARGE: usize = 8 << 20;
+const MIN_BYTES: usize = 8 << 20;
 
 /// Resources in a temporary file, one on each line.
 pub(super) struct Parked {
@@ -23,7 +23,7 @@ pub(super) struct Parked {
 impl Parked {
     /// Takes the resources out of a large forma. If they cannot be written, they stay in it.
     pub(super) fn take(forma: &mut Value) -> Option<Self> {
-        let resources = forma.get_mut(RESOURCES).filter(|resources| string_bytes(resources) >= LARGE)?;
+        let resources = forma.get_mut(RESOURCES).filter(|resources| string_bytes(resources) >= MIN_BYTES)?;
         let parked = Self::write(resources.as_array()?).ok()?;
         *resources = Value::Null;
         Some(parked)
@@ -61,7 +61,8 @@ mod tests {
     fn a_large_forma_comes_back_whole_each_time_and_a_small_one_stays() {
         let mut small = json!({ "Resources": [{ "Label": "a" }] });
         assert!(Parked::take(&mut small).is_none() && small[RESOURCES].is_array());
-        let whole = json!({ "Resources": [{ "content": "x".repeat(LARGE) }, { "n": 1.5 }], "Selection": {} });
+        let whole =
+            json!({ "Resources": [{ "content": "x".repeat(MIN_BYTES) }, { "n": 1.5 }], "Selection": {} });
         let mut forma = whole.clone();
         let parked = Parked::take(&mut forma).expect("large");
         assert_eq!(forma, json!({ "Resources": null, "Selection": {} }));

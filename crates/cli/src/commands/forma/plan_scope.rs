@@ -29,16 +29,16 @@ impl Scope {
         }
     }
 
-    fn environment(&self) -> String {
+    fn describe_environment(&self) -> String {
         self.environment
             .as_ref()
-            .map_or_else(|| "no environment".to_owned(), |it| format!("the environment `{it}`"))
+            .map_or_else(|| "no environment".to_owned(), |name| format!("the environment `{name}`"))
     }
 
-    fn state(&self) -> String {
+    fn describe_state(&self) -> String {
         self.state
             .as_ref()
-            .map_or_else(|| "a machine's own state".to_owned(), |it| format!("the state at `{it}`"))
+            .map_or_else(|| "a machine's own state".to_owned(), |address| format!("the state at `{address}`"))
     }
 }
 
@@ -46,21 +46,24 @@ impl Scope {
 pub(super) fn with_header(session: &Session, plan: &str) -> String {
     let context = context();
     let project = context.project().ok().flatten();
-    if project.is_some_and(|it| it.environment().is_some() || matches!(it.state(), Ok(Some(_)))) {
+    if project
+        .is_some_and(|project| project.environment().is_some() || matches!(project.state(), Ok(Some(_))))
+    {
         format!("{}\n{plan}", json!({ MARK: Scope::of(session) }))
     } else {
         plan.to_owned()
     }
 }
 
-/// The plan in the text of a plan file. Outside a project, as in a job that has only the file, the plan's own
-/// environment holds.
+/// Checks a plan file's scope, and returns the plan without it. If no environment is selected, as in a CI job that has
+/// only the file, the plan's own is accepted.
 ///
 /// # Errors
 /// It was made for another environment or another state.
 pub(super) fn checked(session: &Session, mut text: String) -> Result<String, CommandError> {
     let now = Scope::of(session);
-    let end = text.find('\n').filter(|_| text.starts_with(&format!("{{\"{MARK}\"")));
+    let has_header = text.starts_with(&format!("{{\"{MARK}\""));
+    let end = if has_header { text.find('\n') } else { None };
     let made = match end {
         Some(end) => {
             let header: serde_json::Value =
@@ -72,9 +75,9 @@ pub(super) fn checked(session: &Session, mut text: String) -> Result<String, Com
         None => Scope { environment: None, state: now.state.clone() },
     };
     let (made, now) = if now.environment.is_some() && made.environment != now.environment {
-        (made.environment(), now.environment())
+        (made.describe_environment(), now.describe_environment())
     } else if made.state != now.state {
-        (made.state(), now.state())
+        (made.describe_state(), now.describe_state())
     } else {
         return Ok(text);
     };

@@ -9,7 +9,7 @@ use std::cell::Cell;
 
 const PARAMETER: &str = "refresh";
 
-/// The reads that a command asks for. The default is all of them.
+/// Selects the resources that the server reads before it plans. The default is all of them.
 #[derive(Default)]
 pub(super) struct RefreshOption {
     mode: Cell<Refresh>,
@@ -22,7 +22,7 @@ impl RefreshOption {
     /// The flag, or else the project's default.
     ///
     /// # Errors
-    /// That is `none`, and the command does more than show a plan.
+    /// The mode is `none`, and the command does more than show a plan.
     pub(super) fn of(session: &Session, arguments: &FormaApply) -> Result<Self, CommandError> {
         // A saved plan has made its reads.
         if arguments.plan.is_some() {
@@ -71,7 +71,7 @@ impl RefreshOption {
         query
     }
 
-    /// Falls back on reading everything if this is the error of a server that can do nothing else. Returns whether it is.
+    /// If the error says that the server does not know `--refresh`, switches to reading everything and returns true.
     pub(super) fn falls_back(&self, error: &CommandError) -> bool {
         let CommandError::Refused { error, .. } = error else { return false };
         let unknown = error.body.known_meta().unknown_fields.unwrap_or_default();

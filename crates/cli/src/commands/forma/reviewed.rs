@@ -1,6 +1,8 @@
 //! `apply --review`: sends the source with the request to apply a review, for the server to compare their plans.
+//!
+//! A *review* is a plan that was submitted for approval.
 
-use super::work::{Route, Work};
+use super::work::{PlanWorkflow, Route};
 use crate::args::{FormaApply, ReviewId};
 use crate::commands::answer::{print_output, send_request};
 use crate::commands::deploy::unknown_outcomes;
@@ -17,18 +19,18 @@ use std::sync::Arc;
 /// The query parameter that asks for the comparison. A server that would ignore the body rejects it.
 const COMPARE: &str = "compare";
 
-impl Work<'_> {
-    /// Runs the apply of a source, or that of the review which the arguments name.
+impl PlanWorkflow<'_> {
+    /// Applies a source file. With `--review`, applies that review instead, provided that the source plans the same.
     pub(super) async fn run_source(
         &self,
         session: &Session,
         arguments: &FormaApply,
         request: FormaCommand,
-        drawn: Arc<SourceMap>,
+        sources: Arc<SourceMap>,
     ) -> Result<Exit, CommandError> {
-        let Some(id) = &arguments.review else { return self.run(session, request, drawn).await };
+        let Some(id) = &arguments.review else { return self.run(session, request, sources).await };
         let review = ReviewId { id: id.clone(), output: self.output.clone() };
-        Box::pin(self.apply_review(session, &review, request, &drawn)).await
+        Box::pin(self.apply_review(session, &review, request, &sources)).await
     }
 
     async fn apply_review(
@@ -36,7 +38,7 @@ impl Work<'_> {
         session: &Session,
         id: &ReviewId,
         mut request: FormaCommand,
-        drawn: &Arc<SourceMap>,
+        sources: &Arc<SourceMap>,
     ) -> Result<Exit, CommandError> {
         if let (Some(forma), Some(file)) = (&mut request.forma, &self.options.source.file) {
             forma["SourceFile"] = file.as_str().into();
@@ -56,7 +58,8 @@ impl Work<'_> {
         }
         let query = session.in_environment(&query);
         let path = format!("/reviews/{}/apply", Client::segment(&id.id));
-        let send = async || send_request(session, HttpMethod::Post, &path, &query, Some(&body), drawn).await;
+        let send =
+            async || send_request(session, HttpMethod::Post, &path, &query, Some(&body), sources).await;
         let response = lock_wait::retry(session, lock_wait::NEVER, send).await.map_err(explain_old_server)?;
         if !self.simulate {
             return review::follow_applied(session, id, &response).await;
@@ -70,9 +73,9 @@ impl Work<'_> {
 }
 
 fn explain_old_server(failure: CommandError) -> CommandError {
-    if review::is_unknown(&failure, COMPARE) {
+    if review::is_unknown_field(&failure, COMPARE) {
         let message = "the server is too old for `--review`, so nothing was applied; upgrade and restart it";
-        return CommandError::Agent(message.to_owned());
+        return CommandError::Server(message.to_owned());
     }
     failure
 }

@@ -1,8 +1,8 @@
-//! `rollback`.
+//! `rollback`: plans and applies a stack's return to an earlier state.
 
 use super::options::RequestOptions;
 use super::refresh::RefreshOption;
-use super::work::{Route, StateEdit, Work};
+use super::work::{PlanWorkflow, Route, StateEdit};
 use crate::args::{Layout, Rollback};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -24,7 +24,7 @@ pub(crate) async fn rollback(session: &Session, arguments: &Rollback) -> Result<
     body.project_id = scope.project_id.clone();
     body.exclude = arguments.exclude.clone();
     body.on_dependents = Some(arguments.on_dependents.into());
-    let work = Work {
+    let work = PlanWorkflow {
         verb: "rollback",
         question: "Apply this plan?",
         route: Route::State(StateEdit::RollBack(body)),

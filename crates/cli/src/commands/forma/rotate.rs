@@ -1,8 +1,8 @@
-//! `rotate`.
+//! `rotate`: makes a generator produce a new random value, and applies the resulting plan.
 
 use super::options::RequestOptions;
 use super::refresh::RefreshOption;
-use super::work::{Route, StateEdit, Work};
+use super::work::{PlanWorkflow, Route, StateEdit};
 use crate::args::{FormaDecisions, Layout, Rotate};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -20,7 +20,7 @@ pub(crate) async fn rotate(session: &Session, arguments: &Rotate) -> Result<Exit
     body.generator.clone_from(&arguments.generator);
     body.force = arguments.force;
     let decisions = FormaDecisions { adopt: Vec::new(), discard: Vec::new() };
-    let work = Work {
+    let work = PlanWorkflow {
         verb: "rotate",
         question: "Apply this plan?",
         route: Route::State(StateEdit::Rotate(body)),

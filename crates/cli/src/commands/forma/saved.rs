@@ -23,7 +23,7 @@ pub(in crate::commands) async fn send(
 ) -> Result<Value, CommandError> {
     let text = plan_scope::checked(session, text)?;
     let request = FormaCommand { simulate, ..request(FormaCommandKind::Apply, None) };
-    let drawn = Arc::default();
+    let sources = Arc::default();
     if let Some(saved) = template_plan::SavedPlan::parse(&text, Path::new("the plan"))? {
         let change = FormationChange::of_saved(saved);
         let options = RequestOptions {
@@ -33,9 +33,9 @@ pub(in crate::commands) async fn send(
             refresh: RefreshOption::default(),
             restores: false,
         };
-        return Box::pin(change.submit(session, &request, &options, &drawn)).await;
+        return Box::pin(change.submit(session, &request, &options, &sources)).await;
     }
     let body = json!(FormaCommand { plan: Some(text), ..request });
-    send_request(session, HttpMethod::Post, "/commands", &session.in_environment(&[]), Some(&body), &drawn)
+    send_request(session, HttpMethod::Post, "/commands", &session.in_environment(&[]), Some(&body), &sources)
         .await
 }

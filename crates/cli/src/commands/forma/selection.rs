@@ -1,4 +1,5 @@
-//! The flags that single out resources: how they are sent, repeated in a hint, and kept from an agent that is too old.
+//! The flags that select resources, such as `--only` and `--force=LABEL`: sends them, repeats them in hints, and
+//! explains their rejection by a server that is too old.
 
 use crate::args::FormaApply;
 use crate::error::CommandError;
@@ -7,16 +8,17 @@ use formwork_api::view::FormaResult;
 use formwork_api::{FormaCommand, KnownRefusal};
 use formwork_forma::Selection;
 
-/// The members of a selection that no released agent knows, each with its flag.
+/// The members of a selection that no released server knows, each with its flag.
 const NEW_MEMBERS: [(&str, &str); 3] =
     [("Exclude", "--exclude"), ("Force", "--force=LABEL"), ("UpdateAdopted", "--update-adopted")];
 
-/// The path of the warning with which an agent accepts a plan's drift without a plain `--force`.
+/// The path of the warning with which the server accepts a plan's drift without a plain `--force`.
 pub(super) const FORCED: &str = "Force";
 
 /// The most resources for which a hint spells out `--force`.
 const MAX_FLAGS: usize = 5;
 
+/// Collects the selecting flags of an apply.
 pub(super) fn of(arguments: &FormaApply) -> Selection {
     Selection {
         only: arguments.only.clone(),
@@ -38,7 +40,7 @@ pub(super) fn retry_flags(arguments: &FormaApply) -> String {
     ];
     let flags = lists
         .into_iter()
-        .flat_map(|(flag, names)| names.iter().map(move |it| flag.to_owned() + &shell_word(it)));
+        .flat_map(|(flag, names)| names.iter().map(move |name| flag.to_owned() + &shell_word(name)));
     let refresh = arguments.refresh().map(|mode| format!(" --refresh {}", mode.name()));
     flags.chain(arguments.update_adopted.then(|| " --update-adopted".to_owned())).chain(refresh).collect()
 }
@@ -54,13 +56,15 @@ pub(super) fn force_flags(labels: &[&str]) -> String {
 
 /// Whether an apply of this plan would be rejected for drift.
 pub(super) fn is_stopped_by_drift(request: &FormaCommand, planned: &FormaResult) -> bool {
-    !planned.drift.is_empty() && !request.force && planned.plan.warnings.iter().all(|it| it.path != FORCED)
+    !planned.drift.is_empty()
+        && !request.force
+        && planned.plan.warnings.iter().all(|warning| warning.path != FORCED)
 }
 
 /// Whether the user has forced every overwrite of this plan: with a plain `--force`, or by naming resources.
 pub(super) fn is_forced(request: &FormaCommand, planned: &FormaResult) -> bool {
     let names_some = new_flags(request).any(|(member, _)| member == "Force");
-    request.force || names_some && planned.plan.warnings.iter().any(|it| it.path == FORCED)
+    request.force || names_some && planned.plan.warnings.iter().any(|warning| warning.path == FORCED)
 }
 
 /// Rejects `--force NAME`, which takes the name for a file, if there is no such file.
@@ -79,15 +83,15 @@ pub(super) fn reject_label_as_file(arguments: &FormaApply) -> Result<(), Command
     }
 }
 
-/// The flags in a request that no released agent knows, each with its member.
+/// The flags in a request that no released server knows, each with its member.
 pub(super) fn new_flags(request: &FormaCommand) -> impl Iterator<Item = (&'static str, &'static str)> {
     let is_sent =
-        |member: &str| request.forma.as_ref().is_some_and(|it| it["Selection"].get(member).is_some());
+        |member: &str| request.forma.as_ref().is_some_and(|forma| forma["Selection"].get(member).is_some());
     NEW_MEMBERS.into_iter().filter(move |(member, _)| is_sent(member))
 }
 
-/// Explains an agent's rejection of one of the [new flags](new_flags). Other errors stay as they are.
-pub(super) fn explain_old_agent(request: &FormaCommand, error: CommandError) -> CommandError {
+/// Explains a server's rejection of one of the [new flags](new_flags). Other errors stay as they are.
+pub(super) fn explain_old_server(request: &FormaCommand, error: CommandError) -> CommandError {
     let CommandError::Refused { error: refusal, .. } = &error else { return error };
     let is_unknown = |member: &str| {
         refusal.body.known_meta().unknown_fields.is_some()
@@ -95,7 +99,7 @@ pub(super) fn explain_old_agent(request: &FormaCommand, error: CommandError) -> 
     };
     match new_flags(request).find(|(member, _)| is_unknown(member)) {
         Some((_, flag)) => {
-            CommandError::Agent(format!("the server is too old for `{flag}`; upgrade and restart it"))
+            CommandError::Server(format!("the server is too old for `{flag}`; upgrade and restart it"))
         }
         None => error,
     }

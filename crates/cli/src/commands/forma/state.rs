@@ -1,8 +1,10 @@
 //! `state list`, `state show`, `state mv` and `state rm`.
+//!
+//! The *state* is Formwork's record of the resources that it manages. These commands change no live object.
 
 use super::options::RequestOptions;
 use super::refresh::RefreshOption;
-use super::work::{Route, StateEdit, Work};
+use super::work::{PlanWorkflow, Route, StateEdit};
 use crate::args::{Consumer, State, StateApproval, StateScope};
 use crate::commands::answer::{print_output, send_request};
 use crate::commands::{formation_name, stacks};
@@ -37,7 +39,9 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
                 entries
             };
             entries.retain(|(entry, _)| stack.as_ref().is_none_or(|stack| entry.stack == *stack));
-            if let Some(stack) = stack.as_ref().filter(|_| entries.is_empty()) {
+            if entries.is_empty()
+                && let Some(stack) = stack
+            {
                 stacks::note_unknown(session, stack, project).await;
             }
             let (entries, response): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
@@ -76,8 +80,8 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
             body.destination = destination.clone();
             body.project_id.clone_from(&scope.project_id);
             body.may_name_call = may_name_call(destination);
-            let words = ["state mv", "Move this resource in the state?"];
-            return change(session, StateEdit::Move(body), words, (approval, scope))
+            let question = "Move this resource in the state?";
+            return edit_state(session, StateEdit::Move(body), "state mv", question, approval, scope)
                 .await
                 .map_err(explain_old_server);
         }
@@ -85,14 +89,14 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
             let mut body = StateCommand::default();
             body.resources.clone_from(resources);
             body.project_id.clone_from(&scope.project_id);
-            let words = ["state rm", "Remove these resources from the state?"];
-            return change(session, StateEdit::Remove(body), words, (approval, scope)).await;
+            let question = "Remove these resources from the state?";
+            return edit_state(session, StateEdit::Remove(body), "state rm", question, approval, scope).await;
         }
     }
     Ok(Exit::Done)
 }
 
-/// Whether a destination has the form `CALL/ADDRESS`. The type before a label settles that it has not.
+/// Whether a destination has the form `CALL/ADDRESS`. A type name before the slash rules that out.
 fn may_name_call(destination: &str) -> bool {
     let without_target = destination.rsplit_once('@').map(|(rest, _)| rest);
     let mut splits = std::iter::once(destination).chain(without_target).flat_map(ObjectAddress::splits);
@@ -109,7 +113,7 @@ fn explain_old_server(error: CommandError) -> CommandError {
         .iter()
         .any(|field| field == "may_name_call")
     {
-        return CommandError::Agent(
+        return CommandError::Server(
             "the server is too old to move an object into a module call; upgrade and restart it. If the destination is a \
              label, write it as `STACK/TYPE/LABEL`"
                 .to_owned(),
@@ -118,7 +122,8 @@ fn explain_old_server(error: CommandError) -> CommandError {
     error
 }
 
-/// The formation's id and the label of the resource that an address names. The resources of stacks win.
+/// Finds the formation that has the resource `address`, and returns its id and the resource's label. `None` if no
+/// formation has it, or if a stack does.
 ///
 /// # Errors
 /// A request fails, or several formations have such a resource.
@@ -127,20 +132,25 @@ async fn in_formation(
     project: Option<&str>,
     address: &str,
 ) -> Result<Option<(String, String)>, CommandError> {
-    let is_named = |it: &StateEntry| {
-        it.label == address || it.address == address || format!("{}/{}", it.stack, it.label) == address
+    let is_named = |entry: &StateEntry| {
+        entry.label == address
+            || entry.address == address
+            || format!("{}/{}", entry.stack, entry.label) == address
     };
-    if entries(session, project, None, None).await?.iter().any(|(it, _)| is_named(it)) {
+    if entries(session, project, None, None).await?.iter().any(|(entry, _)| is_named(entry)) {
         return Ok(None);
     }
     let mut found = Vec::new();
     for (formation, entries) in of_formations(session, project, None).await? {
         found.extend(
-            entries.into_iter().filter(|(it, _)| is_named(it)).map(|(it, _)| (formation.id.clone(), it)),
+            entries
+                .into_iter()
+                .filter(|(entry, _)| is_named(entry))
+                .map(|(entry, _)| (formation.id.clone(), entry)),
         );
     }
     if found.len() > 1 {
-        let names: Vec<_> = found.iter().map(|(_, it)| it.stack.as_str()).collect();
+        let names: Vec<_> = found.iter().map(|(_, entry)| entry.stack.as_str()).collect();
         return Err(CommandError::Argument(format!(
             "several formations have a resource `{address}`. Pass `--stack` with one of `{}`",
             names.join("`, `")
@@ -190,13 +200,15 @@ async fn entries(
 }
 
 /// Shows the plan of a change to the state, asks, and applies it.
-async fn change(
+async fn edit_state(
     session: &Session,
     edit: StateEdit,
-    [verb, question]: [&'static str; 2],
-    (approval, scope): (&StateApproval, &StateScope),
+    verb: &'static str,
+    question: &'static str,
+    approval: &StateApproval,
+    scope: &StateScope,
 ) -> Result<Exit, CommandError> {
-    let work = Work {
+    let work = PlanWorkflow {
         verb,
         question,
         route: Route::State(edit),
@@ -223,15 +235,15 @@ async fn change(
 
 fn format_table(entries: Vec<StateEntry>) -> String {
     let columns = ["stack", "type", "label", "target", "id", "status", "deletion_policy"];
-    let row = |it: StateEntry| {
+    let row = |entry: StateEntry| {
         [
-            it.stack,
-            it.type_name,
-            it.label,
-            it.target,
-            crate::ui::object_id::short(&it.id.unwrap_or_default()),
-            it.status,
-            it.deletion_policy,
+            entry.stack,
+            entry.type_name,
+            entry.label,
+            entry.target,
+            crate::ui::object_id::short(&entry.id.unwrap_or_default()),
+            entry.status,
+            entry.deletion_policy,
         ]
     };
     table::of(columns, entries.into_iter().map(row), "no resources")

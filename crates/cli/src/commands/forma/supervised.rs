@@ -1,27 +1,29 @@
 //! The plan of a command that runs for a coding assistant: it is saved, and neither shown nor started.
+//!
+//! Such a command has a [`Supervision`], which checks its forma and receives its plan.
 
-use super::work::{Route, Work, plan_text};
+use super::work::{PlanWorkflow, Route, plan_text};
 use super::{plan_file, selection};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::session::supervision::{Supervision, TakenPlan};
+use crate::session::supervision::{CapturedPlan, Supervision};
 use formwork_api::FormaCommand;
 use formwork_api::view::{FormaResult, decode};
 use formwork_core_model::{ErrorCode, SourceMap};
 use std::sync::Arc;
 
-impl Work<'_> {
+impl PlanWorkflow<'_> {
     /// Plans and saves as [`run`](Self::run) does with `--plan-out`, and gives the plan to the supervision.
-    pub(super) async fn hand_over(
+    pub(super) async fn plan_for_assistant(
         &self,
         session: &Session,
         supervision: &Supervision,
         mut request: FormaCommand,
-        drawn: &Arc<SourceMap>,
+        sources: &Arc<SourceMap>,
     ) -> Result<Exit, CommandError> {
-        request.forma.as_ref().map_or(Ok(()), |forma| supervision.demand_allowed(forma))?;
-        let mut answer = self.submit(session, &request, None, drawn).await?;
+        request.forma.as_ref().map_or(Ok(()), |forma| supervision.check_allowed(forma))?;
+        let mut answer = self.submit(session, &request, None, sources).await?;
         let planned: FormaResult = decode(&answer)?;
         let warnings = &planned.plan.warnings;
         if !selection::is_forced(&request, &planned) {
@@ -37,11 +39,11 @@ impl Work<'_> {
         }
         request.plan_out = false;
         let needs_review =
-            warnings.iter().any(|it| it.precise_code() == Some(ErrorCode::NeedsApproval.as_str()));
+            warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::NeedsApproval.as_str()));
         let review =
-            needs_review.then(|| self.review_request(session, (request, None), &planned)).transpose()?;
+            needs_review.then(|| self.review_request(session, request, None, &planned)).transpose()?;
         answer["plan_file"].take();
-        supervision.plan.replace(Some(TakenPlan { answer, text, review }));
+        supervision.plan.replace(Some(CapturedPlan { answer, text, review }));
         Ok(Exit::Done)
     }
 }

@@ -1,12 +1,14 @@
 //! `plan`, `apply` and `destroy` for a template. Responses of the formation routes are converted to a forma's format,
-//! so that [`Work`] shows, confirms and follows both in the same way.
+//! so that [`PlanWorkflow`] shows, confirms and follows both in the same way.
+//!
+//! A *template* is a YAML or JSON document that declares resources, and a *formation* is one named deployment of it.
 
 use super::options::RequestOptions;
 use super::refresh::RefreshOption;
 use super::template_plan::{self, SavedPlan};
 use super::template_safeguards::DeclaredResources;
-use super::work::{Route, Work};
-use super::{in_project, selection};
+use super::work::{PlanWorkflow, Route};
+use super::{project_flag, selection};
 use crate::args::{self, FormaApply, FormaDestroy, TemplateArgs, TemplateFlags};
 use crate::commands::answer::send_request;
 use crate::commands::deploy::unknown_outcomes;
@@ -85,17 +87,24 @@ pub(super) async fn apply(
     ])?;
     let template = read(file)?;
     let name = required_name(&arguments.template)?;
-    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
-    let parameters = template_values::template_parameters(&template, given, &arguments.template.parameters)?;
-    session.demand_nothing_left_behind(Planned::Formation(name), arguments.project_id.as_deref()).await?;
+    let var_files = &arguments.forma.var_files;
+    let properties = arguments.forma.property.as_slice();
+    let parameters = template_values::template_parameters(
+        &template,
+        var_files,
+        properties,
+        &arguments.template.parameters,
+    )?;
+    session.check_nothing_left_behind(Planned::Formation(name), arguments.project_id.as_deref()).await?;
     let attempt = async || {
         let existing = formation_name::find(session, name, arguments.project_id.as_deref()).await?;
-        let drawn = drawn(&template);
+        let sources = source_map(&template);
         let deploy = Deploy {
             template: template.clone(),
             parameters: parameters.clone(),
             existing,
-            variables: hint::variables(given.0, given.1) + &hint::parameters(&arguments.template.parameters),
+            variables: hint::variables(var_files, properties)
+                + &hint::parameters(&arguments.template.parameters),
             project_id: arguments.project_id.clone(),
             on_failure: arguments.chosen_on_failure(),
         };
@@ -105,7 +114,7 @@ pub(super) async fn apply(
             forced: arguments.forced().to_vec(),
             action: Action::Deploy(Box::new(deploy)),
         };
-        Box::pin(run_apply(session, arguments, change, drawn, None)).await
+        Box::pin(run_apply(session, arguments, change, sources, None)).await
     };
     // With `--yes` nobody has seen the plan, so one that lost a race is made again, also for a formation that exists now.
     let is_unseen = arguments.yes && arguments.review.is_none();
@@ -125,7 +134,7 @@ pub(super) async fn apply_saved(
         shell_word(&saved.file),
         shell_word(&saved.name),
         crate::ui::text::lines(&saved.variables),
-        in_project(saved.project_id.as_ref())
+        project_flag(saved.project_id.as_ref())
     );
     if !arguments.decisions.adopt.is_empty() || !arguments.decisions.discard.is_empty() {
         return Err(CommandError::Argument(format!(
@@ -145,7 +154,7 @@ async fn run_apply(
     session: &Session,
     arguments: &FormaApply,
     change: FormationChange,
-    drawn: Arc<SourceMap>,
+    sources: Arc<SourceMap>,
     again: Option<String>,
 ) -> Result<Exit, CommandError> {
     let request = FormaCommand {
@@ -153,7 +162,7 @@ async fn run_apply(
         plan_out: arguments.plan_out.is_some(),
         ..request(FormaCommandKind::Apply, None)
     };
-    let work = Work {
+    let work = PlanWorkflow {
         verb: "apply",
         question: "Apply this plan?",
         route: Route::Formation(change),
@@ -174,10 +183,10 @@ async fn run_apply(
         confirm: None,
         again,
     };
-    work.run_source(session, arguments, request, drawn).await
+    work.run_source(session, arguments, request, sources).await
 }
 
-/// Deletes a formation. Its template is not needed, but the safeguards in one that is named count.
+/// Deletes a formation. Its template is not needed, but if one is named, its deletion policies are honoured.
 pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Result<Exit, CommandError> {
     reject_forma_flags(&[
         ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
@@ -186,7 +195,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     let name = required_name(&arguments.template)?;
     let declared = arguments.forma.file.as_deref().map(DeclaredResources::read).transpose()?;
     let found = formation_name::require(session, name, arguments.project_id.as_deref()).await?;
-    let work = Work {
+    let work = PlanWorkflow {
         verb: "destroy",
         question: "Delete this formation and its resources?",
         route: Route::Formation(FormationChange {
@@ -231,13 +240,13 @@ impl FormationChange {
         session: &Session,
         request: &FormaCommand,
         options: &RequestOptions<'_>,
-        drawn: &Arc<SourceMap>,
+        sources: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         let outcomes = unknown_outcomes(&options.decisions.adopt, &options.decisions.discard, "LABEL=ID")?;
         let answer = if request.simulate {
-            self.plan(session, request.plan_out, options, outcomes.as_ref(), drawn).await
+            self.plan(session, request.plan_out, options, outcomes.as_ref(), sources).await
         } else {
-            self.start(session, request.plan_hash.as_deref(), options, outcomes, drawn).await
+            self.start(session, request.plan_hash.as_deref(), options, outcomes, sources).await
         };
         answer.map_err(|error| match &self.action {
             Action::Deploy(deploy) => in_file(error, &deploy.template.name),
@@ -245,29 +254,30 @@ impl FormationChange {
         })
     }
 
+    /// Requests the plan. With `save`, the server stores it, and the response has the text of the plan file.
     async fn plan(
         &self,
         session: &Session,
         save: bool,
         options: &RequestOptions<'_>,
         outcomes: Option<&Value>,
-        drawn: &Arc<SourceMap>,
+        sources: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
-        let outcomes = outcomes.filter(|_| !save).map(Value::to_string);
+        let outcomes = if save { None } else { outcomes.map(Value::to_string) };
         let post = async |flag: &str, body: Value| {
             let mut query = session.in_environment(&[(flag, "true")]);
             let required = query.len();
             query.extend(options.query());
             query.extend(outcomes.as_deref().map(|outcomes| ("unknown_outcomes", outcomes)));
             let path = "/formations/plan";
-            match send_request(session, HttpMethod::Post, path, &query, Some(&body), drawn).await {
-                // An older agent takes decisions only with the deploy.
+            match send_request(session, HttpMethod::Post, path, &query, Some(&body), sources).await {
+                // An older server takes decisions only with the deploy.
                 Err(CommandError::Refused { error, .. })
                     if outcomes.is_some()
                         && options.refresh.reads_all()
                         && error.body.known_meta().unknown_fields.is_some() =>
                 {
-                    send_request(session, HttpMethod::Post, path, &query[..required], Some(&body), drawn)
+                    send_request(session, HttpMethod::Post, path, &query[..required], Some(&body), sources)
                         .await
                 }
                 answer => answer,
@@ -281,7 +291,7 @@ impl FormationChange {
             }
             Action::ApplySaved(saved) => {
                 // Only the server that stores the plan can apply it. Check that before asking for confirmation.
-                let stored = Box::pin(check_saved(session, saved, drawn)).await?;
+                let stored = Box::pin(check_saved(session, saved, sources)).await?;
                 let mut answer = saved.answer_after(&stored);
                 if let Some(refusals) = stored.get("refusals") {
                     answer["plan"]["refusals"] = refusals.clone();
@@ -301,7 +311,7 @@ impl FormationChange {
             Action::Deploy(deploy) => {
                 let body = (deploy.body())
                     .with("project_id", deploy.project_id.as_deref())
-                    .with("formation_id", deploy.existing.as_ref().map(|it| it.id.as_str()))
+                    .with("formation_id", deploy.existing.as_ref().map(|formation| formation.id.as_str()))
                     .with("save", save.then_some(true));
                 let mut plan = post("strict", body.build()).await?;
                 if session.keeps_nothing() {
@@ -327,13 +337,14 @@ impl FormationChange {
         }
     }
 
+    /// Starts the operation without waiting for it. `hash` names the plan that was shown.
     async fn start(
         &self,
         session: &Session,
         hash: Option<&str>,
         options: &RequestOptions<'_>,
         outcomes: Option<Value>,
-        drawn: &Arc<SourceMap>,
+        sources: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         let item = |id: &str| format!("/formations/{}", Client::segment(id));
         let adopt = options.decisions.adopt.join(",");
@@ -377,7 +388,7 @@ impl FormationChange {
             }
         };
         let accepted: OperationAccepted =
-            decode(&send_request(session, method, &path, &query, body.as_ref(), drawn).await?)?;
+            decode(&send_request(session, method, &path, &query, body.as_ref(), sources).await?)?;
         Ok(
             json!({ "command_id": accepted.operation_id, "changes_required": true, "plan": { "changes": [] } }),
         )
@@ -396,7 +407,7 @@ impl FormationChange {
             Action::Deploy(deploy) => {
                 let template = (deploy.body())
                     .with("project_id", deploy.project_id.as_deref())
-                    .with("formation_id", deploy.existing.as_ref().map(|it| it.id.as_str()));
+                    .with("formation_id", deploy.existing.as_ref().map(|formation| formation.id.as_str()));
                 json!({ "template": template.build(), "name": self.name })
             }
             // `--plan` excludes `--submit`.
@@ -406,7 +417,8 @@ impl FormationChange {
 
     /// Rejects a plan that would overwrite drift, as the server does for a forma.
     pub(super) fn reject_drift(&self, planned: &FormaResult) -> Result<(), CommandError> {
-        let unforced = planned.drift.iter().map(|it| &it.logical_id).filter(|id| !self.forced.contains(id));
+        let unforced =
+            planned.drift.iter().map(|drifted| &drifted.logical_id).filter(|id| !self.forced.contains(id));
         let labels: Vec<&str> = unforced.map(String::as_str).collect();
         if self.force || labels.is_empty() {
             return Ok(());
@@ -428,27 +440,27 @@ impl Deploy {
         Body::default()
             .with("template", Some(self.template.text.as_str()))
             .with("parameters", self.parameters.clone())
-            .with("on_failure", self.on_failure.map(|it| json!(it)))
+            .with("on_failure", self.on_failure.map(|mode| json!(mode)))
     }
 }
 
-/// The server's present findings about a saved plan.
+/// Asks the server to check a saved plan again, and returns its warnings and refusals.
 async fn check_saved(
     session: &Session,
     saved: &SavedPlan,
-    drawn: &Arc<SourceMap>,
+    sources: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
     let path = saved.path();
     let body = json!({ "name": saved.name });
-    match send_request(session, HttpMethod::Post, &format!("{path}/check"), &[], Some(&body), drawn).await {
+    match send_request(session, HttpMethod::Post, &format!("{path}/check"), &[], Some(&body), sources).await {
         // An older server lacks the route. If it is the plan that is missing, the next request says so too.
         Err(CommandError::Refused { error, .. }) if error.status == 404 => {}
         checked => return checked,
     }
-    let stored = match send_request(session, HttpMethod::Get, &path, &[OBSERVE], None, drawn).await {
+    let stored = match send_request(session, HttpMethod::Get, &path, &[OBSERVE], None, sources).await {
         // A still older one cannot read the plan's objects.
-        Err(error) if review::is_unknown(&error, OBSERVE.0) => {
-            send_request(session, HttpMethod::Get, &path, &[], None, drawn).await?
+        Err(error) if review::is_unknown_field(&error, OBSERVE.0) => {
+            send_request(session, HttpMethod::Get, &path, &[], None, sources).await?
         }
         stored => stored?,
     };
@@ -463,7 +475,7 @@ pub(super) fn read(file: &Path) -> Result<SourceText, CommandError> {
 }
 
 /// The source map from which errors quote a template, with its credentials masked.
-pub(super) fn drawn(template: &SourceText) -> Arc<SourceMap> {
+pub(super) fn source_map(template: &SourceText) -> Arc<SourceMap> {
     let text = formwork_formation::drawable(&template.text, &*Platform::catalog()).into_owned();
     Arc::new(SourceMap { files: vec![SourceFile::new(template.name.as_str(), text)], ..SourceMap::default() })
 }

@@ -1,4 +1,7 @@
 //! Converts a formation's plan to a forma's format, and saves it in a file.
+//!
+//! A *formation* is a deployed YAML or JSON template, and a *forma* is a Pkl file. The server plans them on different
+//! routes, but the CLI shows both plans with the same code.
 
 use super::selection::FORCED;
 use super::template::Deploy;
@@ -43,16 +46,20 @@ impl SavedPlan {
     /// # Errors
     /// The file was edited or damaged.
     pub(super) fn parse(text: &str, path: &Path) -> Result<Option<Self>, CommandError> {
-        if !text.trim_start_matches(|it: char| it == '{' || it == '"' || it.is_whitespace()).starts_with(MARK)
+        if !text
+            .trim_start_matches(|letter: char| letter == '{' || letter == '"' || letter.is_whitespace())
+            .starts_with(MARK)
         {
             return Ok(None);
         }
         let file: Value = serde_json::from_str(text).unwrap_or_default();
-        let saved =
-            Self::deserialize(&file["content"]).ok().filter(|_| file[MARK] == checksum(&file["content"]));
+        if let Ok(saved) = Self::deserialize(&file["content"])
+            && file[MARK] == checksum(&file["content"])
+        {
+            return Ok(Some(saved));
+        }
         let problem = "the plan was edited or damaged; save a new one";
-        let damaged = || CommandError::from(FileError::invalid(path, problem.to_owned()));
-        saved.map(Some).ok_or_else(damaged)
+        Err(CommandError::from(FileError::invalid(path, problem.to_owned())))
     }
 
     /// The answer that was saved, with the warnings and the checks of rules that the server has found since.
@@ -115,14 +122,15 @@ pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
     answer(plan, name, settings)
 }
 
-/// Checks the logical ids of `--force=ID`. If they cover all drift, a warning says so, as an agent's does for a forma.
+/// Checks the logical ids of `--force=ID`. If they cover all drift, a warning says so, as the server's does for a
+/// forma.
 ///
 /// # Errors
 /// An id that the plan does not have.
 pub(super) fn accept_forced(answer: &mut Value, forced: &[String]) -> Result<(), CommandError> {
     let ids = |list: &Value| -> Vec<String> {
         let items = list.as_array().into_iter().flatten();
-        items.filter_map(|it| it["logical_id"].as_str().map(str::to_owned)).collect()
+        items.filter_map(|item| item["logical_id"].as_str().map(str::to_owned)).collect()
     };
     let all = ids(&answer["plan"]["changes"]);
     let drifted = ids(&answer["drift"]);
@@ -148,6 +156,7 @@ pub(super) fn of_deletion(plan: Value, name: &str) -> Value {
     answer(plan, name, vec![formation])
 }
 
+/// Wraps a plan as a forma's response, with its drift listed. `settings` are the changes to anything but resources.
 fn answer(mut plan: Value, name: &str, mut settings: Vec<Value>) -> Value {
     let mut drift = Vec::new();
     for change in items(&mut plan, "changes") {
@@ -195,8 +204,9 @@ fn differences(kind: &str, old: &Value, new: &Value) -> Vec<Value> {
 fn changed_parameters(deploy: &Deploy, template: &Value) -> Vec<Value> {
     let stored = deploy.existing.as_ref().and_then(|existing| existing.resolved_parameters.as_object());
     let changed = |(name, old): (&String, &Value)| {
-        let declared =
-            template["parameters"].get(name).filter(|it| it["no_echo"] != true && *old != "***")?;
+        let declared = template["parameters"]
+            .get(name)
+            .filter(|parameter| parameter["no_echo"] != true && *old != "***")?;
         let new = deploy
             .parameters
             .as_ref()
@@ -221,6 +231,7 @@ pub(super) fn locate_details(parent: &mut Value, key: &str, file: &str) {
     }
 }
 
+/// Adds the file name to a source location that has a line but no file.
 fn locate(place: Option<&mut Value>, file: &str) {
     if let Some(place) = place.and_then(Value::as_object_mut).filter(|place| place.contains_key("line")) {
         place.entry("file").or_insert_with(|| file.into());

@@ -68,24 +68,32 @@ async fn validate_forma(
         forma: wire::write(&forma),
         places: Some(Places::of(&forma.source_map).to_json()),
     });
-    session.supervision().map_or(Ok(()), |it| it.demand_allowed(&body["forma"]))?;
+    session.supervision().map_or(Ok(()), |supervision| supervision.check_allowed(&body["forma"]))?;
     let query = query("validate", arguments);
     send_request(session, HttpMethod::Post, "/commands/graph", &query, Some(&body), &drawn).await?;
     Ok(unchecked)
 }
 
-/// A server that does not know `providers` rejects it, so it is sent only if it is set.
+/// The query that sets `flag`. `providers` is sent only if it is set, because a server that does not know it rejects
+/// it.
 fn query(flag: &'static str, arguments: &Validate) -> Vec<(&'static str, &'static str)> {
-    std::iter::once(flag).chain(arguments.providers.then_some("providers")).map(|it| (it, "true")).collect()
+    std::iter::once(flag)
+        .chain(arguments.providers.then_some("providers"))
+        .map(|name| (name, "true"))
+        .collect()
 }
 
 async fn validate_template(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {
     let source = template::read(file)?;
-    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
-    let parameters = template_values::template_parameters(&source, given, &arguments.parameters)?;
+    let parameters = template_values::template_parameters(
+        &source,
+        &arguments.forma.var_files,
+        &arguments.forma.property,
+        &arguments.parameters,
+    )?;
     let body =
         Body::default().with("template", Some(source.text.as_str())).with("parameters", parameters).build();
-    let map = template::drawn(&source);
+    let map = template::source_map(&source);
     let query = query("offline", arguments);
     let mut answer =
         (send_request(session, HttpMethod::Post, "/formations/validate", &query, Some(&body), &map).await)

@@ -1,4 +1,7 @@
 //! The flow shared by commands that change resources: plan, show, confirm, start and follow.
+//!
+//! A request is usually sent twice: once to get the plan, and after the confirmation again with that plan's hash. The
+//! server then starts an *operation*, which is one execution of a plan.
 
 use super::options::RequestOptions;
 use super::parked::Parked;
@@ -17,7 +20,7 @@ use crate::session::supervision::ReviewRequest;
 use crate::ui::activity::{self, Phase};
 use crate::ui::hint;
 use crate::ui::machine::print;
-use crate::ui::progress::Next;
+use crate::ui::progress::NextStep;
 use crate::ui::prompt::{answers_yes, is_attended};
 use crate::ui::{error, inventory as shown, plan, plan_report, say};
 use formwork_api::view::{FormaResult, decode};
@@ -51,22 +54,25 @@ pub(super) enum StateEdit {
 impl StateEdit {
     /// Returns the edit's path and body, with the request's `simulate` and `plan_hash`.
     fn into_request(self, request: &FormaCommand) -> (&'static str, Value) {
-        let approval = (request.simulate, request.plan_hash.clone());
         match self {
             Self::Move(mut body) => {
-                (body.simulate, body.plan_hash) = approval;
+                body.simulate = request.simulate;
+                body.plan_hash.clone_from(&request.plan_hash);
                 ("/state/move", serde_json::json!(body))
             }
             Self::Remove(mut body) => {
-                (body.simulate, body.plan_hash) = approval;
+                body.simulate = request.simulate;
+                body.plan_hash.clone_from(&request.plan_hash);
                 ("/state/remove", serde_json::json!(body))
             }
             Self::RollBack(mut body) => {
-                (body.simulate, body.plan_hash) = approval;
+                body.simulate = request.simulate;
+                body.plan_hash.clone_from(&request.plan_hash);
                 ("/rollback", serde_json::json!(body))
             }
             Self::Rotate(mut body) => {
-                (body.simulate, body.plan_hash) = approval;
+                body.simulate = request.simulate;
+                body.plan_hash.clone_from(&request.plan_hash);
                 ("/rotate", serde_json::json!(body))
             }
         }
@@ -83,22 +89,26 @@ impl StateEdit {
     }
 }
 
-/// The response to a request that was not only planned.
-struct Begun {
+/// The response to a request to run a plan.
+struct StartedRequest {
     response: Value,
     /// The stacks whose outputs the command may end with.
     stacks: BTreeSet<String>,
 }
 
 /// The options for planning, confirming and running one request.
-pub(super) struct Work<'a> {
+pub(super) struct PlanWorkflow<'a> {
+    /// The command's name, for messages. It also selects a few notes that only one command prints.
     pub(super) verb: &'static str,
+    /// The confirmation prompt.
     pub(super) question: &'static str,
+    /// Whether the plan is made but not run.
     pub(super) simulate: bool,
     /// Whether the plan is then submitted for review. It implies `simulate`.
     pub(super) submits: bool,
     /// The file to save the plan to.
     pub(super) plan_out: Option<&'a Path>,
+    /// Whether to run without confirmation.
     pub(super) yes: bool,
     pub(super) route: Route,
     /// How the plan is shown.
@@ -106,44 +116,54 @@ pub(super) struct Work<'a> {
     pub(super) options: RequestOptions<'a>,
     pub(super) output: &'a FormaOutput,
     pub(super) layout: Layout,
+    /// The forma's description, which is shown above the plan and may need a confirmation of its own.
     pub(super) confirm: Option<&'a formwork_forma::Description>,
     /// The command to suggest after a failure; `None` suggests repeating the same one.
     pub(super) again: Option<String>,
 }
 
-impl Work<'_> {
+impl PlanWorkflow<'_> {
+    /// Plans the request and shows the plan. Then saves it, submits it for review, or confirms and runs it, as the
+    /// options say. `sources` has the files that errors quote.
     pub(super) async fn run(
         &self,
         session: &Session,
         mut request: FormaCommand,
-        drawn: Arc<SourceMap>,
+        sources: Arc<SourceMap>,
     ) -> Result<Exit, CommandError> {
         if let (Some(forma), Some(file)) = (&mut request.forma, &self.options.source.file) {
             // Sent inside the forma, where an older server ignores it.
             forma["SourceFile"] = file.as_str().into();
         }
         if let Some(supervision) = session.supervision() {
-            return Box::pin(self.hand_over(session, supervision, request, &drawn)).await;
+            return Box::pin(self.plan_for_assistant(session, supervision, request, &sources)).await;
         }
-        let parked =
-            request.forma.as_mut().filter(|_| matches!(self.route, Route::Commands)).and_then(Parked::take);
+        let parked = if matches!(self.route, Route::Commands) {
+            request.forma.as_mut().and_then(Parked::take)
+        } else {
+            None
+        };
         let parked = parked.as_ref();
+        // With no question to ask, one request can both plan and start.
         if self.yes
             && !self.simulate
             && !matches!(self.route, Route::Formation(_))
-            && let Some(begun) = self.plan_and_start(session, &mut request, parked, &drawn).await?
+            && let Some(started) = self.plan_and_start(session, &mut request, parked, &sources).await?
         {
-            return self.finish(session, &request, begun).await;
+            return self.finish(session, &request, started).await;
         }
-        let mut response = self.submit(session, &request, parked, &drawn).await?;
-        let mut planned = self.result_of(&mut response)?;
+        let mut response = self.submit(session, &request, parked, &sources).await?;
+        let mut planned = self.decode_result(&mut response)?;
         let submits_recording = self.submits && records_with_approval(&planned);
         let skips_deploy = self.is_needless_guarded_deploy(&planned);
         if self.submits || skips_deploy {
-            planned.plan.warnings.retain(|it| it.precise_code() != Some(ErrorCode::NeedsApproval.as_str()));
+            planned
+                .plan
+                .warnings
+                .retain(|warning| warning.precise_code() != Some(ErrorCode::NeedsApproval.as_str()));
         }
         check_only_is_supported(&request, &planned)?;
-        let changed = self.show(&request, &planned, &drawn)?;
+        let changed = self.show(&request, &planned, &sources)?;
         // A rollback names its resources in a request of its own.
         let is_forced_rollback = self.verb == "rollback"
             && planned.plan.warnings.iter().any(|warning| warning.path == selection::FORCED);
@@ -153,12 +173,17 @@ impl Work<'_> {
             crate::commands::unread::reject_blind_plan(&planned.plan.warnings)?;
         }
         // With `--yes`, the run reports them itself. Some of them stop only one step, so the user may still go on.
-        let refused =
-            if self.simulate || !self.yes { self.report_refusals(&request, &planned, &drawn) } else { None };
+        let refused = if self.simulate || !self.yes {
+            self.report_refusals(&request, &planned, &sources)
+        } else {
+            None
+        };
         if let Some(members) = response.as_object_mut() {
             members.shift_remove("plan_file");
         }
-        if let Some(path) = self.plan_out.filter(|_| refused.is_none()) {
+        if refused.is_none()
+            && let Some(path) = self.plan_out
+        {
             self.save_plan(session, path, &planned)?;
         }
         // The deploy of a template is an operation even without a change, so it can be reviewed for a takeover alone.
@@ -166,12 +191,13 @@ impl Work<'_> {
             || submits_recording
             || matches!(self.route, Route::Formation(_)) && takes_target_over(&planned);
         if self.submits && is_reviewable && refused.is_none() {
-            let review = self.review_request(session, (request, parked), &planned)?;
+            let review = self.review_request(session, request, parked, &planned)?;
             Box::pin(crate::commands::review::submit(
                 session,
                 &review.body,
                 &review.query(),
-                (self.output, &drawn),
+                self.output,
+                &sources,
             ))
             .await?;
             return Ok(Exit::Changes);
@@ -180,9 +206,9 @@ impl Work<'_> {
             self.report_unsubmitted(&planned)?;
             if self.verb == "apply" {
                 // The author may have reverted a change whose review is approved.
-                let review = self.review_request(session, (request.clone(), parked), &planned)?;
+                let review = self.review_request(session, request.clone(), parked, &planned)?;
                 let body = review.body.clone();
-                Box::pin(crate::commands::review::submit_unchanged(session, body, &review.query(), &drawn))
+                Box::pin(crate::commands::review::submit_unchanged(session, body, &review.query(), &sources))
                     .await?;
             }
         }
@@ -213,8 +239,8 @@ impl Work<'_> {
         request.plan_hash = planned.plan.plan_hash;
         // The plan may be large, so free it before the operation runs.
         drop((planned.plan.changes, response));
-        let response = self.submit(session, &request, parked, &drawn).await?;
-        self.finish(session, &request, Begun { response, stacks }).await
+        let response = self.submit(session, &request, parked, &sources).await?;
+        self.finish(session, &request, StartedRequest { response, stacks }).await
     }
 
     /// Ends the apply of a template that needs no deploy.
@@ -278,7 +304,8 @@ impl Work<'_> {
     pub(super) fn review_request(
         &self,
         session: &Session,
-        (mut request, parked): (FormaCommand, Option<&Parked>),
+        mut request: FormaCommand,
+        parked: Option<&Parked>,
         planned: &FormaResult,
     ) -> Result<ReviewRequest, CommandError> {
         let mut body = match &self.route {
@@ -314,12 +341,12 @@ impl Work<'_> {
         &self,
         request: &FormaCommand,
         planned: &FormaResult,
-        drawn: &Arc<SourceMap>,
+        sources: &Arc<SourceMap>,
     ) -> Option<Exit> {
         let all = &planned.plan.refusals;
         let only_shows = request.plan.is_some() && self.output.plan_format.is_some();
         if !only_shows || all.iter().any(|refusal| refusal.code != WireCode::Drifted.as_str()) {
-            return refusals::report(all, drawn);
+            return refusals::report(all, sources);
         }
         for refusal in all {
             crate::ui::notice::warn(&format!("this plan is outdated: {}", refusal.message));
@@ -345,22 +372,25 @@ impl Work<'_> {
 
     /// Plans and starts with one request, so that each object is read once, and shows the plan that was started.
     ///
-    /// Returns `None` if the agent is too old for the request, in which case it has changed nothing.
+    /// Returns `None` if the server is too old for the request, in which case it has changed nothing.
     async fn plan_and_start(
         &self,
         session: &Session,
         request: &mut FormaCommand,
         parked: Option<&Parked>,
-        drawn: &Arc<SourceMap>,
-    ) -> Result<Option<Begun>, CommandError> {
+        sources: &Arc<SourceMap>,
+    ) -> Result<Option<StartedRequest>, CommandError> {
         request.simulate = false;
-        let answer = self.submit(session, request, parked, drawn).await;
+        let answer = self.submit(session, request, parked, sources).await;
         request.simulate = true;
         let failure = match answer {
             Ok(mut response) => {
-                let planned = self.result_of(&mut response)?;
-                self.show(request, &planned, drawn)?;
-                return Ok(Some(Begun { response, stacks: applied_outputs::stacks_of(request, &planned) }));
+                let planned = self.decode_result(&mut response)?;
+                self.show(request, &planned, sources)?;
+                return Ok(Some(StartedRequest {
+                    response,
+                    stacks: applied_outputs::stacks_of(request, &planned),
+                }));
             }
             Err(failure) => failure,
         };
@@ -376,15 +406,15 @@ impl Work<'_> {
         let has_decisions =
             !self.options.decisions.adopt.is_empty() || !self.options.decisions.discard.is_empty();
         if refusal.code != WireCode::ValidationFailed.as_str() || has_decisions {
-            self.show(request, &decode(&self.submit(session, request, parked, drawn).await?)?, drawn)?;
+            self.show(request, &decode(&self.submit(session, request, parked, sources).await?)?, sources)?;
         }
         Err(failure)
     }
 
     /// Decodes a response. Its changes may be large, so they are moved out of it unless machine output needs them.
-    fn result_of(&self, answer: &mut Value) -> Result<FormaResult, CommandError> {
+    fn decode_result(&self, answer: &mut Value) -> Result<FormaResult, CommandError> {
         let changes = answer.pointer_mut("/plan/changes").and_then(Value::as_array_mut);
-        let changes = changes.filter(|_| !self.is_machine()).map(std::mem::take);
+        let changes = if self.is_machine() { None } else { changes.map(std::mem::take) };
         let mut result: FormaResult = decode(answer)?;
         for change in changes.into_iter().flatten() {
             result.plan.changes.push(decode(&change)?);
@@ -397,10 +427,10 @@ impl Work<'_> {
         &self,
         request: &FormaCommand,
         planned: &FormaResult,
-        drawn: &Arc<SourceMap>,
+        sources: &Arc<SourceMap>,
     ) -> Result<bool, CommandError> {
         let _phase = activity::enter(Phase::Printing);
-        error::print_details_in(&planned.plan.warnings, Severity::Warning, drawn);
+        error::print_details_in(&planned.plan.warnings, Severity::Warning, sources);
         if self.is_machine() {
             return Ok(planned.changes_required);
         }
@@ -448,19 +478,19 @@ impl Work<'_> {
         &self,
         session: &Session,
         request: &FormaCommand,
-        Begun { response: begun, stacks }: Begun,
+        StartedRequest { response: started, stacks }: StartedRequest,
     ) -> Result<Exit, CommandError> {
         let machine = self.is_machine();
-        let Some(operation) = &begun["command_id"].as_str().map(str::to_owned) else {
-            decode::<FormaResult>(&begun)?;
+        let Some(operation) = &started["command_id"].as_str().map(str::to_owned) else {
+            decode::<FormaResult>(&started)?;
             self.print_outputs(session, request, &stacks, None).await;
             if machine {
-                print(&begun, self.output.output_schema)?;
+                print(&started, self.output.output_schema)?;
             }
             return Ok(Exit::Done);
         };
-        drop(begun);
-        if let Some(exit) = follow(session, operation, Some(self.next(request))).await? {
+        drop(started);
+        if let Some(exit) = follow(session, operation, Some(self.retry_advice(request))).await? {
             return Ok(exit);
         }
         if !machine && self.layout == Layout::Detailed {
@@ -517,20 +547,21 @@ impl Work<'_> {
         session: &Session,
         request: &FormaCommand,
         parked: Option<&Parked>,
-        drawn: &Arc<SourceMap>,
+        sources: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         let is_fixed = request.simulate || request.plan_hash.is_some() || request.plan.is_some();
         let replans = if is_fixed || matches!(self.route, Route::Formation(_)) { NEVER } else { OUTDATED };
         loop {
-            let send = async || Box::pin(self.send(session, request, parked, drawn)).await;
+            let send = async || Box::pin(self.send(session, request, parked, sources)).await;
             let response = match lock_wait::retry(session, replans, send).await {
                 Err(error) if self.options.refresh.falls_back(&error) => continue,
                 response => response?,
             };
             // A preview reports a lock among its refusals, and may show the holder's unfinished work.
-            let refusal = response.pointer("/plan/refusals/0").and_then(|it| decode::<ErrorDetail>(it).ok());
+            let refusal =
+                response.pointer("/plan/refusals/0").and_then(|refusal| decode::<ErrorDetail>(refusal).ok());
             match refusal {
-                Some(refusal) if lock_wait::outwait(session, &refusal).await? => {}
+                Some(refusal) if lock_wait::wait_for_holder(session, &refusal).await? => {}
                 _ => return Ok(response),
             }
         }
@@ -542,15 +573,15 @@ impl Work<'_> {
         session: &Session,
         request: &FormaCommand,
         parked: Option<&Parked>,
-        drawn: &Arc<SourceMap>,
+        sources: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         if let Route::Formation(change) = &self.route {
-            return Box::pin(change.submit(session, request, &self.options, drawn)).await;
+            return Box::pin(change.submit(session, request, &self.options, sources)).await;
         }
         let FormaDecisions { adopt, discard } = self.options.decisions;
         let outcomes = unknown_outcomes(adopt, discard, "LABEL=ID")?.map(|outcomes| outcomes.to_string());
-        // An agent that would ignore the selection and apply everything does not know `take_over` either, and so rejects
-        // the request before it does anything.
+        // A server that would ignore the selection and apply everything does not know `take_over` either, and so
+        // rejects the request before it does anything.
         let is_guarded = has_only(request) && !request.simulate && request.plan_hash.is_none()
             || selection::new_flags(request).next().is_some();
         let mut query = self.options.query();
@@ -561,7 +592,7 @@ impl Work<'_> {
         let query = session.in_environment(&query);
         if let Route::State(edit) = &self.route {
             let (path, body) = edit.clone().into_request(request);
-            return send_request(session, formwork_api::HttpMethod::Post, path, &query, Some(&body), drawn)
+            return send_request(session, formwork_api::HttpMethod::Post, path, &query, Some(&body), sources)
                 .await;
         }
         let client = session.client().clone().with_timeout(None);
@@ -573,24 +604,25 @@ impl Work<'_> {
         } else {
             client.submit_command_with_query(request, &query).await
         };
-        let answer = response_body(response, drawn);
+        let answer = response_body(response, sources);
         // An unknown `--refresh` is not an error of the other flags.
         if !self.options.refresh.reads_all() {
             return answer;
         }
-        answer.map_err(|error| selection::explain_old_agent(request, error))
+        answer.map_err(|error| selection::explain_old_server(request, error))
     }
 
     fn is_machine(&self) -> bool {
         self.output.output_consumer == Consumer::Machine
     }
 
-    fn next(&self, request: &FormaCommand) -> Next<'_> {
+    /// The next step to suggest if the operation fails.
+    fn retry_advice(&self, request: &FormaCommand) -> NextStep<'_> {
         // A partly applied plan is outdated.
         if request.plan.is_some() {
-            return Next::SaveAgain;
+            return NextStep::SaveAgain;
         }
-        self.again.as_deref().map_or(Next::Same, Next::Command)
+        self.again.as_deref().map_or(NextStep::Same, NextStep::Command)
     }
 
     /// Asks for confirmation, unless `--yes` was passed. The plan's summary is the last thing before the question.
@@ -620,7 +652,7 @@ impl Work<'_> {
 /// The text of a plan's file. An older server plans a destroy without saving it.
 pub(super) fn plan_text(session: &Session, planned: &FormaResult) -> Result<String, CommandError> {
     let too_old =
-        || CommandError::Agent("the server is too old to save this plan; upgrade and restart it".to_owned());
+        || CommandError::Server("the server is too old to save this plan; upgrade and restart it".to_owned());
     Ok(plan_scope::with_header(session, planned.plan_file.as_deref().ok_or_else(too_old)?))
 }
 
@@ -634,6 +666,7 @@ fn note_unmatched_query(planned: &FormaResult) {
     say(format_args!("note: the query matches no resource{}", formwork_diagnostics::clean(&scope)));
 }
 
+/// Whether the plan warns that a target leads to another cluster or account than before.
 fn takes_target_over(planned: &FormaResult) -> bool {
     planned
         .plan
@@ -668,11 +701,11 @@ fn has_only(request: &FormaCommand) -> bool {
     request.forma.as_ref().is_some_and(|forma| forma["Selection"]["Only"].get(0).is_some())
 }
 
-/// Fails if the agent ignored `--only`, as an older one does: it would apply everything. A current agent acknowledges
+/// Fails if the server ignored `--only`, as an older one does: it would apply everything. A current one acknowledges
 /// the flag with a warning.
 fn check_only_is_supported(request: &FormaCommand, planned: &FormaResult) -> Result<(), CommandError> {
     if has_only(request) && !planned.plan.warnings.iter().any(|warning| warning.path == "Selection") {
-        return Err(CommandError::Agent(
+        return Err(CommandError::Server(
             "the server is too old for `--only`; upgrade and restart it".to_owned(),
         ));
     }

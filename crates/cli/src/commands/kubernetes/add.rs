@@ -1,6 +1,6 @@
 //! `schema add k8s`: a cluster's version and typed classes for its custom resources, from its OpenAPI documents.
 
-use super::generated::{Found, Generated};
+use super::generated::{FileStatus, GeneratedFile};
 use crate::args::SchemaAdd;
 use crate::context::context;
 use crate::error::CommandError;
@@ -31,21 +31,23 @@ pub(crate) async fn add(arguments: &SchemaAdd) -> Result<Exit, CommandError> {
     // A version that the project added before it was built in stays the project's own.
     let is_built_in = schema::minor(&version).is_some() && !table.exists();
     let unusable =
-        |reason: String| CommandError::Nothing(format!("cannot use the OpenAPI of {source}: {reason}"));
+        |reason: String| CommandError::Unavailable(format!("cannot use the OpenAPI of {source}: {reason}"));
     let body = schema::added_table(minor, &api).map_err(unusable)?;
-    let mut files =
-        Vec::from_iter((!is_built_in).then(|| Generated { path: table.clone(), comment: "#", body }));
+    let mut files = Vec::new();
+    if !is_built_in {
+        files.push(GeneratedFile { path: table.clone(), comment: "#", body });
+    }
     let output = arguments.output.clone().unwrap_or_else(|| root.join(CLASSES));
     let mut groups = BTreeMap::<String, usize>::new();
     for crd::Module { path, text } in crd::served(&api, minor, &is_wanted) {
         *groups.entry(path.split('/').next().unwrap_or_default().to_owned()).or_default() += 1;
-        files.push(Generated { path: output.join(path), comment: "//", body: text });
+        files.push(GeneratedFile { path: output.join(path), comment: "//", body: text });
     }
     let is_unmatched =
         |pattern: &&String| !groups.keys().any(|group| Wildcards::Star.matches(pattern, group));
     if let Some(pattern) = arguments.groups.iter().find(is_unmatched) {
         let pattern = clean(pattern);
-        return Err(CommandError::Nothing(format!(
+        return Err(CommandError::Unavailable(format!(
             "{source} has no custom resources in the group `{pattern}`"
         )));
     }
@@ -84,13 +86,13 @@ pub(super) fn project() -> Result<PathBuf, CommandError> {
     let root = definition::nearest_project(&here);
     let text = root.as_ref().and_then(|root| formwork_diagnostics::text::read(root.join("PklProject")).ok());
     let imports_schema = text.is_some_and(|text| definition::imported_copies(&text).contains(ABOUT.name));
-    let Some(root) = root.filter(|_| imports_schema) else {
-        return Err(CommandError::Nothing(
+    match root {
+        Some(root) if imports_schema => Ok(here.ancestors().take_while(|directory| *directory != root).map(|_| "..").collect()),
+        _ => Err(CommandError::Unavailable(
             "this directory is not in a project that imports the plugin's schema: run `formwork init --include k8s`"
                 .to_owned(),
-        ));
-    };
-    Ok(here.ancestors().take_while(|it| *it != root).map(|_| "..").collect())
+        )),
+    }
 }
 
 /// The name of the source for messages, its minor version and its documents.
@@ -110,7 +112,7 @@ async fn read(
     let fetched =
         openapi::fetch(arguments.kubeconfig.as_deref(), arguments.context.as_deref(), is_wanted).await;
     let fetched = fetched.map_err(|reason| {
-        CommandError::Nothing(format!("cannot read the cluster's OpenAPI: {}", clean(&reason)))
+        CommandError::Unavailable(format!("cannot read the cluster's OpenAPI: {}", clean(&reason)))
     })?;
     for (name, reason) in &fetched.unread {
         say(format_args!("warning: no class for `{}`: {}", clean(name), clean(reason)));
@@ -127,15 +129,15 @@ fn read_file(path: &Path) -> Result<OpenApi, CommandError> {
 }
 
 /// Writes the files that differ, and returns their number. If one may not be overwritten, none is written.
-fn write(files: &[Generated], overwrites: bool) -> Result<usize, CommandError> {
-    let found = files.iter().map(Generated::compare).collect::<Result<Vec<_>, _>>()?;
+fn write(files: &[GeneratedFile], overwrites: bool) -> Result<usize, CommandError> {
+    let found = files.iter().map(GeneratedFile::compare).collect::<Result<Vec<_>, _>>()?;
     let compared = || files.iter().zip(found.iter().copied());
-    let foreign = compared().filter(|(_, found)| *found == Found::Foreign);
+    let foreign = compared().filter(|(_, found)| *found == FileStatus::Foreign);
     let foreign: Vec<String> = foreign.map(|(file, _)| file.path.display().to_string()).collect();
     if !foreign.is_empty() && !overwrites {
         return Err(CommandError::Edited(foreign));
     }
-    let changed = || compared().filter(|(_, found)| *found != Found::Same);
+    let changed = || compared().filter(|(_, found)| *found != FileStatus::Same);
     changed().try_for_each(|(file, _)| file.write())?;
     Ok(changed().count())
 }

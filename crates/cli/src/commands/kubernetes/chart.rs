@@ -1,4 +1,4 @@
-//! `chart`: the Helm charts in a project's lock.
+//! `chart`: lists, upgrades and removes the Helm charts in a project's lock file.
 
 use crate::args::Chart;
 use crate::charts::{remote_of, store};
@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 
 pub(crate) fn chart(command: &Chart) -> Result<Exit, CommandError> {
     let outside =
-        || CommandError::Nothing("this directory is not in a project: run `formwork init`".to_owned());
+        || CommandError::Unavailable("this directory is not in a project: run `formwork init`".to_owned());
     let root = nearest_project(&std::env::current_dir()?).ok_or_else(outside)?;
     let mut lock = Lock::read(&root)?.unwrap_or_default();
     let before = lock.clone();
@@ -22,8 +22,10 @@ pub(crate) fn chart(command: &Chart) -> Result<Exit, CommandError> {
             json::print(&serde_json::json!(lock.charts().values().collect::<Vec<_>>()))?;
         }
         Chart::List { json: false } => {
-            let rows =
-                lock.charts().iter().map(|(key, it)| [key, &it.version, &it.digest].map(String::clone));
+            let rows = lock
+                .charts()
+                .iter()
+                .map(|(key, locked)| [key, &locked.version, &locked.digest].map(String::clone));
             json::print_text(&table::of(["chart", "version", "digest"], rows, "No chart is locked."))?;
         }
         Chart::Upgrade { chart } => {
@@ -56,18 +58,20 @@ fn selected(lock: &Lock, word: Option<&str>) -> Result<Vec<String>, CommandError
         word.is_none_or(|word| word == *key || word == name || word == format!("{name}@{}", locked.version))
     };
     let keys: Vec<String> = lock.charts().iter().filter(is_named).map(|(key, _)| key.clone()).collect();
-    match word.filter(|_| keys.is_empty()) {
-        Some(word) => {
-            Err(CommandError::Nothing(format!("{FILE} has no chart `{word}`: see `formwork chart list`")))
-        }
-        None => Ok(keys),
+    if keys.is_empty()
+        && let Some(word) = word
+    {
+        return Err(CommandError::Unavailable(format!(
+            "{FILE} has no chart `{word}`: see `formwork chart list`"
+        )));
     }
+    Ok(keys)
 }
 
-/// Locks the newest version, and says what has changed. The digest of a locked version never does.
+/// Locks the newest version, and describes the change. Fails if the locked version's digest has changed.
 fn upgrade(locked: &mut LockedChart) -> Result<String, CommandError> {
     let pin = store()?.resolve(&remote_of(locked)).map_err(|error| {
-        CommandError::Nothing(
+        CommandError::Unavailable(
             error.hint.into_iter().fold(error.message, |text, hint| format!("{text}; {hint}")),
         )
     })?;
@@ -79,7 +83,7 @@ fn upgrade(locked: &mut LockedChart) -> Result<String, CommandError> {
     }
     if pin.digest != locked.digest {
         let name = locked.chart.rsplit('/').next().unwrap_or_default();
-        return Err(CommandError::Nothing(format!(
+        return Err(CommandError::Unavailable(format!(
             "version {old} of `{name}` has changed since it was locked. If you trust it, run `formwork chart remove {name}@{old}`"
         )));
     }

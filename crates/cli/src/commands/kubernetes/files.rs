@@ -35,7 +35,7 @@ pub(super) fn read(input: &ManifestFiles) -> Result<Vec<Manifest>, CommandError>
         }
     }
     let mut objects = Vec::new();
-    let mut mistakes = Vec::new();
+    let mut problems = Vec::new();
     for path in paths {
         let (name, read) = if path == Path::new("-") {
             ("standard input".to_owned(), text::read_from(std::io::stdin(), text::MAX_BYTES))
@@ -44,25 +44,25 @@ pub(super) fn read(input: &ManifestFiles) -> Result<Vec<Manifest>, CommandError>
         };
         match manifests::read(&name, &read.map_err(|source| CommandError::Read { path, source })?) {
             Ok(found) => objects.extend(found),
-            Err(mistake) => mistakes.push(mistake),
+            Err(mistake) => problems.push(mistake),
         }
     }
-    if !mistakes.is_empty() {
-        return Err(rejected(&mistakes));
+    if !problems.is_empty() {
+        return Err(rejected(&problems));
     }
     if objects.is_empty() {
         let has_directory = !input.recursive && input.files.iter().any(|path| path.is_dir());
         let hint = if has_directory { "; to read subdirectories, pass `--recursive`" } else { "" };
-        return Err(CommandError::Nothing(format!("found no Kubernetes objects{hint}")));
+        return Err(CommandError::Unavailable(format!("found no Kubernetes objects{hint}")));
     }
     Ok(objects)
 }
 
 /// The error that lists problems in manifests.
-pub(super) fn rejected(mistakes: &[Problem]) -> CommandError {
-    let mut lines: Vec<String> = mistakes.iter().take(MAX_PROBLEMS).map(ToString::to_string).collect();
-    if mistakes.len() > MAX_PROBLEMS {
-        lines.push(format!("and {} more", mistakes.len() - MAX_PROBLEMS));
+pub(super) fn rejected(problems: &[Problem]) -> CommandError {
+    let mut lines: Vec<String> = problems.iter().take(MAX_PROBLEMS).map(ToString::to_string).collect();
+    if problems.len() > MAX_PROBLEMS {
+        lines.push(format!("and {} more", problems.len() - MAX_PROBLEMS));
     }
     CommandError::Manifests(lines)
 }

@@ -16,7 +16,7 @@ pub(crate) fn from_crd(arguments: &SchemaFromCrd) -> Result<Exit, CommandError> 
     let minor = added_minor(arguments).map_or_else(|| files::minor(&arguments.input), Ok)?;
     let mut modules = BTreeMap::<PathBuf, String>::new();
     let mut mistakes = Vec::new();
-    for manifest in files::read(&arguments.input)?.iter().filter(|it| it.kind == crd::KIND) {
+    for manifest in files::read(&arguments.input)?.iter().filter(|object| object.kind == crd::KIND) {
         let written = crd::modules(manifest, minor).map_err(|mistake| mistakes.push(mistake));
         for crd::Module { path, text } in written.unwrap_or_default() {
             if modules.insert(arguments.output.join(&path), text.clone()).is_some_and(|other| other != text) {
@@ -28,10 +28,10 @@ pub(crate) fn from_crd(arguments: &SchemaFromCrd) -> Result<Exit, CommandError> 
         return Err(files::rejected(&mistakes));
     }
     if modules.is_empty() {
-        return Err(CommandError::Nothing(format!("found no {} among the objects", crd::KIND)));
+        return Err(CommandError::Unavailable(format!("found no {} among the objects", crd::KIND)));
     }
     if let Some(path) = modules.keys().find(|path| is_foreign(path)) {
-        return Err(CommandError::Begun { path: path.clone() });
+        return Err(CommandError::OutputExists { path: path.clone() });
     }
     let mut message = String::new();
     for (path, module) in &modules {
@@ -54,7 +54,9 @@ fn added_minor(arguments: &SchemaFromCrd) -> Option<u32> {
 
 /// Whether a path holds anything other than a module that this command or `schema add` wrote.
 fn is_foreign(path: &Path) -> bool {
-    let is_ours =
-        || formwork_diagnostics::text::read(path).is_ok_and(|it| it.starts_with(crd::HEADER.trim_end()));
+    let is_ours = || {
+        formwork_diagnostics::text::read(path)
+            .is_ok_and(|contents| contents.starts_with(crd::HEADER.trim_end()))
+    };
     path.symlink_metadata().is_ok_and(|found| !found.is_file() || !(is_ours() || generated::is_intact(path)))
 }

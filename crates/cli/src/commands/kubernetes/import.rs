@@ -58,7 +58,9 @@ pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit
         }
     }
     // The writer gives `protect` and `retain` only to a resource that names its stack.
-    for resource in resources.iter_mut().filter(|it| it.deletion_policy != declared.safeguards.policy()) {
+    for resource in
+        resources.iter_mut().filter(|resource| resource.deletion_policy != declared.safeguards.policy())
+    {
         resource.stack = Some(declared.label.clone());
     }
     let plugins = plugins::load(&context(), &DataDir::locate(&Environment::from_process())?).await?;
@@ -151,15 +153,17 @@ fn write(
     import_ids: bool,
 ) -> Result<(Extracted, Vec<String>), CommandError> {
     let schemas = plugins.schemas();
-    let packages =
-        schemas.shapes(NAMESPACE, &Narrowing::to(schema::version(minor))).map_err(CommandError::Nothing)?;
+    let packages = schemas
+        .shapes(NAMESPACE, &Narrowing::to(schema::version(minor)))
+        .map_err(CommandError::Unavailable)?;
     if packages.is_empty() {
-        return Err(CommandError::Nothing(
+        return Err(CommandError::Unavailable(
             "the plugin `k8s` is turned off: enable it in `plugins.json`".to_owned(),
         ));
     }
-    let parent =
-        |it: &FoundResource| Some((it.type_name.clone(), plugins.get(&it.type_name)?.parent()?.clone()));
+    let parent = |resource: &FoundResource| {
+        Some((resource.type_name.clone(), plugins.get(&resource.type_name)?.parent()?.clone()))
+    };
     let parents: Parents = resources.iter().filter_map(parent).collect();
     let writer = PklWriter::new(move |names| schemas.evaluator(names));
     // The references stay within the forma, so their project is never written.

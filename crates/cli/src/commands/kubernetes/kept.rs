@@ -1,4 +1,4 @@
-//! The safeguards of a forma that `import manifests` is about to overwrite, which the new forma keeps.
+//! Carries `protect`, `retain` and `ignoreChanges` over from the forma that `import manifests` is about to overwrite.
 
 use crate::args::Assignment;
 use crate::context::context;
@@ -14,7 +14,7 @@ use std::path::Path;
 const OPTIONS: [&str; 4] = ["protect=", "retain=", "ignoreChanges{", "ignoreChanges="];
 
 /// The value of each variable without a default. In an imported forma those are the values of Secrets.
-const STAND_IN: &str = "dW51c2Vk";
+const PLACEHOLDER: &str = "dW51c2Vk";
 
 /// The forma in a file, if there is one that may set a safeguard.
 ///
@@ -26,14 +26,17 @@ pub(super) fn earlier(file: &Path) -> Result<Option<Forma>, CommandError> {
         return Ok(None);
     }
     let context = context();
-    let declared = parameters(&context, file).into_iter().filter(|it| it.default.is_none()).map(|it| it.flag);
+    let declared = parameters(&context, file)
+        .into_iter()
+        .filter(|parameter| parameter.default.is_none())
+        .map(|parameter| parameter.flag);
     let read =
         source.split("read(\"prop:").skip(1).filter_map(|rest| Some(rest.split_once('"')?.0.to_owned()));
     let properties: Vec<Assignment> =
-        declared.chain(read).map(|name| Assignment { name, value: Some(STAND_IN.to_owned()) }).collect();
+        declared.chain(read).map(|name| Assignment { name, value: Some(PLACEHOLDER.to_owned()) }).collect();
     let input = FormaInput { file, var_files: &[], properties: &properties, command: "eval", mode: "none" };
     let evaluated = load(&context, &input).map_err(|_| {
-        CommandError::Nothing(format!(
+        CommandError::Unavailable(format!(
             "cannot keep the `protect`, `retain` or `ignoreChanges` of `{}`, because it cannot be evaluated: \
              correct it, or delete it to start again",
             clean(&file.display().to_string())
@@ -44,12 +47,13 @@ pub(super) fn earlier(file: &Path) -> Result<Option<Forma>, CommandError> {
 
 /// Gives resources the safeguards that they have in the earlier forma, and returns those of their stack.
 pub(super) fn carry_over(earlier: &Forma, stack: &str, resources: &mut [FoundResource]) -> Safeguards {
-    let of_stack = earlier.stacks.iter().find(|it| &*it.label == stack).map(|it| it.safeguards);
+    let of_stack =
+        earlier.stacks.iter().find(|declared| &*declared.label == stack).map(|declared| declared.safeguards);
     let of_stack = of_stack.unwrap_or_default();
     for resource in resources {
         let mut same = earlier.resources.iter();
-        let same = same.find(|it| it.label == resource.label && it.type_name == resource.type_name);
-        let flags = same.map_or(of_stack, |it| earlier.safeguards_of(it));
+        let same = same.find(|old| old.label == resource.label && old.type_name == resource.type_name);
+        let flags = same.map_or(of_stack, |old| earlier.safeguards_of(old));
         resource.deletion_policy = flags.or(Safeguards::from(resource.deletion_policy)).policy();
         if let Some(same) = same {
             resource.lifecycle.ignore_changes.clone_from(&same.lifecycle.ignore_changes);
@@ -61,8 +65,8 @@ pub(super) fn carry_over(earlier: &Forma, stack: &str, resources: &mut [FoundRes
 /// The labels of the protected and retained resources that the new forma does not have.
 pub(super) fn dropped<'f>(earlier: &'f Forma, resources: &[FoundResource]) -> Vec<&'f str> {
     let guarded =
-        earlier.resources.iter().filter(|it| earlier.safeguards_of(it).policy() != DeletionPolicy::Delete);
+        earlier.resources.iter().filter(|old| earlier.safeguards_of(old).policy() != DeletionPolicy::Delete);
     let gone = guarded
-        .filter(|old| !resources.iter().any(|it| it.label == old.label && it.type_name == old.type_name));
-    gone.map(|it| it.label.as_str()).collect()
+        .filter(|old| !resources.iter().any(|new| new.label == old.label && new.type_name == old.type_name));
+    gone.map(|old| old.label.as_str()).collect()
 }

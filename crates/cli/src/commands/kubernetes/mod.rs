@@ -28,7 +28,9 @@ mod absent {
     use std::future::{Ready, ready};
 
     fn error() -> CommandError {
-        CommandError::Nothing("this build has no K8S plugin: build with `--features kubernetes`".to_owned())
+        CommandError::Unavailable(
+            "this build has no K8S plugin: build with `--features kubernetes`".to_owned(),
+        )
     }
 
     pub(crate) fn add(_: &SchemaAdd) -> Ready<Result<Exit, CommandError>> {

@@ -1,4 +1,4 @@
-//! Runs the jobs of tools through the code of the commands that they stand for.
+//! Runs the job of an MCP tool call with the code of the equivalent command.
 
 use super::project;
 use crate::args::{self, Assignment, Command, Mcp, ParameterArgs, Static};
@@ -9,7 +9,7 @@ use crate::commands::{
 };
 use crate::context::context;
 use crate::error::{CommandError, SourceText};
-use crate::session::supervision::{ReviewRequest, Supervision, TakenPlan, Warnings, forbidden};
+use crate::session::supervision::{CapturedPlan, ReviewRequest, Supervision, Warnings, forbidden};
 use crate::session::{Session, lock_wait};
 use crate::ui::hint;
 use crate::ui::text::shell_word;
@@ -27,8 +27,8 @@ use std::time::Duration;
 /// How long the file of a plan is kept for the person to apply.
 const PLAN_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
 
-/// The circumstances of a job.
-pub(super) struct Scope<'a> {
+/// The settings that a job runs with, and the place for its warnings.
+pub(super) struct JobContext<'a> {
     pub(super) arguments: &'a Mcp,
     pub(super) root: &'a Path,
     /// The name of the MCP client.
@@ -42,7 +42,7 @@ pub(super) fn schemas(root: &Path) -> Result<Value, CommandError> {
     Ok(json!(Schemas { packages: packages.map_err(|error| CommandError::Pkl(error.into()))? }))
 }
 
-impl Scope<'_> {
+impl JobContext<'_> {
     pub(super) async fn run(&self, session: &mut Session, job: Job) -> Result<Value, CommandError> {
         match job {
             Job::Schemas | Job::Explain(_) => unreachable!("the worker answers these before it connects"),
@@ -106,8 +106,11 @@ impl Scope<'_> {
     async fn get(&self, session: &Session, request: &Get) -> Result<Value, CommandError> {
         let mut query: Vec<_> =
             request.query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-        let project = self.arguments.project_id.as_deref().filter(|_| request.is_in_project);
-        query.extend(project.map(|id| ("project_id", id)));
+        if request.is_in_project
+            && let Some(id) = self.arguments.project_id.as_deref()
+        {
+            query.push(("project_id", id));
+        }
         match send_request(session, HttpMethod::Get, &request.path, &query, None, &Arc::default()).await {
             Err(CommandError::Refused { error, .. }) if request.is_optional && error.status == 403 => {
                 Ok(Value::Null)
@@ -121,7 +124,7 @@ impl Scope<'_> {
         if let Some(project) = context().project()? {
             project.require_environment()?;
         }
-        project::demand_rules_are_pkl(self.root)?;
+        project::check_rules_are_pkl(self.root)?;
         session.send_rules(&rules::of_project(None)?);
         session.report_mcp_source(self.client, file);
         Ok(())
@@ -135,7 +138,7 @@ impl Scope<'_> {
         formation: Option<&str>,
     ) -> Result<PathBuf, CommandError> {
         let file = project::source(self.root, &source.file)?;
-        demand_types_fit(&file, source)?;
+        check_variable_types(&file, source)?;
         let targets = Get {
             path: "/targets".to_owned(),
             query: Vec::new(),
@@ -155,8 +158,12 @@ impl Scope<'_> {
                 value: Some(value.clone()),
             };
             let flags: Vec<Assignment> = source.variables.iter().map(assignment).collect();
-            let sources = (&self.arguments.var_files, flags.as_slice());
-            let given = template_values::template_parameters(&text, sources, &ParameterArgs::default())?;
+            let given = template_values::template_parameters(
+                &text,
+                &self.arguments.var_files,
+                &flags,
+                &ParameterArgs::default(),
+            )?;
             let template = template_values::template_value(&text);
             let given = given.unwrap_or_default();
             let mut reach = Reach { stored: Vec::new(), ..reach.clone() };
@@ -178,27 +185,30 @@ impl Scope<'_> {
     ) -> Result<Vec<FormaTarget>, CommandError> {
         let mut targets = Vec::new();
         for formation in stacks::formations(session, self.arguments.project_id.as_deref()).await? {
-            if name.is_some_and(|it| it != formation.name && it != formation.id) {
+            if name.is_some_and(|name| name != formation.name && name != formation.id) {
                 continue;
             }
             // Only a request for one address returns properties.
             let state = |address: Option<&str>| {
-                let query =
-                    [("formation_id", &*formation.id)].into_iter().chain(address.map(|it| ("address", it)));
+                let query = [("formation_id", &*formation.id)]
+                    .into_iter()
+                    .chain(address.map(|address| ("address", address)));
                 let query = query.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
                 Get { path: "/state".to_owned(), query, is_in_project: true, is_optional: true, stack: None }
             };
             let entries: Option<Vec<StateEntry>> = decode(&self.get(session, &state(None)).await?)?;
-            for entry in
-                entries.into_iter().flatten().filter(|it| it.type_name == formwork_core_model::TARGET_TYPE)
+            for entry in entries
+                .into_iter()
+                .flatten()
+                .filter(|entry| entry.type_name == formwork_core_model::TARGET_TYPE)
             {
                 let whole = self.get(session, &state(Some(&entry.label))).await?;
-                let it = &whole[0]["properties"];
-                if !it["namespace"].is_string() {
+                let properties = &whole[0]["properties"];
+                if !properties["namespace"].is_string() {
                     continue;
                 }
                 targets.push(decode(&json!({
-                    "Label": entry.label, "Namespace": it["namespace"], "Config": it["config"],
+                    "Label": entry.label, "Namespace": properties["namespace"], "Config": properties["config"],
                     "Discoverable": false, "Health": "unknown",
                 }))?);
             }
@@ -216,14 +226,14 @@ impl Scope<'_> {
         let mut line: Vec<OsString> = vec!["formwork".into(), verb.into()];
         if let Some((file, source)) = source {
             line.push(if verb == "drift" { flag("file", file) } else { file.into() });
-            line.extend(self.arguments.var_files.paths.iter().map(|it| flag("var-file", it)));
+            line.extend(self.arguments.var_files.paths.iter().map(|path| flag("var-file", path)));
             line.extend(
                 source.variables.iter().map(|(name, value)| flag("property", format!("{name}={value}"))),
             );
         }
         line.extend(self.arguments.project_id.iter().map(|id| flag("project-id", id)));
         line.extend(flags);
-        match args::parse(line, |_| Vec::new()).map(|it| it.command) {
+        match args::parse(line, |_| Vec::new()).map(|invocation| invocation.command) {
             Ok(Command::Static(command)) => Ok(command),
             _ => Err(CommandError::Argument("the arguments cannot be combined".to_owned())),
         }
@@ -250,19 +260,23 @@ impl Scope<'_> {
         let path = plans_directory()?.join(format!("{}.plan", job.id));
         let mut flags = vec![flag("plan-out", &path)];
         flags.extend(job.formation.iter().map(|name| flag("name", name)));
-        flags.extend(job.patch.then(|| flag("mode", "patch")));
-        flags.extend(job.overwrite_drift.then(|| "--force".into()));
+        if job.patch {
+            flags.push(flag("mode", "patch"));
+        }
+        if job.overwrite_drift {
+            flags.push("--force".into());
+        }
         match self.parse(if job.destroy { "destroy" } else { "apply" }, Some((&file, &job.source)), flags)? {
             Static::Apply(arguments) => Box::pin(forma::apply(session, &arguments)).await?,
             Static::Destroy(arguments) => Box::pin(forma::destroy(session, &arguments)).await?,
             _ => unreachable!("each verb parses as itself"),
         };
-        let taken = session.supervision().and_then(|it| it.plan.take());
-        let TakenPlan { answer, text, review } =
-            taken.ok_or_else(|| CommandError::Nothing("no plan was made".to_owned()))?;
+        let taken = session.supervision().and_then(|supervision| supervision.plan.take());
+        let CapturedPlan { answer, text, review } =
+            taken.ok_or_else(|| CommandError::Unavailable("no plan was made".to_owned()))?;
         let command = format!("{} apply --plan {}", hint::program(), shell_word(&path.display().to_string()));
         let command = path.exists().then_some(command);
-        let submission = review.map(|it| json!(it));
+        let submission = review.map(|request| json!(request));
         Ok(json!(SavedPlan { answer, text, command, submission }))
     }
 
@@ -295,7 +309,7 @@ impl Scope<'_> {
     }
 }
 
-/// The stack that a request names, or its address.
+/// The stack that a request names, or an address that may begin with one.
 fn named_in(request: &Get) -> Option<&str> {
     let in_query = request.query.iter().find_map(|(name, value)| match name.as_str() {
         "stack" => Some(value.as_str()),
@@ -320,15 +334,16 @@ async fn mark_interrupted(session: &Session, response: &mut Value) -> Result<boo
 }
 
 /// Fails if a list or an object is given for a scalar, which would take its JSON as text.
-fn demand_types_fit(file: &Path, source: &Source) -> Result<(), CommandError> {
+fn check_variable_types(file: &Path, source: &Source) -> Result<(), CommandError> {
     if source.collections.is_empty() {
         return Ok(());
     }
     let is_template = Language::of(file, true) == Language::Template;
     let declared =
         if is_template { Vec::new() } else { formwork_client::forma::parameters(&context(), file) };
-    let is_scalar =
-        |name: &&String| is_template || declared.iter().any(|it| it.flag == **name && it.is_scalar());
+    let is_scalar = |name: &&String| {
+        is_template || declared.iter().any(|parameter| parameter.flag == **name && parameter.is_scalar())
+    };
     source.collections.iter().find(is_scalar).map_or(Ok(()), |name| {
         Err(CommandError::Argument(format!("the variable `{name}` must be a string, a number or a Boolean")))
     })
@@ -343,15 +358,21 @@ fn flag(name: &str, value: impl AsRef<std::ffi::OsStr>) -> OsString {
 /// The directory for plan files, without the old ones. It is outside the project, so that none is committed.
 fn plans_directory() -> Result<PathBuf, CommandError> {
     let missing = || {
-        CommandError::Nothing("there is no directory for plans. Set `HOME` or `XDG_CACHE_HOME`".to_owned())
+        CommandError::Unavailable(
+            "there is no directory for plans. Set `HOME` or `XDG_CACHE_HOME`".to_owned(),
+        )
     };
     let directory = cache_directory().ok_or_else(missing)?.join("plans");
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&directory);
     created.map_err(|source| CommandError::Write { path: directory.clone(), source })?;
     for entry in directory.read_dir().into_iter().flatten().flatten() {
-        let age = entry.metadata().and_then(|it| it.modified()).ok().and_then(|it| it.elapsed().ok());
+        let age = entry
+            .metadata()
+            .and_then(|metadata| metadata.modified())
+            .ok()
+            .and_then(|time| time.elapsed().ok());
         if age.is_some_and(|age| age > PLAN_LIFETIME)
-            && entry.path().extension().is_some_and(|it| it == "plan")
+            && entry.path().extension().is_some_and(|extension| extension == "plan")
         {
             // Another server may have removed it.
             let _ = std::fs::remove_file(entry.path());

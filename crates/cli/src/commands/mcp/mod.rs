@@ -1,4 +1,4 @@
-//! `mcp`: the server for coding assistants.
+//! `mcp`: the Model Context Protocol server for coding assistants. A *job* is the work of one tool call.
 //!
 //! The server runs each job in a process of its own, which is this command with `--worker`. A job is thereby a command
 //! like any other: it reads the current configuration, holds the data directory only while it runs, and can be ended by
@@ -25,7 +25,7 @@ pub(super) fn run(global: &Global, arguments: &Mcp) -> Result<Exit, CommandError
     } else {
         let root = project::root(arguments.directory.as_deref())?;
         let workers = Arc::new(Workers::new(root.clone()));
-        arguments.trusted.iter().try_for_each(|it| demand_namespace(&workers, it))?;
+        arguments.trusted.iter().try_for_each(|name| check_trusted_namespace(&workers, name))?;
         let options = Options { root, allow_apply: arguments.allow_apply, stacks: arguments.stacks.clone() };
         runtime.block_on(serve(workers, options))
     };
@@ -55,7 +55,7 @@ async fn serve(workers: Arc<Workers>, options: Options) -> Result<Exit, CommandE
 }
 
 /// Fails if `--trust` names no plugin. If they cannot be listed, the server starts, and its tools say why.
-fn demand_namespace(workers: &Workers, name: &str) -> Result<(), CommandError> {
+fn check_trusted_namespace(workers: &Workers, name: &str) -> Result<(), CommandError> {
     if Reach::limits(name) || crate::built_in::has_name_or_namespace(name) {
         return Ok(());
     }
@@ -66,16 +66,16 @@ fn demand_namespace(workers: &Workers, name: &str) -> Result<(), CommandError> {
         is_optional: false,
         stack: None,
     };
-    let reply = |job| workers.run("", job).ok().map(|it| it.body);
-    let is_named = |it: &str| it.eq_ignore_ascii_case(name);
+    let reply = |job| workers.run("", job).ok().map(|reply| reply.body);
+    let is_named = |namespace: &str| namespace.eq_ignore_ascii_case(name);
     let is_installed = reply(Job::Read(vec![request])).is_none_or(|body| {
         body[0]
             .as_array()
-            .is_none_or(|all| all.iter().filter_map(|it| it["Namespace"].as_str()).any(is_named))
+            .is_none_or(|all| all.iter().filter_map(|plugin| plugin["Namespace"].as_str()).any(is_named))
     });
     let is_declared = || {
         reply(Job::Schemas).is_none_or(|body| {
-            body["packages"].as_object().is_none_or(|all| all.keys().any(|it| is_named(it)))
+            body["packages"].as_object().is_none_or(|all| all.keys().any(|namespace| is_named(namespace)))
         })
     };
     if is_installed || is_declared() {

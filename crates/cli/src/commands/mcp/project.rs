@@ -1,4 +1,4 @@
-//! The one project that a server works in, and the paths that an assistant may name.
+//! The one project that an MCP server works in, and the paths that an assistant may name.
 
 use crate::error::CommandError;
 use crate::session::supervision::forbidden;
@@ -29,9 +29,9 @@ pub(super) fn root(named: Option<&Path>) -> Result<PathBuf, CommandError> {
 /// The path of a source file, relative to the project. The error for a path outside is the same whether it exists or not.
 pub(super) fn source(root: &Path, given: &str) -> Result<PathBuf, CommandError> {
     let path = root.join(given);
-    let nearest = path.ancestors().find_map(|it| it.canonicalize().ok());
+    let nearest = path.ancestors().find_map(|ancestor| ancestor.canonicalize().ok());
     let is_dangling = path.is_symlink() && !path.exists();
-    if is_dangling || !nearest.is_some_and(|it| it.starts_with(root)) {
+    if is_dangling || !nearest.is_some_and(|existing| existing.starts_with(root)) {
         return Err(forbidden("the file is outside the project"));
     }
     let path = real(Path::new(given))?;
@@ -40,7 +40,7 @@ pub(super) fn source(root: &Path, given: &str) -> Result<PathBuf, CommandError> 
         return Err(CommandError::Argument("`file` must name a forma or a template".to_owned()));
     }
     // Its own `formwork.json` could name another state, and its rules would be other ones.
-    if path.ancestors().skip(1).take_while(|it| *it != root).any(is_project) {
+    if path.ancestors().skip(1).take_while(|ancestor| *ancestor != root).any(is_project) {
         return Err(forbidden("the file is in another project, which needs a server of its own"));
     }
     Ok(if relative.as_os_str().as_encoded_bytes().starts_with(b"-") {
@@ -57,9 +57,10 @@ fn is_project(directory: &Path) -> bool {
 }
 
 /// Fails if a rule is a link to a file that is not Pkl, since the rule's errors would quote it.
-pub(super) fn demand_rules_are_pkl(root: &Path) -> Result<(), CommandError> {
+pub(super) fn check_rules_are_pkl(root: &Path) -> Result<(), CommandError> {
     let is_pkl = |path: &Path| extension(path).as_deref() == Some("pkl");
-    let mut paths = root.join(rules::FOLDER).read_dir().into_iter().flatten().flatten().map(|it| it.path());
+    let mut paths =
+        root.join(rules::FOLDER).read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
     if paths.any(|path| is_pkl(&path) && path.canonicalize().is_ok_and(|real| !is_pkl(&real))) {
         return Err(forbidden("a rule of the project is a link to a file that is not Pkl"));
     }

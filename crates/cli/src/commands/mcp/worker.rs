@@ -1,6 +1,9 @@
-//! The process of one job: its confinement, its session and its answer.
+//! The child process that runs one job of the MCP server.
+//!
+//! It reads the job from standard input, limits what Pkl code may read, connects, and writes the result as a line of
+//! JSON.
 
-use super::jobs::{self, Scope};
+use super::jobs::{self, JobContext};
 use crate::args::{Global, Mcp};
 use crate::commands::explain;
 use crate::context::{self, context};
@@ -23,9 +26,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The longest that an evaluation may take.
-const EVALUATION: Duration = Duration::from_secs(30);
+const EVALUATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long the answer waits for the data directory to be released. It takes longer only while an operation runs.
-const RELEASE: Duration = Duration::from_secs(2);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandError> {
     let mut line = String::new();
@@ -40,13 +43,13 @@ pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandE
     });
     let root = std::env::current_dir()?;
     let collector = Collector::default();
-    let mut confinement = Confinement::new(arguments.variables.clone(), EVALUATION);
+    let mut confinement = Confinement::new(arguments.variables.clone(), EVALUATION_TIMEOUT);
     confinement.root = Some(root.clone());
     context::confine(confinement, Arc::new(collector.clone()));
     context::select_project(None, global.environment.as_deref());
     hint::set_environment(context().environment());
 
-    let scope = Scope { arguments, root: &root, client: &client, warnings: &collector.warnings };
+    let scope = JobContext { arguments, root: &root, client: &client, warnings: &collector.warnings };
     let connected = match job {
         Job::Explain(code) => return answer(explain::page_of(&code).map(Value::from), &collector),
         Job::Schemas => return answer(jobs::schemas(&root), &collector),
@@ -58,8 +61,8 @@ pub(super) async fn run(global: &Global, arguments: &Mcp) -> Result<(), CommandE
     };
     let outcome = Box::pin(scope.run(&mut session, job)).await;
     let mut leaving = Box::pin(session.leave());
-    let has_left = tokio::time::timeout(RELEASE, &mut leaving).await.is_ok();
-    let answered = answer(outcome.map_err(crate::commands::rules::explain_old_agent), &collector);
+    let has_left = tokio::time::timeout(RELEASE_TIMEOUT, &mut leaving).await.is_ok();
+    let answered = answer(outcome.map_err(crate::commands::rules::explain_old_server), &collector);
     if !has_left {
         leaving.await;
     }
@@ -130,7 +133,7 @@ fn failure(error: &CommandError) -> Failure {
     Failure {
         code: detail.shown_code().to_owned(),
         message: without_encoding(&detail.message).into_owned(),
-        hint: error.hint().map(|it| hint::with_profile(&it)),
+        hint: error.hint().map(|text| hint::with_profile(&text)),
         errors: decoded(errors),
         warnings: decoded(warnings),
         facts: (!facts.is_empty()).then(|| Box::new(facts.into())),

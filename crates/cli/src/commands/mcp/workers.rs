@@ -1,4 +1,4 @@
-//! Starts a process for each job. It gets one line of JSON, and answers with one.
+//! Starts a child process for each job of the MCP server. It gets one line of JSON, and answers with one.
 
 use formwork_core_model::WireCode;
 use formwork_mcp::{Backend, Failure, Job, Reply};
@@ -51,9 +51,10 @@ impl Workers {
         running.iter().filter(|worker| !worker.waiting.is_finished()).map(|worker| worker.pid).collect()
     }
 
+    /// Starts a worker, sends it the request, and returns its line of output.
     fn ask(&self, request: &[u8]) -> io::Result<String> {
         let mut words: Vec<_> = std::env::args_os().collect();
-        words.insert(words.iter().position(|it| it == "--").unwrap_or(words.len()), "--worker".into());
+        words.insert(words.iter().position(|word| word == "--").unwrap_or(words.len()), "--worker".into());
         let mut command = Command::new(crate::built_in::program());
         command.arg0(words.remove(0)).args(words).current_dir(&self.root);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;

@@ -1,4 +1,4 @@
-//! Installs one module, and works out its entry for the lock file.
+//! Installs one Terraform module, and works out its entry for the lock file.
 
 use crate::args::ProviderSources;
 use crate::commands::provider;
@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 
 /// A module to install.
 #[derive(Clone, Debug)]
-pub(crate) struct Request {
+pub(crate) struct ModuleRequest {
     pub(crate) source: String,
     /// A version constraint for a registry, or a reference for git.
     pub(crate) version: Option<String>,
@@ -34,9 +34,9 @@ pub(crate) struct Request {
     pub(crate) locked: Option<LockedModule>,
 }
 
-/// The result of a [`Request`].
+/// The result of a [`ModuleRequest`].
 #[derive(Clone, Debug)]
-pub(crate) struct Added {
+pub(crate) struct AddedModule {
     /// Its name in the project.
     pub(crate) name: String,
     /// Its entry for the lock file.
@@ -49,7 +49,7 @@ pub(crate) struct Added {
     pub(crate) is_new: bool,
 }
 
-impl Request {
+impl ModuleRequest {
     /// A request for a module as it is locked.
     pub(super) fn of(project: &Path, entry: &LockedModule, registry: Option<&String>) -> Self {
         Self {
@@ -124,7 +124,7 @@ pub(super) fn store() -> Result<Store, CommandError> {
 ///
 /// # Errors
 /// [`ModuleError`]. The installed modules are then unchanged.
-pub(crate) async fn ensure(request: Request) -> Result<Added, CommandError> {
+pub(crate) async fn ensure(request: ModuleRequest) -> Result<AddedModule, CommandError> {
     let (text, source) = request.address()?;
     let bundle = request.fetch(&text).await?;
     let joined = |all: &BTreeSet<String>| all.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
@@ -139,15 +139,16 @@ pub(crate) async fn ensure(request: Request) -> Result<Added, CommandError> {
         local: bundle
             .local
             .clone()
-            .map(|it| LockedFiles { directories: it.directories, checksum: it.checksum }),
+            .map(|files| LockedFiles { directories: files.directories, checksum: files.checksum }),
     };
-    let is_same = |it: &&LockedModule| {
-        (&it.source, &it.constraint, &it.local) == (&entry.source, &entry.constraint, &entry.local)
+    let is_same = |locked: &&LockedModule| {
+        (&locked.source, &locked.constraint, &locked.local)
+            == (&entry.source, &entry.constraint, &entry.local)
     };
     if let Some(locked) = request.locked.as_ref().filter(is_same) {
         verify(&bundle, locked)?;
     }
-    put(source.default_name(), entry, bundle)
+    install_bundle(source.default_name(), entry, bundle)
 }
 
 /// Installs exactly the locked files of a module. An intact copy needs no download.
@@ -156,18 +157,19 @@ pub(super) async fn restore(
     name: &str,
     entry: &LockedModule,
     registry: Option<&String>,
-) -> Result<Added, CommandError> {
+) -> Result<AddedModule, CommandError> {
     if entry.is_edited(project) {
         return Err(SchemaError::ModuleEdited { name: name.to_owned(), address: entry.source.clone() }.into());
     }
     let bundle = match store()?.intact(&entry.checksum) {
         Some(bundle) => bundle,
-        None => Request::of(project, entry, registry).fetch(&entry.source).await?,
+        None => ModuleRequest::of(project, entry, registry).fetch(&entry.source).await?,
     };
     verify(&bundle, entry)?;
-    put(name.to_owned(), entry.clone(), bundle)
+    install_bundle(name.to_owned(), entry.clone(), bundle)
 }
 
+/// Fails unless the module's files have the locked checksum.
 fn verify(bundle: &Bundle, entry: &LockedModule) -> Result<(), ModuleError> {
     let found = bundle.checksum();
     if found == entry.checksum {
@@ -176,10 +178,10 @@ fn verify(bundle: &Bundle, entry: &LockedModule) -> Result<(), ModuleError> {
     Err(Cause::Changed { address: entry.source.clone(), found, locked: entry.checksum.clone() }.into())
 }
 
-fn put(name: String, entry: LockedModule, bundle: Bundle) -> Result<Added, CommandError> {
+fn install_bundle(name: String, entry: LockedModule, bundle: Bundle) -> Result<AddedModule, CommandError> {
     DataDir::locate(&Environment::from_process())?.prepare()?;
     let is_new = store()?.install(&bundle).map_err(ModuleError::from)?;
-    Ok(Added {
+    Ok(AddedModule {
         name,
         entry,
         variables: bundle.variables,
@@ -191,6 +193,6 @@ fn put(name: String, entry: LockedModule, bundle: Bundle) -> Result<Added, Comma
 
 /// Where the providers of a module come from. A mirror wins over a registry.
 pub(super) fn provider_sources(registry: Option<&String>, mirror: &[String]) -> ProviderSources {
-    let registry = registry.filter(|_| mirror.is_empty()).cloned();
+    let registry = if mirror.is_empty() { registry.cloned() } else { None };
     ProviderSources { mirror: mirror.to_vec(), registry, ..ProviderSources::default() }
 }

@@ -3,10 +3,10 @@
 mod install;
 mod report;
 
-pub(crate) use install::{Added, Request, ensure};
+pub(crate) use install::{AddedModule, ModuleRequest, ensure};
 
 use super::project;
-use super::provider::{self, Project};
+use super::provider::{self, CurrentProject};
 use crate::args::{Module as Command, ModuleAdd, ModuleInstall, ModuleOptions, ModuleUpgrade};
 use crate::error::{CommandError, ModuleError};
 use crate::exit::Exit;
@@ -21,11 +21,11 @@ use install::without_query;
 use pkl_project::PROJECT_FILE;
 use std::path::Path;
 
-/// The fewest digits of a checksum that name an installed module.
+/// The minimum number of digits of a checksum that name an installed module.
 const SHORT_CHECKSUM: usize = 12;
 
 pub(crate) async fn run(command: Command) -> Result<Exit, CommandError> {
-    let project = Project::find()?;
+    let project = CurrentProject::find()?;
     let work = async {
         match &command {
             Command::Add(arguments) => add(&project, arguments).await,
@@ -44,13 +44,13 @@ pub(crate) async fn run(command: Command) -> Result<Exit, CommandError> {
     }
 }
 
-fn root_of(project: &Project) -> Result<&Path, ModuleError> {
+fn root_of(project: &CurrentProject) -> Result<&Path, ModuleError> {
     project.root.as_deref().ok_or(ModuleError::NoProject)
 }
 
-async fn add(project: &Project, arguments: &ModuleAdd) -> Result<(), CommandError> {
+async fn add(project: &CurrentProject, arguments: &ModuleAdd) -> Result<(), CommandError> {
     let (source, version) = split_version(&arguments.source);
-    let mut request = Request {
+    let mut request = ModuleRequest {
         source: source.to_owned(),
         version: version.map(str::to_owned),
         base: ".".into(),
@@ -75,22 +75,23 @@ async fn add(project: &Project, arguments: &ModuleAdd) -> Result<(), CommandErro
         }
         request.locked = Some(entry.clone());
     }
-    change(project, vec![(name, request)], &arguments.options, false).await
+    install_and_lock(project, vec![(name, request)], &arguments.options, false).await
 }
 
-async fn update(project: &Project, options: &ModuleOptions) -> Result<(), CommandError> {
+async fn update(project: &CurrentProject, options: &ModuleOptions) -> Result<(), CommandError> {
     let root = root_of(project)?;
     let edited = project.lock.modules().iter().filter(|(_, entry)| entry.is_edited(root));
     let requests =
-        edited.map(|(name, entry)| (name.clone(), Request::of(root, entry, options.registry.as_ref())));
-    change(project, requests.collect(), options, false).await
+        edited.map(|(name, entry)| (name.clone(), ModuleRequest::of(root, entry, options.registry.as_ref())));
+    install_and_lock(project, requests.collect(), options, false).await
 }
 
-async fn upgrade(project: &Project, arguments: &ModuleUpgrade) -> Result<(), CommandError> {
+async fn upgrade(project: &CurrentProject, arguments: &ModuleUpgrade) -> Result<(), CommandError> {
     let root = root_of(project)?;
     let word = arguments.module.as_deref();
-    let (named, version) =
-        word.and_then(|it| it.split_once('@')).map_or((word, None), |it| (Some(it.0), Some(it.1)));
+    let (named, version) = word
+        .and_then(|word| word.split_once('@'))
+        .map_or((word, None), |(name, version)| (Some(name), Some(version)));
     let modules = project.lock.modules();
     if let Some(name) = named.filter(|name| !modules.contains_key(*name)) {
         return Err(
@@ -100,16 +101,16 @@ async fn upgrade(project: &Project, arguments: &ModuleUpgrade) -> Result<(), Com
     let chosen = modules.iter().filter(|(name, _)| named.is_none_or(|named| named == name.as_str()));
     let requests = chosen.map(|(name, entry)| {
         let version = version.map(str::to_owned).or_else(|| entry.constraint.clone());
-        let request = Request::of(root, entry, arguments.options.registry.as_ref());
-        (name.clone(), Request { version, locked: None, ..request })
+        let request = ModuleRequest::of(root, entry, arguments.options.registry.as_ref());
+        (name.clone(), ModuleRequest { version, locked: None, ..request })
     });
-    change(project, requests.collect(), &arguments.options, true).await
+    install_and_lock(project, requests.collect(), &arguments.options, true).await
 }
 
 /// Installs modules and their providers, and locks each under its name.
-async fn change(
-    project: &Project,
-    requests: Vec<(String, Request)>,
+async fn install_and_lock(
+    project: &CurrentProject,
+    requests: Vec<(String, ModuleRequest)>,
     options: &ModuleOptions,
     upgrades_providers: bool,
 ) -> Result<(), CommandError> {
@@ -117,9 +118,9 @@ async fn change(
     let mut all = Vec::new();
     let mut advice = String::new();
     for (name, request) in requests {
-        all.push(Added { name, ..ensure(request).await? });
+        all.push(AddedModule { name, ..ensure(request).await? });
     }
-    let entries: Vec<_> = all.iter().map(|it| (it.name.clone(), it.entry.clone())).collect();
+    let entries: Vec<_> = all.iter().map(|added| (added.name.clone(), added.entry.clone())).collect();
     if !entries.is_empty() {
         advice = provider::require(&entries, &sources, upgrades_providers).await?;
         if let Some(root) = &project.root {
@@ -129,7 +130,7 @@ async fn change(
     report::changed(project, &all, &advice, options.json)
 }
 
-async fn restore(project: &Project, arguments: &ModuleInstall) -> Result<(), CommandError> {
+async fn restore(project: &CurrentProject, arguments: &ModuleInstall) -> Result<(), CommandError> {
     let root = root_of(project)?;
     let mut all = Vec::new();
     for (name, entry) in project.lock.modules() {
@@ -162,8 +163,11 @@ pub(crate) fn record(root: &Path, entries: &[(String, LockedModule)]) -> Result<
     project::refresh(root)
 }
 
-/// The installed files stay, since other projects may use them, and deleting a call's resources prefers them.
-fn remove(project: &Project, word: &str) -> Result<(), CommandError> {
+/// Removes a module from the project, or outside a project uninstalls it.
+///
+/// In a project the installed files stay, since other projects may use them, and deleting a call's resources prefers
+/// them.
+fn remove(project: &CurrentProject, word: &str) -> Result<(), CommandError> {
     let Some(root) = &project.root else { return uninstall(word) };
     let mut lock = project.lock.clone();
     if lock.modules_mut().remove(word).is_none() {
@@ -190,9 +194,10 @@ fn uninstall(word: &str) -> Result<(), CommandError> {
     let is_named = |checksum: &str, source: &str| {
         source == word || word.len() >= SHORT_CHECKSUM && checksum.starts_with(word)
     };
-    let named: Vec<_> = all.iter().filter(|(checksum, it)| is_named(checksum, &it.source)).collect();
+    let named: Vec<_> =
+        all.iter().filter(|(checksum, manifest)| is_named(checksum, &manifest.source)).collect();
     if named.is_empty() {
-        let known = all.iter().map(|(_, it)| it.source.clone()).collect();
+        let known = all.iter().map(|(_, manifest)| manifest.source.clone()).collect();
         return Err(ModuleError::Unknown { name: word.to_owned(), known }.into());
     }
     for (checksum, manifest) in named {

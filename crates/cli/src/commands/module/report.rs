@@ -1,6 +1,6 @@
 //! The output of the `module` commands.
 
-use super::{Added, Project, SHORT_CHECKSUM, install};
+use super::{AddedModule, CurrentProject, SHORT_CHECKSUM, install};
 use crate::error::CommandError;
 use crate::ui::{json, table, text};
 use formwork_client::project::modules::{self, LockedModule, PACKAGE, State};
@@ -13,14 +13,14 @@ const NO_MODULES: &str = "There are no modules. To add one, run `formwork module
 
 /// Prints the modules that were added, updated or upgraded, and the user's next steps.
 pub(super) fn changed(
-    project: &Project,
-    all: &[Added],
+    project: &CurrentProject,
+    all: &[AddedModule],
     advice: &str,
     as_json: bool,
 ) -> Result<(), CommandError> {
-    let before = |added: &Added| project.lock.modules().get(&added.name);
+    let before = |added: &AddedModule| project.lock.modules().get(&added.name);
     if as_json {
-        let document = |it: &Added| document(it, before(it) != Some(&it.entry));
+        let document = |added: &AddedModule| document(added, before(added) != Some(&added.entry));
         return Ok(json::print(&all.iter().map(document).collect())?);
     }
     let mut page = if all.is_empty() { "No module has changed.\n".to_owned() } else { String::new() };
@@ -34,7 +34,7 @@ pub(super) fn changed(
                 writeln!(page, "The module `{name}` is up to date: {title}.")
             }
             Some(old) => {
-                let was = old.version.as_ref().filter(|_| old.version != added.entry.version);
+                let was = if old.version == added.entry.version { None } else { old.version.as_ref() };
                 let was = was.map(|version| format!(" (was {version})")).unwrap_or_default();
                 writeln!(page, "Updated the module `{name}`: {title}{was}.")
             }
@@ -49,7 +49,7 @@ pub(super) fn changed(
             }
         }
         let needs = added.entry.providers.iter().map(|(address, versions)| format!("{address} {versions}"));
-        let needs: Vec<String> = needs.map(|it| it.trim_end().to_owned()).collect();
+        let needs: Vec<String> = needs.map(|need| need.trim_end().to_owned()).collect();
         let _ = writeln!(
             page,
             "  inputs     {}\n  outputs    {}\n  providers  {}\n  checksum   {}",
@@ -60,19 +60,19 @@ pub(super) fn changed(
         );
     }
     page += advice;
-    for added in all.iter().filter(|it| project.root.is_some() && before(it).is_none()) {
+    for added in all.iter().filter(|added| project.root.is_some() && before(added).is_none()) {
         page += &usage(added);
     }
     Ok(json::print_text(&text::lines(&page))?)
 }
 
 /// Prints the locked modules that were installed.
-pub(super) fn restored(all: &[Added], as_json: bool) -> Result<(), CommandError> {
+pub(super) fn restored(all: &[AddedModule], as_json: bool) -> Result<(), CommandError> {
     if as_json {
-        return Ok(json::print(&all.iter().map(|it| document(it, it.is_new)).collect())?);
+        return Ok(json::print(&all.iter().map(|added| document(added, added.is_new)).collect())?);
     }
     let mut page = if all.is_empty() { format!("{NO_MODULES}\n") } else { String::new() };
-    for Added { name, entry, is_new, .. } in all {
+    for AddedModule { name, entry, is_new, .. } in all {
         let verb = if *is_new { "Installed" } else { "Already installed:" };
         let _ = writeln!(page, "{verb} {} (`{name}`).", title(entry));
     }
@@ -80,7 +80,7 @@ pub(super) fn restored(all: &[Added], as_json: bool) -> Result<(), CommandError>
 }
 
 /// Prints the project's modules, or outside a project the installed ones.
-pub(super) fn list(project: &Project, as_json: bool) -> Result<(), CommandError> {
+pub(super) fn list(project: &CurrentProject, as_json: bool) -> Result<(), CommandError> {
     let store = modules::store()?;
     let mut rows = Vec::new();
     let columns: &[&str] = if let Some(root) = &project.root {
@@ -112,7 +112,7 @@ pub(super) fn list(project: &Project, as_json: bool) -> Result<(), CommandError>
 }
 
 fn is_commit(pin: &str) -> bool {
-    pin.len() >= 40 && pin.bytes().all(|it| it.is_ascii_hexdigit())
+    pin.len() >= 40 && pin.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 fn title(entry: &LockedModule) -> String {
@@ -120,7 +120,7 @@ fn title(entry: &LockedModule) -> String {
 }
 
 /// The lines that call a module, with its required inputs.
-fn usage(Added { name, variables, .. }: &Added) -> String {
+fn usage(AddedModule { name, variables, .. }: &AddedModule) -> String {
     let mut lines = format!(
         "\nCall it in your forma:\n\nimport \"@{PACKAGE}/{name}.pkl\"\n\n  new {}.Module {{\n    label = \"{name}\"\n",
         in_source(name)
@@ -142,7 +142,7 @@ fn describe(name: &str, entry: &LockedModule) -> Value {
     })
 }
 
-fn document(added: &Added, has_changed: bool) -> Value {
+fn document(added: &AddedModule, has_changed: bool) -> Value {
     let mut document = describe(&added.name, &added.entry);
     document["changed"] = has_changed.into();
     document

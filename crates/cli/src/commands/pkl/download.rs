@@ -21,7 +21,7 @@ pub(super) fn run(arguments: &PklDownload) -> Result<(), PklError> {
     let uris = arguments.packages.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
     let transitive = !arguments.no_transitive;
     let mut downloads =
-        Downloads { packages: &host.packages, transitive, most: MAX_PACKAGES, seen: HashSet::new() };
+        Downloads { packages: &host.packages, transitive, max_packages: MAX_PACKAGES, seen: HashSet::new() };
     let mut failures = Vec::new();
     for uri in uris {
         if let Err(error) = downloads.download(uri.clone()) {
@@ -39,7 +39,7 @@ pub(super) fn run(arguments: &PklDownload) -> Result<(), PklError> {
 struct Downloads<'a> {
     packages: &'a Packages,
     transitive: bool,
-    most: usize,
+    max_packages: usize,
     seen: HashSet<(PackageId, Option<Sha256>)>,
 }
 
@@ -52,8 +52,8 @@ impl Downloads<'_> {
             if self.seen.contains(&key) {
                 continue;
             }
-            if self.seen.len() == self.most {
-                return Err(PklError::TooManyPackages { limit: self.most });
+            if self.seen.len() == self.max_packages {
+                return Err(PklError::TooManyPackages { limit: self.max_packages });
             }
             let package = self.packages.package(&key.0, key.1.as_ref())?;
             self.seen.insert(key);
@@ -86,7 +86,7 @@ mod tests {
     fn what_is_more_than_may_be_downloaded_is_told() {
         let packages = Packages::new(Arc::new(Offline), None).mirror(Arc::new(All));
         let mut downloads =
-            Downloads { packages: &packages, transitive: true, most: 2, seen: HashSet::new() };
+            Downloads { packages: &packages, transitive: true, max_packages: 2, seen: HashSet::new() };
         let mut download = |name: &str| {
             let uri = format!("package://example.com/{name}@1.0.0");
             downloads.download(PackageUri::parse(&uri).expect("it is a package"))

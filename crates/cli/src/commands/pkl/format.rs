@@ -16,7 +16,7 @@ const STDIN: &str = "-";
 
 /// The output that the flags select.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Print {
+enum PrintMode {
     /// The formatted source.
     Texts,
     /// The names of files that differ.
@@ -35,9 +35,9 @@ pub(super) fn run(arguments: &PklFormat) -> Result<Exit, PklError> {
         return Err(PklError::WriteStdin);
     }
     let print = match (arguments.silent, arguments.diff_name_only || arguments.write) {
-        (true, _) => Print::Nothing,
-        (false, true) => Print::Names,
-        (false, false) => Print::Texts,
+        (true, _) => PrintMode::Nothing,
+        (false, true) => PrintMode::Names,
+        (false, false) => PrintMode::Texts,
     };
     let mut failed = false;
     let mut differs = false;
@@ -57,7 +57,7 @@ pub(super) fn run(arguments: &PklFormat) -> Result<Exit, PklError> {
             }
             Err(FormatError::Syntax { source, diagnostics }) => {
                 failed = true;
-                if print != Print::Nothing {
+                if print != PrintMode::Nothing {
                     ui::error::print_syntax(&path.display().to_string(), &source, &diagnostics);
                 }
             }
@@ -87,7 +87,7 @@ impl From<PklError> for FormatError {
 }
 
 /// Formats a file. Returns whether formatting changes it.
-fn format_one(path: &Path, write: bool, print: Print) -> Result<bool, FormatError> {
+fn format_one(path: &Path, write: bool, print: PrintMode) -> Result<bool, FormatError> {
     let (source, is_plain) = if path.as_os_str() == STDIN { (stdin_text()?, true) } else { read(path)? };
     let formatted = match pkl_format::format(&source) {
         Ok(formatted) => formatted,
@@ -99,9 +99,9 @@ fn format_one(path: &Path, write: bool, print: Print) -> Result<bool, FormatErro
             .map_err(|source| PklError::Write { path: path.to_owned(), source })?;
     }
     let printed = match print {
-        Print::Texts => write_stdout("", formatted.as_bytes()),
-        Print::Names if differs => write_stdout("", format!("{}\n", path.display()).as_bytes()),
-        Print::Names | Print::Nothing => Ok(()),
+        PrintMode::Texts => write_stdout("", formatted.as_bytes()),
+        PrintMode::Names if differs => write_stdout("", format!("{}\n", path.display()).as_bytes()),
+        PrintMode::Names | PrintMode::Nothing => Ok(()),
     };
     printed.map_err(PklError::Stdout)?;
     Ok(differs)
@@ -150,8 +150,8 @@ fn is_module(path: &Path) -> bool {
         || path.file_name().is_some_and(|name| name == "PklProject")
 }
 
-fn report(error: &PklError, print: Print) {
-    if print != Print::Nothing {
+fn report(error: &PklError, print: PrintMode) {
+    if print != PrintMode::Nothing {
         ui::error::print_pkl(error);
     }
 }

@@ -59,7 +59,9 @@ fn directory(plugins: &Plugins, name: Option<&str>) -> Result<PathBuf, PluginErr
     match found.as_slice() {
         [plugin] => of(plugin).ok_or(PluginError::NoVersions),
         [] => Err(PluginError::NoVersions),
-        several => Err(PluginError::SeveralVersioned(several.iter().map(|it| it.name.clone()).collect())),
+        several => {
+            Err(PluginError::SeveralVersioned(several.iter().map(|plugin| plugin.name.clone()).collect()))
+        }
     }
 }
 
@@ -70,7 +72,7 @@ fn filter_types(mut diff: SchemaDiff, patterns: &[String]) -> SchemaDiff {
     };
     diff.added.retain(|name| is_wanted(name));
     diff.removed.retain(|name| is_wanted(name));
-    diff.changed.retain(|it| is_wanted(&it.type_name));
+    diff.changed.retain(|changed| is_wanted(&changed.type_name));
     diff
 }
 

@@ -1,4 +1,4 @@
-//! `plugin install` and `plugin uninstall`.
+//! `plugin install` and `plugin uninstall`: add a plugin to the user's plugin directory, or remove one from it.
 
 use crate::args::{PluginInstall, PluginUninstall};
 use crate::built_in;
@@ -59,7 +59,7 @@ pub(super) async fn install(arguments: &PluginInstall) -> Result<Exit, CommandEr
              `formwork plugin uninstall {name}@{used}` removes it"
         ));
     }
-    mention_agent(&data_dir);
+    note_server_needs_restart(&data_dir);
     Ok(Exit::Done)
 }
 
@@ -109,12 +109,12 @@ pub(super) fn uninstall(arguments: &PluginUninstall) -> Result<Exit, CommandErro
         };
         json::print_text(&format!("uninstalled {name} {}; {consequence}\n", removed.join(", ")))?;
     }
-    mention_agent(&data_dir);
+    note_server_needs_restart(&data_dir);
     Ok(Exit::Done)
 }
 
 /// Notes that a running server sees plugin changes only after a restart.
-pub(crate) fn mention_agent(data_dir: &DataDir) {
+pub(crate) fn note_server_needs_restart(data_dir: &DataDir) {
     if data_dir.agent_socket().exists() {
         say(format_args!("a running server sees the change only after it is restarted"));
     }

@@ -1,4 +1,4 @@
-//! `plugin list` and `plugin info`: this machine's plugins, as a local agent would load them.
+//! `plugin list` and `plugin info`: this machine's plugins, as a local server would load them.
 
 use crate::args::{Consumer, Machine, PluginInfo, PluginList};
 use crate::context::context;
@@ -96,8 +96,10 @@ fn print_info(plugins: &Plugins, arguments: &PluginInfo) -> Result<Exit, Command
         let mut types = plugin.described_types();
         types.retain(|rules| is_wanted(&rules.schema().type_name));
         types.extend(names.iter().filter_map(|name| plugins.indexed_type(name)));
-        if let Some(pattern) = arguments.type_pattern.as_ref().filter(|_| types.is_empty()) {
-            return Err(CommandError::Nothing(format!(
+        if types.is_empty()
+            && let Some(pattern) = &arguments.type_pattern
+        {
+            return Err(CommandError::Unavailable(format!(
                 "the plugin `{}` has no type that matches `{pattern}`",
                 plugin.name
             )));
@@ -187,6 +189,7 @@ fn type_json(rules: &PluginTypeRules) -> Json {
     })
 }
 
+/// Formats a plugin and these of its types for `plugin info`.
 fn page(plugin: &Plugin, types: &[Arc<PluginTypeRules>], catalog: &Catalog) -> String {
     let mut page = format!("{} {}   {}\n", plugin.name, plugin.version, state(plugin));
     let mut line = |what: &str, value: &str| {
@@ -196,11 +199,11 @@ fn page(plugin: &Plugin, types: &[Arc<PluginTypeRules>], catalog: &Catalog) -> S
         }
     };
     let manifest = plugin.manifest.as_ref();
-    line("summary", manifest.and_then(|it| it.summary.as_deref()).unwrap_or_default());
+    line("summary", manifest.and_then(|manifest| manifest.summary.as_deref()).unwrap_or_default());
     line("namespace", &plugin.namespace);
-    line("licence", manifest.map_or("", |it| it.license.as_str()));
+    line("licence", manifest.map_or("", |manifest| manifest.license.as_str()));
     line("source", source(plugin));
-    let directory = plugin.directory.as_ref().map(|it| it.display().to_string());
+    let directory = plugin.directory.as_ref().map(|path| path.display().to_string());
     line("directory", &directory.unwrap_or_default());
     line("environment", &plugin.variables.join(", "));
     match plugin.rate_limit.max_requests_per_second_for_namespace {
@@ -217,7 +220,7 @@ fn page(plugin: &Plugin, types: &[Arc<PluginTypeRules>], catalog: &Catalog) -> S
     page
 }
 
-/// A type with the names that a forma writes. `source` is its description from its Pkl module, which has the types too.
+/// Formats a type with the property names that a forma uses. `source`, from its Pkl module, adds their Pkl types.
 fn type_section(rules: &PluginTypeRules, source: Option<&Description<'_>>) -> String {
     let schema = rules.schema();
     let heading = format!("  {}   {}", schema.type_name, summary_of(&schema.doc));

@@ -10,7 +10,7 @@ mod verify;
 
 pub(crate) use diff::run as schema_diff;
 #[cfg(feature = "terraform")]
-pub(crate) use install::{mention_agent, user_directory};
+pub(crate) use install::{note_server_needs_restart, user_directory};
 
 use crate::args::Plugin as Command;
 use crate::error::CommandError;

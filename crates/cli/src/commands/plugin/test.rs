@@ -171,7 +171,8 @@ fn page(staged: &Staged, report: &TrialReport) -> String {
         );
     }
     let contracts = report.contracts.findings.iter().map(|finding| &finding.verdict);
-    let phases = report.scenarios.iter().flat_map(|it| &it.findings).map(|finding| &finding.verdict);
+    let phases =
+        report.scenarios.iter().flat_map(|scenario| &scenario.findings).map(|finding| &finding.verdict);
     let all: Vec<&Verdict> = contracts.chain(phases).collect();
     let kept = all.iter().filter(|verdict| matches!(verdict, Verdict::Kept)).count();
     let broken = report.broken();

@@ -42,7 +42,7 @@ fn page(verified: &Verified) -> String {
     let mut page = String::new();
     let warnings = verified.warnings.iter().map(|warning| ("warning: ", warning));
     for (kind, Mistake { file, place, message }) in
-        warnings.chain(verified.mistakes.iter().map(|it| ("", it)))
+        warnings.chain(verified.mistakes.iter().map(|mistake| ("", mistake)))
     {
         let place = place.map(|(line, column)| format!(":{line}:{column}")).unwrap_or_default();
         // Writing to a string cannot fail.

@@ -1,4 +1,4 @@
-//! The plugins that `--include` selects.
+//! The plugins that `init --include` selects, with what a new project needs to know of their Pkl schemas.
 
 use crate::context::context;
 use crate::error::{CommandError, PluginError};
@@ -91,8 +91,11 @@ fn schema_of(plugin: &Plugin) -> Result<IncludedPlugin, CommandError> {
 
 fn of_server(name: String, schema: &PluginSchema) -> IncludedPlugin {
     let modules: Vec<String> = schema.files.keys().filter_map(|path| module_of(path)).collect();
-    let configs: Vec<_> =
-        schema.target_configs.iter().filter_map(|it| ConfigDescriptor::deserialize(it).ok()).collect();
+    let configs: Vec<_> = schema
+        .target_configs
+        .iter()
+        .filter_map(|config| ConfigDescriptor::deserialize(config).ok())
+        .collect();
     let config = config_in(&configs, &modules);
     IncludedPlugin {
         name,

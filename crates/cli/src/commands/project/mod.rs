@@ -1,4 +1,7 @@
 //! `init` and `project init`: create a project that can be shared, or restore its schemas.
+//!
+//! A *project* is a directory with a `PklProject` and its Pkl files. It holds a copy of each plugin's Pkl schema, whose
+//! version `formwork.lock` records.
 
 mod included;
 #[cfg(feature = "terraform")]
@@ -47,7 +50,7 @@ pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
     .await?;
     let files = [PROJECT_FILE, project_id::FILE, MAIN, LOCKFILE, lock::FILE].map(|name| directory.join(name));
     if let Some(path) = files.into_iter().find(|path| exists(path)) {
-        return Err(CommandError::Begun { path });
+        return Err(CommandError::OutputExists { path });
     }
     let name = create_directory(directory)?;
     write_new(&directory.join(project_id::FILE), &project_id::new_file(&name))?;
@@ -73,7 +76,10 @@ pub(crate) async fn init(arguments: &Init) -> Result<Exit, CommandError> {
         return print(&(summary + &advice));
     }
     let included = with_plugins(|installed| {
-        let local = included::all(installed).into_iter().map(|it| it.name).find(|it| it == starter::LOCAL);
+        let local = included::all(installed)
+            .into_iter()
+            .map(|plugin| plugin.name)
+            .find(|name| name == starter::LOCAL);
         included::named(installed, &local.into_iter().chain(include.iter().cloned()).collect::<Vec<_>>())
     })
     .await?;
@@ -136,7 +142,7 @@ async fn with_plugins<T>(
 /// Writes the files of a new project that do not exist yet, and returns the message for the user.
 fn create(directory: &Path, included: &[IncludedPlugin]) -> Result<String, CommandError> {
     let name = create_directory(directory)?;
-    let (local, others): (Vec<_>, Vec<_>) = included.iter().partition(|it| it.name == starter::LOCAL);
+    let (local, others): (Vec<_>, Vec<_>) = included.iter().partition(|plugin| plugin.name == starter::LOCAL);
     let mut message = created(directory, included) + "\n";
     let main = directory.join(MAIN);
     if exists(&main) {
@@ -160,14 +166,15 @@ fn create(directory: &Path, included: &[IncludedPlugin]) -> Result<String, Comma
     Ok(message + "  formwork plan\n  formwork apply\n")
 }
 
+/// The first line of the message about a new project.
 fn created(directory: &Path, included: &[IncludedPlugin]) -> String {
     let names: Vec<&str> = included.iter().map(|plugin| plugin.name.as_str()).collect();
     let types =
         if names.is_empty() { String::new() } else { format!(" with schemas for {}", names.join(", ")) };
-    format!("Created a project in {}{types}", shown(directory))
+    format!("Created a project in {}{types}", describe_directory(directory))
 }
 
-fn shown(directory: &Path) -> String {
+fn describe_directory(directory: &Path) -> String {
     if directory == Path::new(".") { "this directory".to_owned() } else { directory.display().to_string() }
 }
 
@@ -206,7 +213,7 @@ fn update(
             "The project in {} imports no schema from {}/, so there is nothing to restore.\n\
              To share it, write each plugin and `formae` in its {PROJECT_FILE} like this, and run `formwork init` \
              again:\n\n  {}\n",
-            shown(directory),
+            describe_directory(directory),
             schemas::DIRECTORY,
             definition::dependency(FORMAE),
         );
@@ -231,7 +238,7 @@ fn update(
     if has_changed {
         new.write(directory)?;
     }
-    let mut message = format!("The schemas in {} are up to date:\n", shown(directory));
+    let mut message = format!("The schemas in {} are up to date:\n", describe_directory(directory));
     let mut versions = vec![(FORMAE, package::VERSION)];
     let plugins = selected.iter().filter(|schema| !new.is_module_package(&schema.name));
     versions.extend(plugins.map(|schema| (schema.name.as_str(), schema.version.as_str())));
@@ -316,7 +323,7 @@ fn exists(path: &Path) -> bool {
 fn write_new(path: &Path, text: &str) -> Result<(), CommandError> {
     let written = fs::OpenOptions::new().write(true).create_new(true).open(path);
     written.and_then(|mut file| file.write_all(text.as_bytes())).map_err(|source| match source.kind() {
-        io::ErrorKind::AlreadyExists => CommandError::Begun { path: path.to_owned() },
+        io::ErrorKind::AlreadyExists => CommandError::OutputExists { path: path.to_owned() },
         _ => CommandError::Write { path: path.to_owned(), source },
     })
 }

@@ -1,4 +1,4 @@
-//! The `main.pkl` of a new project.
+//! Generates the text of a new project's `main.pkl`.
 
 use super::included::IncludedPlugin;
 use formwork_forma::extract::{ConfigDescriptor, ConfigField};
@@ -89,8 +89,10 @@ pub(super) fn imports(plugin: &IncludedPlugin) -> String {
 /// the project's name in it.
 pub(super) fn target(project: &str, plugin: &IncludedPlugin) -> String {
     let IncludedPlugin { name, namespace, config, .. } = plugin;
-    let set = |(_, field): (&String, &ConfigField)| field.name.clone().filter(|_| field.required);
-    let required: Vec<String> = config.iter().flat_map(|it| &it.fields).filter_map(set).collect();
+    let required_name =
+        |(_, field): (&String, &ConfigField)| if field.required { field.name.clone() } else { None };
+    let required: Vec<String> =
+        config.iter().flat_map(|descriptor| &descriptor.fields).filter_map(required_name).collect();
     let config = match config {
         Some(ConfigDescriptor { module, class, .. }) => {
             let module = module.strip_suffix(".pkl").unwrap_or(module);

@@ -1,4 +1,4 @@
-//! The environment variables that a provider gets.
+//! Chooses the environment variables that are passed to a Terraform provider's process.
 
 use crate::error::ProviderError;
 use formwork_config::is_private_variable;
@@ -47,7 +47,10 @@ const CONVENTIONS: &[(&[&str], &[&str])] = &[
 pub(super) fn specific(provider: &str, added: &[String]) -> Vec<String> {
     let prefix = format!("{}_", provider.to_ascii_uppercase().replace('-', "_"));
     let own = (!JOB_TOKEN.iter().any(|name| name.starts_with(&prefix))).then(|| format!("{prefix}*"));
-    let usual = CONVENTIONS.iter().filter(|(providers, _)| providers.contains(&provider)).flat_map(|it| it.1);
+    let usual = CONVENTIONS
+        .iter()
+        .filter(|(providers, _)| providers.contains(&provider))
+        .flat_map(|(_, variables)| *variables);
     let mut all = Vec::new();
     for name in own.into_iter().chain(usual.map(|&name| name.to_owned())).chain(added.iter().cloned()) {
         if !all.contains(&name) {
@@ -68,7 +71,7 @@ pub(super) fn check(pattern: &str) -> Result<(), ProviderError> {
     let stem = name.strip_suffix('*').unwrap_or(name);
     let why = if name != pattern {
         "pass only its name, and set its value in the environment"
-    } else if stem.is_empty() || !stem.chars().all(|it| it.is_ascii_alphanumeric() || it == '_') {
+    } else if stem.is_empty() || !stem.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_') {
         "it is neither a name nor a prefix followed by `*`"
     } else if name == GITHUB_BEARER {
         "it also logs in to Formwork, so only the providers of Azure get it; copy its value to another variable"
@@ -94,12 +97,17 @@ mod tests {
     fn a_jobs_token_goes_only_to_providers_that_document_it() {
         let count = |provider: &str, added: &[String]| {
             let patterns = all(provider, added);
-            let matches =
-                |name: &str, it: &str| it.strip_suffix('*').map_or(it == name, |stem| name.starts_with(stem));
-            JOB_TOKEN.iter().filter(|name| patterns.iter().any(|it| matches(name, it))).count()
+            let matches = |name: &str, pattern: &str| {
+                pattern.strip_suffix('*').map_or(pattern == name, |stem| name.starts_with(stem))
+            };
+            JOB_TOKEN.iter().filter(|name| patterns.iter().any(|pattern| matches(name, pattern))).count()
         };
         let azure = ["azapi", "azuread", "azuredevops", "azurerm"];
-        let known = CONVENTIONS.iter().filter(|it| !it.1.contains(&EVERYTHING)).flat_map(|it| it.0).copied();
+        let known = CONVENTIONS
+            .iter()
+            .filter(|(_, variables)| !variables.contains(&EVERYTHING))
+            .flat_map(|(providers, _)| *providers)
+            .copied();
         for provider in known.chain(["aws", "external", "actions", "system"]) {
             assert_eq!(count(provider, &[]), if azure.contains(&provider) { 4 } else { 0 }, "{provider}");
         }

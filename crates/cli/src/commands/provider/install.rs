@@ -1,6 +1,6 @@
-//! Installs one provider: chooses its version, fetches it, reads its schema and generates its plugin.
+//! Installs one Terraform provider: chooses its version, fetches it, reads its schema and generates its plugin.
 
-use super::required::Limit;
+use super::required::VersionLimit;
 use super::{InstalledProvider, all_installed, environment, sources};
 use crate::args::ProviderSources;
 use crate::built_in;
@@ -28,11 +28,11 @@ const PACKAGE: &str = "package";
 /// Names whose packages or namespaces are Formwork's own.
 const RESERVED: [&str; 3] = ["formae", "formwork", built_in::BRIDGE];
 /// The maximum length of a plugin's name.
-const LONGEST_NAME: usize = 64;
+const MAX_NAME_LENGTH: usize = 64;
 
 /// A provider to install.
 #[derive(Clone, Debug)]
-pub(crate) struct Request {
+pub(crate) struct ProviderRequest {
     pub(crate) address: Address,
     /// The acceptable versions. Without one: the locked version, the installed one, or else the newest.
     pub(crate) constraint: Option<Constraint>,
@@ -52,12 +52,12 @@ pub(crate) struct Request {
     /// Whether the user wrote the address's host. HashiCorp's registry is contacted only then.
     pub(crate) is_host_chosen: bool,
     /// The versions that the project's modules accept.
-    pub(crate) limits: Vec<Limit>,
+    pub(crate) limits: Vec<VersionLimit>,
 }
 
-/// The result of a [`Request`].
+/// The result of a [`ProviderRequest`].
 #[derive(Clone, Debug)]
-pub(crate) struct Outcome {
+pub(crate) struct InstallOutcome {
     pub(crate) provider: InstalledProvider,
     /// Its entry for the project's lock file.
     pub(crate) entry: LockedPlugin,
@@ -84,7 +84,7 @@ enum Caches {
     Skip,
 }
 
-impl Request {
+impl ProviderRequest {
     /// A request for any version of a provider, from the working directory.
     pub(crate) fn new(address: Address, sources: ProviderSources) -> Self {
         Self {
@@ -132,7 +132,7 @@ impl Request {
     }
 
     /// The pin, if a package of its version must have one of its checksums.
-    fn binding<'p>(&self, pin: Option<&'p Pin>) -> Option<&'p Pin> {
+    fn pin_with_checksums<'p>(&self, pin: Option<&'p Pin>) -> Option<&'p Pin> {
         pin.filter(|pin| !self.sources.add_checksum && !pin.hashes.is_empty())
     }
 
@@ -145,7 +145,7 @@ impl Request {
         pin: Option<&Pin>,
         plugin: &str,
     ) -> Result<(InstalledProvider, String), CommandError> {
-        let locked = self.binding(pin).filter(|pin| pin.is_of(&found.address, &found.version));
+        let locked = self.pin_with_checksums(pin).filter(|pin| pin.is_of(&found.address, &found.version));
         let trust = Trust {
             locked: locked.map(|pin| (pin.file.clone(), pin.hashes.iter().cloned().collect())),
             allow_unsigned: self.sources.allow_unsigned,
@@ -188,21 +188,24 @@ impl Request {
             Some(ProviderOrigin::Path) => true,
             _ => address.host() == HASHICORP_HOST,
         };
-        let mut dead_end = None;
+        let mut no_method_error = None;
         if places.is_empty() {
             // A cache may lack the newest version, so an upgrade normally skips it.
             if caches == Caches::Search && (!self.is_upgrade || wanted.exact().is_some() || is_off_limits) {
-                let is_locked = self.binding(pin).is_some_and(|pin| wanted.exact() == Some(&pin.version));
+                let is_locked =
+                    self.pin_with_checksums(pin).is_some_and(|pin| wanted.exact() == Some(&pin.version));
                 places = sources::caches(&self.directory, &environment, is_locked);
             }
             let (configured, error) =
                 sources::configured(&self.sources, address, &environment, !is_off_limits)?;
             places.extend(configured);
-            dead_end = error;
+            no_method_error = error;
         }
         let web = sources::web(&places, &environment);
         let found = Sources(places).find(&web, address, wanted).await;
-        if let Some(error) = dead_end.filter(|_| matches!(found, Err(InstallError::NotFound { .. }))) {
+        if matches!(found, Err(InstallError::NotFound { .. }))
+            && let Some(error) = no_method_error
+        {
             return Err(error);
         }
         match found {
@@ -233,19 +236,20 @@ impl Pin {
 ///
 /// # Errors
 /// [`ProviderError`], or a file cannot be written. The installed plugins are then unchanged.
-pub(crate) async fn ensure(request: Request) -> Result<Outcome, CommandError> {
+pub(crate) async fn ensure(request: ProviderRequest) -> Result<InstallOutcome, CommandError> {
     let mut versions = all_installed()?;
     let plugin = plugin_name(&request, &versions, &user_directory()?.1)?;
     versions.retain(|installed| installed.plugin() == plugin);
     let added = added_variables(&request, &versions)?;
     let pin = request.pin().map_err(ProviderError::from)?;
     // An exact version applies only to this install; a range is stored and also limits later upgrades.
-    let range = request.constraint.clone().filter(|it| it.exact().is_none());
-    let kept = pin.as_ref().map(|pin| pin.constraint.clone()).filter(|it| it.exact().is_none());
+    let range = request.constraint.clone().filter(|constraint| constraint.exact().is_none());
+    let kept =
+        pin.as_ref().map(|pin| pin.constraint.clone()).filter(|constraint| constraint.exact().is_none());
     let mut wanted = request.constraint.clone().or_else(|| kept.clone()).unwrap_or_default();
     if let Some(pin) = &pin
         && !request.is_upgrade
-        && request.constraint.as_ref().is_none_or(|it| it.accepts(&pin.version))
+        && request.constraint.as_ref().is_none_or(|constraint| constraint.accepts(&pin.version))
     {
         wanted = Constraint::exactly(&pin.version);
     }
@@ -258,11 +262,11 @@ pub(crate) async fn ensure(request: Request) -> Result<Outcome, CommandError> {
         Some(pin) => pin.address.spellings().contains(&installed.address),
         None => request.address.spellings().contains(&installed.address),
     };
-    let is_usable = |it: &&InstalledProvider| {
+    let is_usable = |candidate: &&InstalledProvider| {
         request.path.is_none()
-            && has_right_source(it)
-            && pin.as_ref().is_none_or(|pin| pin.admits(it))
-            && it.fault().is_none()
+            && has_right_source(candidate)
+            && pin.as_ref().is_none_or(|pin| pin.admits(candidate))
+            && candidate.fault().is_none()
     };
     let is_acceptable =
         |installed: &&InstalledProvider| wanted.is_any() || wanted.accepts(&installed.version);
@@ -273,15 +277,15 @@ pub(crate) async fn ensure(request: Request) -> Result<Outcome, CommandError> {
         _ => {
             let (found, web) = request.find(&wanted, pin.as_ref(), Caches::Search).await?;
             // An upgrade never downgrades, unless the user passed a constraint.
-            let is_current = |it: &&InstalledProvider| {
-                it.version == found.version
-                    || it.version > found.version
+            let is_current = |candidate: &&InstalledProvider| {
+                candidate.version == found.version
+                    || candidate.version > found.version
                         && request.is_upgrade
                         && request.constraint.is_none()
-                        && wanted.accepts(&it.version)
+                        && wanted.accepts(&candidate.version)
             };
-            if let Some(it) = versions.iter().filter(is_current).find(is_usable) {
-                (it.clone(), None)
+            if let Some(current) = versions.iter().filter(is_current).find(is_usable) {
+                (current.clone(), None)
             } else {
                 let (provider, place) = request.install(&found, &web, pin.as_ref(), &plugin).await?;
                 (provider, Some(place))
@@ -289,7 +293,9 @@ pub(crate) async fn ensure(request: Request) -> Result<Outcome, CommandError> {
         }
     };
     let provider = with_variables(provider, added)?;
-    let constraint = range.or(kept.filter(|it| it.accepts(&provider.version))).filter(|it| !it.is_any());
+    let constraint = range
+        .or(kept.filter(|constraint| constraint.accepts(&provider.version)))
+        .filter(|constraint| !constraint.is_any());
     let entry = entry(&request, &provider, pin, constraint.as_ref());
     let replaced = match &request.locked {
         Some(locked) => locked.version.parse::<Version>().ok().filter(|version| *version != provider.version),
@@ -299,12 +305,12 @@ pub(crate) async fn ensure(request: Request) -> Result<Outcome, CommandError> {
             .map(|newest| newest.version.clone())
             .filter(|version| *version < provider.version),
     };
-    Ok(Outcome { provider, entry, place, replaced })
+    Ok(InstallOutcome { provider, entry, place, replaced })
 }
 
 /// The provider's entry for the lock file. It keeps the locked checksums of other platforms.
 fn entry(
-    request: &Request,
+    request: &ProviderRequest,
     provider: &InstalledProvider,
     pin: Option<Pin>,
     constraint: Option<&Constraint>,
@@ -312,7 +318,10 @@ fn entry(
     let mut locked = provider.provenance.provider.clone();
     locked.constraint = constraint.map(ToString::to_string);
     // Variables that were added for another project on this machine are not this project's.
-    let of_project = request.locked_provider().map(|it| it.environment.as_slice()).unwrap_or_default();
+    let of_project = request
+        .locked_provider()
+        .map(|provider_entry| provider_entry.environment.as_slice())
+        .unwrap_or_default();
     locked.environment.retain(|name| of_project.contains(name) || request.environment.contains(name));
     if let Some(pin) = pin.filter(|pin| pin.is_of(&provider.address, &provider.version)) {
         if request.locked.is_some() && provider.provenance.is_in(&pin.hashes) {
@@ -327,17 +336,20 @@ fn entry(
 
 /// Chooses the name of the provider's plugin. Fails if it is invalid or taken.
 fn plugin_name(
-    request: &Request,
+    request: &ProviderRequest,
     installed: &[InstalledProvider],
     plugins: &Path,
 ) -> Result<String, ProviderError> {
     let name = request.plugin.clone().unwrap_or_else(|| naming::plugin_name(request.address.name()));
-    let is_plain = name.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit());
-    if !is_plain || !name.starts_with(|first: char| first.is_ascii_lowercase()) || name.len() > LONGEST_NAME {
+    let is_plain = name.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit());
+    if !is_plain
+        || !name.starts_with(|first: char| first.is_ascii_lowercase())
+        || name.len() > MAX_NAME_LENGTH
+    {
         return Err(ProviderError::Name { name });
     }
     let has_program = |version: &String| plugins.join(&name).join(format!("v{version}")).join(&name).exists();
-    let by = match installed.iter().find(|it| it.plugin() == name) {
+    let by = match installed.iter().find(|candidate| candidate.plugin() == name) {
         Some(other) if !other.address.is_same_provider(&request.address) => {
             format!("the provider {}", other.address)
         }
@@ -351,11 +363,14 @@ fn plugin_name(
 }
 
 /// The extra variables from this request, the lock file and the installed versions.
-fn added_variables(request: &Request, versions: &[InstalledProvider]) -> Result<Vec<String>, ProviderError> {
+fn added_variables(
+    request: &ProviderRequest,
+    versions: &[InstalledProvider],
+) -> Result<Vec<String>, ProviderError> {
     let earlier =
         versions.iter().map(|installed| &installed.provenance.provider).chain(request.locked_provider());
     let added: BTreeSet<&String> =
-        earlier.flat_map(|it| &it.environment).chain(&request.environment).collect();
+        earlier.flat_map(|provider_entry| &provider_entry.environment).chain(&request.environment).collect();
     added.into_iter().map(|name| environment::check(name).map(|()| name.clone())).collect()
 }
 
@@ -370,8 +385,8 @@ fn with_variables(
         provider.index.provenance = serde_json::json!(provider.provenance);
         provider.index.environment.clone_from(&all);
         let directory = &provider.directory;
-        let saved =
-            Settings::read(directory).and_then(|it| Settings { environment: all, ..it }.write(directory));
+        let saved = Settings::read(directory)
+            .and_then(|settings| Settings { environment: all, ..settings }.write(directory));
         saved
             .map_err(io::Error::other)
             .and_then(|()| provider.index.save(directory))

@@ -9,7 +9,7 @@ mod required;
 mod sources;
 mod tokens;
 
-pub(crate) use install::{Request, ensure};
+pub(crate) use install::{ProviderRequest, ensure};
 pub(crate) use installed::{InstalledProvider, all_installed, entries, installed};
 pub(crate) use required::require;
 pub(crate) use sources::web;
@@ -22,11 +22,11 @@ use crate::interrupt::StopRequest;
 use formwork_client::project::definition::is_project;
 use formwork_client::project::lock::{Lock, LockedPlugin};
 use formwork_provider_install::{Address, Constraint};
-use install::Outcome;
+use install::InstallOutcome;
 use std::path::{Path, PathBuf};
 
 pub(crate) async fn run(global: &Global, command: Command) -> Result<Exit, CommandError> {
-    let project = Project::find()?;
+    let project = CurrentProject::find()?;
     let (requests, json) = match command {
         Command::List(arguments) => return report::list(&all_installed()?, &project.lock, arguments.json),
         Command::Remove(arguments) => return remove::run(global, &project, &arguments).await,
@@ -39,7 +39,7 @@ pub(crate) async fn run(global: &Global, command: Command) -> Result<Exit, Comma
     let mut outcomes = Vec::new();
     let mut failure = None;
     for request in requests {
-        let request = project.limited(request)?;
+        let request = project.with_module_limits(request)?;
         tokio::select! {
             outcome = ensure(request) => match outcome {
                 Ok(outcome) => outcomes.push(outcome),
@@ -60,12 +60,12 @@ pub(crate) async fn run(global: &Global, command: Command) -> Result<Exit, Comma
 }
 
 /// The project that the working directory is in, if there is one.
-pub(super) struct Project {
+pub(super) struct CurrentProject {
     pub(super) root: Option<PathBuf>,
     pub(super) lock: Lock,
 }
 
-impl Project {
+impl CurrentProject {
     pub(super) fn find() -> Result<Self, CommandError> {
         let here =
             std::env::current_dir().map_err(|source| CommandError::Read { path: ".".into(), source })?;
@@ -86,14 +86,19 @@ impl Project {
         providers.map(|(name, provider, entry)| Ok((name, provider.source.parse()?, entry))).collect()
     }
 
-    fn request(&self, address: Address, sources: &ProviderSources) -> Request {
-        Request { directory: self.directory().to_owned(), ..Request::new(address, sources.clone()) }
+    fn request(&self, address: Address, sources: &ProviderSources) -> ProviderRequest {
+        ProviderRequest {
+            directory: self.directory().to_owned(),
+            ..ProviderRequest::new(address, sources.clone())
+        }
     }
 
     /// Adds the providers to the project and its lock file, and returns the user's next steps.
-    async fn record(&self, outcomes: &[Outcome]) -> Result<String, CommandError> {
-        let entries: Vec<_> =
-            outcomes.iter().map(|it| (it.provider.plugin().to_owned(), it.entry.clone())).collect();
+    async fn record(&self, outcomes: &[InstallOutcome]) -> Result<String, CommandError> {
+        let entries: Vec<_> = outcomes
+            .iter()
+            .map(|outcome| (outcome.provider.plugin().to_owned(), outcome.entry.clone()))
+            .collect();
         let Some(root) = &self.root else {
             let flags: Vec<_> = entries.iter().map(|(name, _)| format!("--include {name}")).collect();
             return Ok(format!("\nTo use it in a new project, run `formwork init {}`.\n", flags.join(" ")));
@@ -115,14 +120,14 @@ fn is_named(word: &str, plugin: &str, address: &Address) -> bool {
         || word.parse().is_ok_and(|named| address.is_same_provider(&named))
 }
 
-fn add(project: &Project, arguments: &ProviderAdd) -> Result<Request, CommandError> {
+fn add(project: &CurrentProject, arguments: &ProviderAdd) -> Result<ProviderRequest, CommandError> {
     let (address, constraint) = split(&arguments.provider)?;
     let address: Address = address.parse().map_err(ProviderError::from)?;
     let is_meant = |(name, source, _): &(&str, Address, &LockedPlugin)| {
         source.is_same_provider(&address) && arguments.plugin.as_deref().is_none_or(|plugin| plugin == *name)
     };
     let locked = project.providers()?.into_iter().find(is_meant);
-    Ok(Request {
+    Ok(ProviderRequest {
         constraint,
         path: arguments.path.clone(),
         plugin: arguments.plugin.clone().or_else(|| locked.as_ref().map(|(name, ..)| (*name).to_owned())),
@@ -132,11 +137,14 @@ fn add(project: &Project, arguments: &ProviderAdd) -> Result<Request, CommandErr
     })
 }
 
-fn restore(project: &Project, sources: &ProviderSources) -> Result<Vec<Request>, CommandError> {
+fn restore(
+    project: &CurrentProject,
+    sources: &ProviderSources,
+) -> Result<Vec<ProviderRequest>, CommandError> {
     if project.root.is_none() {
         return Err(ProviderError::NoProject.into());
     }
-    let request = |(name, address, entry): (&str, Address, &LockedPlugin)| Request {
+    let request = |(name, address, entry): (&str, Address, &LockedPlugin)| ProviderRequest {
         plugin: Some(name.to_owned()),
         locked: Some(entry.clone()),
         is_host_chosen: false,
@@ -145,7 +153,10 @@ fn restore(project: &Project, sources: &ProviderSources) -> Result<Vec<Request>,
     Ok(project.providers()?.into_iter().map(request).collect())
 }
 
-fn upgrade(project: &Project, arguments: &ProviderUpgrade) -> Result<Vec<Request>, CommandError> {
+fn upgrade(
+    project: &CurrentProject,
+    arguments: &ProviderUpgrade,
+) -> Result<Vec<ProviderRequest>, CommandError> {
     let (word, constraint) = arguments.provider.as_deref().map(split).transpose()?.unzip();
     let mut known: Vec<(String, Address, LockedPlugin)> = if project.root.is_some() {
         project
@@ -154,7 +165,10 @@ fn upgrade(project: &Project, arguments: &ProviderUpgrade) -> Result<Vec<Request
             .map(|(name, address, entry)| (name.to_owned(), address, entry.clone()))
             .collect()
     } else {
-        installed()?.into_iter().map(|it| (it.plugin().to_owned(), it.address.clone(), it.entry())).collect()
+        installed()?
+            .into_iter()
+            .map(|provider| (provider.plugin().to_owned(), provider.address.clone(), provider.entry()))
+            .collect()
     };
     if let Some(word) = word {
         let plugins = known.iter().map(|(name, ..)| name.clone()).collect();
@@ -163,13 +177,14 @@ fn upgrade(project: &Project, arguments: &ProviderUpgrade) -> Result<Vec<Request
             [] => return Err(ProviderError::Unknown { name: word.to_owned(), plugins }.into()),
             [_] => {}
             _ => {
-                return Err(
-                    ProviderError::Ambiguous { plugins: known.into_iter().map(|it| it.0).collect() }.into()
-                );
+                return Err(ProviderError::Ambiguous {
+                    plugins: known.into_iter().map(|(name, ..)| name).collect(),
+                }
+                .into());
             }
         }
     }
-    let request = |(name, address, entry)| Request {
+    let request = |(name, address, entry)| ProviderRequest {
         constraint: constraint.clone().flatten(),
         plugin: Some(name),
         locked: Some(entry),

@@ -1,8 +1,8 @@
-//! `provider remove`.
+//! `provider remove`: uninstalls a Terraform provider, or one version of it, unless a stack or a module still uses it.
 
-use super::{InstalledProvider, Project, all_installed, is_named};
+use super::{CurrentProject, InstalledProvider, all_installed, is_named};
 use crate::args::{Global, ProviderRemove};
-use crate::commands::plugin::{mention_agent, user_directory};
+use crate::commands::plugin::{note_server_needs_restart, user_directory};
 use crate::commands::project;
 use crate::error::{CommandError, PluginError, ProviderError};
 use crate::exit::Exit;
@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) async fn run(
     global: &Global,
-    project: &Project,
+    project: &CurrentProject,
     arguments: &ProviderRemove,
 ) -> Result<Exit, CommandError> {
     let (word, version) = match arguments.provider.split_once('@') {
@@ -27,13 +27,16 @@ pub(super) async fn run(
     };
     let all = all_installed()?;
     let locked = project.providers()?;
-    let known = all.iter().map(|it| (it.plugin(), &it.address)).chain(locked.iter().map(|it| (it.0, &it.1)));
+    let known = all
+        .iter()
+        .map(|installed| (installed.plugin(), &installed.address))
+        .chain(locked.iter().map(|(name, address, _)| (*name, address)));
     let named: BTreeSet<&str> =
-        known.clone().filter(|it| is_named(word, it.0, it.1)).map(|it| it.0).collect();
+        known.clone().filter(|(name, address)| is_named(word, name, address)).map(|(name, _)| name).collect();
     let plugin = match Vec::from_iter(&named)[..] {
         [plugin] => *plugin,
         [] => {
-            let plugins: BTreeSet<String> = known.map(|it| it.0.to_owned()).collect();
+            let plugins: BTreeSet<String> = known.map(|(name, _)| name.to_owned()).collect();
             let plugins = plugins.into_iter().collect();
             return Err(ProviderError::Unknown { name: word.to_owned(), plugins }.into());
         }
@@ -47,8 +50,8 @@ pub(super) async fn run(
         all.iter().filter(|installed| installed.plugin() == plugin).collect();
     let removal = Removal { global, project, plugin, versions, is_forced: arguments.force };
     match version {
-        Some(version) => removal.of_version(version).await?,
-        None => removal.of_provider().await?,
+        Some(version) => removal.remove_version(version).await?,
+        None => removal.remove_provider().await?,
     }
     Ok(Exit::Done)
 }
@@ -56,7 +59,7 @@ pub(super) async fn run(
 /// The removal of a provider, or of one of its versions.
 struct Removal<'a> {
     global: &'a Global,
-    project: &'a Project,
+    project: &'a CurrentProject,
     plugin: &'a str,
     /// Its installed versions.
     versions: Vec<&'a InstalledProvider>,
@@ -77,7 +80,7 @@ impl Removal<'_> {
     }
 
     /// Uninstalls one version, and changes no project.
-    async fn of_version(&self, version: &str) -> Result<(), CommandError> {
+    async fn remove_version(&self, version: &str) -> Result<(), CommandError> {
         let plugin = self.plugin.to_owned();
         let Some(provider) = self.installed(version) else {
             return Err(ProviderError::NoSuchVersion { plugin, version: version.to_owned() }.into());
@@ -86,16 +89,16 @@ impl Removal<'_> {
             if self.project.lock.version(self.plugin) == Some(version) {
                 return Err(ProviderError::VersionLocked { plugin, version: version.to_owned() }.into());
             }
-            self.demand_unused(&self.usage().await?, version)?;
+            self.check_unused(&self.usage().await?, version)?;
         }
         self.uninstall(&[provider])
     }
 
-    /// Removes the provider from the project, and uninstalls it. While stacks use other versions, or may since the
-    /// removal is forced, only the project's goes.
-    async fn of_provider(&self) -> Result<(), CommandError> {
+    /// Removes the provider from the project, and uninstalls it. Only the project's version is uninstalled if stacks
+    /// use other versions, or if the removal is forced, since their use is then not checked.
+    async fn remove_provider(&self) -> Result<(), CommandError> {
         let plugin = self.plugin.to_owned();
-        let mut going = self.versions.clone();
+        let mut to_uninstall = self.versions.clone();
         let own_version = self.project.lock.version(self.plugin);
         let own = own_version.and_then(|version| self.installed(version));
         if !self.is_forced {
@@ -111,26 +114,26 @@ impl Removal<'_> {
                 stacks.is_some_and(|stacks| !stacks.contains_key(&own.index.manifest.version))
             };
             if let Some(own) = own.filter(is_unused) {
-                going = vec![own];
+                to_uninstall = vec![own];
             } else if !usage.types.is_empty() {
                 return Err(ProviderError::InUse { plugin, types: usage.types }.into());
             } else {
                 // The objects inside module calls have no types of their own.
-                for installed in &going {
-                    self.demand_unused(&usage, &installed.index.manifest.version)?;
+                for installed in &to_uninstall {
+                    self.check_unused(&usage, &installed.index.manifest.version)?;
                 }
             }
         } else if own_version.is_some() {
-            going = Vec::from_iter(own);
+            to_uninstall = Vec::from_iter(own);
         }
-        self.uninstall(&going)?;
+        self.uninstall(&to_uninstall)?;
         if let Some(root) = &self.project.root {
             json::print_text(&project::unpin(root, self.plugin)?)?;
         }
         Ok(())
     }
 
-    fn demand_unused(&self, usage: &Usage, version: &str) -> Result<(), ProviderError> {
+    fn check_unused(&self, usage: &Usage, version: &str) -> Result<(), ProviderError> {
         let plugin = self.plugin.to_owned();
         match usage.stacks.as_ref().map(|stacks| stacks.get(version)) {
             Some(Some(&stacks)) => {
@@ -157,7 +160,7 @@ impl Removal<'_> {
     fn uninstall(&self, versions: &[&InstalledProvider]) -> Result<(), CommandError> {
         let Some(first) = versions.first() else { return Ok(()) };
         let (data_dir, plugins) = user_directory()?;
-        // If all go, so do the damaged ones, which are not listed.
+        // Removing every version also removes the damaged ones, which are not listed.
         let only = (versions.len() < self.versions.len()).then_some(first.index.manifest.version.as_str());
         let removed =
             formwork_plugin_host::uninstall(&plugins, self.plugin, only).map_err(PluginError::from)?;
@@ -165,7 +168,7 @@ impl Removal<'_> {
             let directory = first.directory.ancestors().nth(2).unwrap_or(&first.directory).to_owned();
             return Err(PluginError::SystemPlugin { name: self.plugin.to_owned(), directory }.into());
         }
-        mention_agent(&data_dir);
+        note_server_needs_restart(&data_dir);
         let has_one_host = versions.iter().all(|other| other.address == first.address);
         let address = if has_one_host { first.address.clone() } else { first.address.short() };
         json::print_text(&format!("Uninstalled {address} {} (`{}`).\n", removed.join(", "), self.plugin))?;

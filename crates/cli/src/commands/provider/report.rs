@@ -1,8 +1,8 @@
 //! The output of the `provider` commands.
 
-use super::install::Outcome;
+use super::install::InstallOutcome;
 use super::{InstalledProvider, environment};
-use crate::commands::plugin::{mention_agent, user_directory};
+use crate::commands::plugin::{note_server_needs_restart, user_directory};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::{json, say, table, text};
@@ -11,9 +11,13 @@ use serde_json::{Value, json};
 use std::fmt::Write as _;
 
 /// Prints the installed providers, followed by the user's next steps.
-pub(super) fn outcomes(outcomes: &[Outcome], advice: &str, as_json: bool) -> Result<Exit, CommandError> {
+pub(super) fn outcomes(
+    outcomes: &[InstallOutcome],
+    advice: &str,
+    as_json: bool,
+) -> Result<Exit, CommandError> {
     if as_json {
-        let document = |outcome: &Outcome| {
+        let document = |outcome: &InstallOutcome| {
             let mut document = describe(&outcome.provider);
             document["changed"] = outcome.place.is_some().into();
             document
@@ -26,7 +30,7 @@ pub(super) fn outcomes(outcomes: &[Outcome], advice: &str, as_json: bool) -> Res
     } else {
         json::print_text(&text::lines(&(outcomes.iter().map(page).collect::<Vec<_>>().join("\n") + advice)))?;
     }
-    for Outcome { provider, replaced, .. } in outcomes {
+    for InstallOutcome { provider, replaced, .. } in outcomes {
         if let Some(newer) = replaced.as_ref().filter(|replaced| **replaced > provider.version) {
             say(format_args!(
                 "warning: {} is older than {newer}, and is refused for the stacks that {newer} has written. A \
@@ -36,12 +40,12 @@ pub(super) fn outcomes(outcomes: &[Outcome], advice: &str, as_json: bool) -> Res
         }
     }
     if outcomes.iter().any(|outcome| outcome.place.is_some()) {
-        mention_agent(&user_directory()?.0);
+        note_server_needs_restart(&user_directory()?.0);
     }
     Ok(Exit::Done)
 }
 
-fn page(Outcome { provider, place, replaced, .. }: &Outcome) -> String {
+fn page(InstallOutcome { provider, place, replaced, .. }: &InstallOutcome) -> String {
     let InstalledProvider { address, version, index, provenance, .. } = provider;
     let plugin = provider.plugin();
     let namespace = provider.namespace();
@@ -95,9 +99,9 @@ pub(super) fn list(
         }
         let fault = provider.fault();
         let locked = lock.entry(provider.plugin());
-        let is_locked =
-            locked.is_none_or(|it| it.admits(&provider.version.to_string(), Some(&provider.provenance)));
-        row["locked"] = json!(locked.map(|it| &it.version));
+        let is_locked = locked
+            .is_none_or(|entry| entry.admits(&provider.version.to_string(), Some(&provider.provenance)));
+        row["locked"] = json!(locked.map(|entry| &entry.version));
         row["state"] = match (&fault, is_locked) {
             (Some(_), _) => "broken",
             (None, false) => "differs from the lock",
@@ -109,7 +113,8 @@ pub(super) fn list(
     };
     let mut rows: Vec<Value> =
         providers.chunk_by(|left, right| left.plugin() == right.plugin()).map(row).collect();
-    for (plugin, entry) in lock.entries().filter(|(name, _)| providers.iter().all(|it| it.plugin() != *name))
+    for (plugin, entry) in
+        lock.entries().filter(|(name, _)| providers.iter().all(|installed| installed.plugin() != *name))
     {
         rows.extend(entry.provider.as_ref().map(|locked| {
             json!({ "plugin": plugin, "provider": locked.source, "locked": entry.version, "state": "not installed" })

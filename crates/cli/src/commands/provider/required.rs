@@ -1,6 +1,6 @@
-//! The providers that a project's modules need, and the limits that those put on their versions.
+//! The providers that a project's Terraform modules need, and the limits that those put on their versions.
 
-use super::{Project, Request, ensure};
+use super::{CurrentProject, ProviderRequest, ensure};
 use crate::args::ProviderSources;
 use crate::error::{CommandError, ProviderError};
 use formwork_client::project::lock::LockedPlugin;
@@ -15,11 +15,11 @@ const NO_TARGET: &str =
     "It needs no target: a call can be on any provider's, or on one with `new terraform.Providers {}`.\n";
 
 /// The name of a module, and the versions of a provider that it accepts.
-pub(crate) type Limit = (String, Constraint);
+pub(crate) type VersionLimit = (String, Constraint);
 
-impl Project {
+impl CurrentProject {
     /// The limits of the modules that need a provider.
-    pub(super) fn limits(&self, address: &Address) -> Result<Vec<Limit>, ProviderError> {
+    pub(super) fn limits(&self, address: &Address) -> Result<Vec<VersionLimit>, ProviderError> {
         let mut limits = Vec::new();
         for (name, module) in self.lock.modules() {
             if let Some(versions) = module.providers.get(&address.short().to_string()) {
@@ -32,7 +32,10 @@ impl Project {
     }
 
     /// Adds the modules' limits to a request, unless another plugin of the project has the same provider.
-    pub(super) fn limited(&self, mut request: Request) -> Result<Request, ProviderError> {
+    pub(super) fn with_module_limits(
+        &self,
+        mut request: ProviderRequest,
+    ) -> Result<ProviderRequest, ProviderError> {
         let is_other = |(name, address, _): &(&str, Address, &LockedPlugin)| {
             address.is_same_provider(&request.address) && request.plugin.as_deref() != Some(*name)
         };
@@ -43,7 +46,7 @@ impl Project {
     }
 }
 
-impl Request {
+impl ProviderRequest {
     /// The wanted versions that every module accepts. Fails if the only wanted one is not among them.
     pub(super) fn within_limits(&self, wanted: &Constraint) -> Result<Constraint, ProviderError> {
         let mut all = wanted.clone();
@@ -71,7 +74,7 @@ pub(crate) async fn require(
     sources: &ProviderSources,
     may_upgrade: bool,
 ) -> Result<String, CommandError> {
-    let mut project = Project::find()?;
+    let mut project = CurrentProject::find()?;
     project.lock.modules_mut().extend(modules.iter().cloned());
     let addresses: BTreeSet<&String> =
         modules.iter().flat_map(|(_, module)| module.providers.keys()).collect();
@@ -81,7 +84,7 @@ pub(crate) async fn require(
         let limits = project.limits(&address)?;
         let mut locked = project.providers()?;
         locked.retain(|(_, source, _)| source.is_same_provider(&address));
-        let mut request = Request { limits, ..project.request(address, sources) };
+        let mut request = ProviderRequest { limits, ..project.request(address, sources) };
         let check = |entry: &LockedPlugin| match entry.version.parse::<Version>() {
             Ok(version) => request.within_limits(&Constraint::exactly(&version)).map(drop),
             Err(_) => Ok(()),
@@ -93,7 +96,7 @@ pub(crate) async fn require(
             if !may_upgrade {
                 check(entry)?;
             }
-            request = Request {
+            request = ProviderRequest {
                 address: source,
                 plugin: Some(plugin.to_owned()),
                 locked: Some(entry.clone()),
@@ -106,7 +109,8 @@ pub(crate) async fn require(
     }
     let mut message = String::new();
     for request in requests {
-        let was = request.locked.as_ref().map(|it| format!(" (was {})", it.version)).unwrap_or_default();
+        let was =
+            request.locked.as_ref().map(|entry| format!(" (was {})", entry.version)).unwrap_or_default();
         let outcome = ensure(request).await?;
         let provider = &outcome.provider;
         let _ = writeln!(

@@ -30,7 +30,7 @@ pub(super) fn mirrors(flags: &ProviderSources) -> Result<Vec<Source>, ProviderEr
 /// The directories in which Terraform keeps the providers that it has downloaded. Its plugin cache holds whatever any
 /// project once used, so it counts only if a lock file has the checksums of the wanted version.
 pub(super) fn caches(directory: &Path, environment: &Environment, is_locked: bool) -> Vec<Source> {
-    let shared = environment.path(name::TF_PLUGIN_CACHE_DIR).filter(|_| is_locked);
+    let shared = if is_locked { environment.path(name::TF_PLUGIN_CACHE_DIR) } else { None };
     let paths = [Some(directory.join(TERRAFORM_PROVIDERS)), shared];
     paths.into_iter().flatten().filter(|path| path.is_dir()).map(Source::Directory).collect()
 }
@@ -44,8 +44,8 @@ pub(super) fn cli_config_file(environment: &Environment) -> Option<PathBuf> {
     // As for Terraform, a named file that is missing or is `/dev/null` means that there is none.
     environment
         .path(name::TF_CLI_CONFIG_FILE)
-        .or_else(|| usual.find(|it| it.is_file()))
-        .filter(|it| it.is_file())
+        .or_else(|| usual.find(|path| path.is_file()))
+        .filter(|path| path.is_file())
 }
 
 /// The mirrors and the registry that the CLI configuration has for a provider, unless `--registry` overrides it.
@@ -56,17 +56,18 @@ pub(super) fn configured(
     environment: &Environment,
     may_use_registry: bool,
 ) -> Result<(Vec<Source>, Option<ProviderError>), ProviderError> {
-    let file = cli_config_file(environment).filter(|_| flags.registry.is_none());
+    let file = if flags.registry.is_none() { cli_config_file(environment) } else { None };
     let methods = file.as_deref().map(CliConfig::read).transpose()?.unwrap_or_default().methods(address);
     let excluded = || {
-        let file = file.as_deref().map(|it| it.display().to_string()).unwrap_or_default();
+        let file = file.as_deref().map(|path| path.display().to_string()).unwrap_or_default();
         ProviderError::NoMethod { provider: address.to_string(), file }
     };
     let mut sources = Vec::new();
     for method in &methods {
         match method {
             Method::Mirror(source) => sources.push(source.clone()),
-            Method::Direct => sources.extend(may_use_registry.then(|| registry(flags, address)).transpose()?),
+            Method::Direct if may_use_registry => sources.push(registry(flags, address)?),
+            Method::Direct => {}
         }
     }
     Ok((sources, methods.is_empty().then(excluded)))
@@ -86,10 +87,10 @@ pub(crate) fn web(sources: &[Source], environment: &Environment) -> Web {
         Client::new(formwork_client::settings::proxies(environment).except_loopback(), Roots::default());
     let tokens = tokens::all(sources, environment);
     let oci_logins = tokens::oci_logins(sources, environment);
-    Web { client, tokens, oci_logins, listener: Some(show), ..Web::default() }
+    Web { client, tokens, oci_logins, listener: Some(print_notice), ..Web::default() }
 }
 
-fn show(notice: Notice<'_>) {
+fn print_notice(notice: Notice<'_>) {
     let line = match notice {
         Notice::Retry { error, pause } => {
             format!("{}; trying again in {} s", with_causes(error), pause.as_secs_f32())

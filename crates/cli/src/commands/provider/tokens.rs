@@ -11,8 +11,8 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-/// The most bytes that are read of the file of `terraform login`.
-const LARGEST: u64 = 1 << 20;
+/// The size limit of a file with credentials, in bytes.
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Tokens by `HOST` or `HOST:PORT`.
 type Tokens = BTreeMap<String, Secret<String>>;
@@ -77,8 +77,8 @@ pub(super) fn oci_logins(sources: &[Source], environment: &Environment) -> Token
     {
         for (key, entry) in document["auths"].as_object().into_iter().flatten() {
             let key = key.trim_start_matches("https://").trim_end_matches('/');
-            let login = entry["auth"].as_str().filter(|it| !it.is_empty());
-            logins.extend(login.map(|it| (key.to_owned(), Secret::new(it.to_owned()))));
+            let login = entry["auth"].as_str().filter(|auth| !auth.is_empty());
+            logins.extend(login.map(|auth| (key.to_owned(), Secret::new(auth.to_owned()))));
         }
     }
     let config = super::sources::cli_config_file(environment).and_then(|path| CliConfig::read(&path).ok());
@@ -88,10 +88,11 @@ pub(super) fn oci_logins(sources: &[Source], environment: &Environment) -> Token
 
 fn json(path: &Path) -> Option<Value> {
     let mut content = Vec::new();
-    File::open(path).ok()?.take(LARGEST).read_to_end(&mut content).ok()?;
+    File::open(path).ok()?.take(MAX_FILE_BYTES).read_to_end(&mut content).ok()?;
     serde_json::from_slice(&content).ok()
 }
 
+/// The tokens in the file of `terraform login`; `None` if it cannot be read as JSON.
 fn saved(path: &Path) -> Option<Tokens> {
     let document = json(path)?;
     let token = |(host, entry): (&String, &Value)| {

@@ -13,7 +13,7 @@ const WINDOW: Duration = Duration::from_secs(5);
 /// The shortest span that gives an estimate.
 const MIN_SPAN: Duration = Duration::from_millis(500);
 
-/// The reports of one request, as far as the line needs them.
+/// The latest progress report of one request, and the pace of its calls to providers.
 #[derive(Debug, Default)]
 pub(super) struct RequestStatus {
     latest: Option<RequestProgress>,
@@ -55,7 +55,7 @@ pub(super) fn render(text: &str, elapsed: Duration) -> String {
     format!("… {}  {text}", clock(elapsed.as_secs()))
 }
 
-/// The parts are in order of importance, since a narrow terminal cuts the end.
+/// Describes the progress of calls. The parts are in order of importance, since a narrow terminal cuts the end.
 fn calls_text(verb: &str, calls: &CallProgress, pace: &Pace) -> String {
     let mut parts = vec![format!("{verb} {}/{}", calls.done, calls.total)];
     if let Some(left) = pace.time_for(remaining(calls)) {

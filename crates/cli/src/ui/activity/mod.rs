@@ -1,4 +1,4 @@
-//! The command's present work: a status line while it plans, and the table of `--timings` when it has ended.
+//! Shows where a command spends its time: a status line while it plans, and the table of `--timings` when it has ended.
 //!
 //! Both are views of one timeline of [`Phase`]s, and of the server's records of the command's requests.
 //!

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 
-/// The pause between two questions for a request's progress.
+/// The pause between two polls of a request's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The time limit of one question.
+/// The time limit of one poll.
 const POLL_TIMEOUT: Duration = Duration::from_secs(5);
-/// The number of failures in a row that ends the questions. An older server has no such route. One failure is too few,
+/// The number of failures in a row that ends the polling. An older server has no such route. One failure is too few,
 /// since behind a load balancer only one server knows the request.
 const MAX_FAILURES: u32 = 8;
 
@@ -24,15 +24,15 @@ pub(crate) fn observer(client: &Client) -> Option<Arc<dyn RequestObserver>> {
         return None;
     }
     let client = client.clone().with_timeout(Some(POLL_TIMEOUT));
-    Some(Arc::new(Observer { client, runtime: Handle::current() }))
+    Some(Arc::new(ProgressObserver { client, runtime: Handle::current() }))
 }
 
-struct Observer {
+struct ProgressObserver {
     client: Client,
     runtime: Handle,
 }
 
-impl RequestObserver for Observer {
+impl RequestObserver for ProgressObserver {
     fn begin(&self) -> Option<Box<dyn ObservedRequest>> {
         // An operation has its own view, which the line must not disturb.
         if state::lock().timeline.current() == Phase::Applying {
@@ -49,16 +49,16 @@ impl RequestObserver for Observer {
         };
         let earlier = state::lock().request.replace(request);
         drop(earlier);
-        Some(Box::new(Request { id, _phase: enter(Phase::Requesting) }))
+        Some(Box::new(TrackedRequest { id, _phase: enter(Phase::Requesting) }))
     }
 }
 
-struct Request {
+struct TrackedRequest {
     id: String,
     _phase: OpenPhase,
 }
 
-impl ObservedRequest for Request {
+impl ObservedRequest for TrackedRequest {
     fn id(&self) -> &str {
         &self.id
     }
@@ -70,7 +70,7 @@ impl ObservedRequest for Request {
     }
 }
 
-impl Drop for Request {
+impl Drop for TrackedRequest {
     fn drop(&mut self) {
         let ended = state::lock().request.take_if(|request| request.id == self.id);
         drop(ended);

@@ -1,4 +1,4 @@
-//! The record of this process's command, which its threads share.
+//! The state of the status line and the timings, which the command's threads share.
 
 use super::line::RequestStatus;
 use super::phase::Phase;

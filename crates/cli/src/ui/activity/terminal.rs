@@ -89,7 +89,7 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
         start_polling(request);
     }
     if state.timings.is_some() {
-        catch(ctrl_c);
+        catch_ctrl_c(ctrl_c);
     }
     if let Some(next) = state.next_plain_line {
         if next <= Instant::now()
@@ -109,7 +109,7 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
         erase(&mut stderr, &mut state);
         return;
     };
-    catch(ctrl_c);
+    catch_ctrl_c(ctrl_c);
     // Some terminals wrap as soon as the last column is filled.
     let room = terminal_width(io::stderr()).unwrap_or(WIDTH).saturating_sub(1);
     let text = fitted(&text, room);
@@ -122,7 +122,7 @@ fn redraw(ctrl_c: &mut Option<Signal>) {
     state.drawn = Some(text);
 }
 
-fn catch(ctrl_c: &mut Option<Signal>) {
+fn catch_ctrl_c(ctrl_c: &mut Option<Signal>) {
     if ctrl_c.is_none() && !interrupt::was_ctrl_c_ignored() {
         *ctrl_c = signal(SignalKind::interrupt()).ok();
     }
@@ -130,7 +130,10 @@ fn catch(ctrl_c: &mut Option<Signal>) {
 
 fn current_line(state: &State) -> Option<String> {
     let silence = state.silent_since.elapsed();
-    let status = state.timeline.current().status().filter(|_| state.has_line && silence >= DELAY)?;
+    if !state.has_line || silence < DELAY {
+        return None;
+    }
+    let status = state.timeline.current().status()?;
     let reported = state.request.as_ref().and_then(|request| request.status.text());
     Some(line::render(reported.as_deref().unwrap_or(status), silence))
 }
@@ -142,7 +145,7 @@ fn erase(stderr: &mut StderrLock<'_>, state: &mut State) {
     }
 }
 
-/// A terminal that does not control this process has no foreground for it, and counts as its own.
+/// Whether this process is in the terminal's foreground. True also if the terminal is not its controlling one.
 fn is_in_foreground() -> bool {
     let foreground = rustix::termios::tcgetpgrp(io::stderr()).ok();
     foreground.is_none_or(|group| group == rustix::process::getpgrp())

@@ -1,12 +1,12 @@
-//! Advice after a create that found its object in the way.
+//! Advice on importing an object, after a create has failed because the object already exists.
 
 use formwork_api::{OperationEvent, PlannedStep};
 use formwork_core_model::{EventAction, OperationErrorCode, TARGET_TYPE};
 
-/// The most resources that get a line of their own.
-const LISTED: usize = 10;
+/// The maximum number of resources that get a line of their own.
+const MAX_LISTED: usize = 10;
 
-const KUBERNETES: [&str; 3] = [
+const KUBERNETES_ADVICE: [&str; 3] = [
     "  to manage a Kubernetes object that exists already:",
     "    if it is from YAML, a kustomization or a chart, set `adopt = true` on that source or in one of its rules",
     "    if it is declared in Pkl, add `formwork { importId = \"…\" }` to its resource",
@@ -14,7 +14,7 @@ const KUBERNETES: [&str; 3] = [
 
 /// The creates that failed with `ALREADY_EXISTS`.
 #[derive(Debug, Default)]
-pub(super) struct Existing {
+pub(super) struct ExistingObjects {
     /// Each resource's label, and the object's id if it is known.
     found: Vec<(String, Option<String>)>,
     /// The number of Kubernetes objects of a forma, which are not in `found`. They may be from a source, which has no `importId`.
@@ -26,7 +26,7 @@ pub(super) struct Existing {
     was_empty: bool,
 }
 
-impl Existing {
+impl ExistingObjects {
     pub(super) fn note_plan(&mut self, steps: &[PlannedStep]) {
         // The step of an unchanged resource names no object. A target may be shared with other stacks.
         let is_new = |step: &PlannedStep| {
@@ -37,11 +37,12 @@ impl Existing {
     }
 
     pub(super) fn note_failure(&mut self, event: &OperationEvent) {
-        let error = event.error.as_ref().filter(|it| it.code == OperationErrorCode::AlreadyExists.as_str());
+        let error =
+            event.error.as_ref().filter(|error| error.code == OperationErrorCode::AlreadyExists.as_str());
         // A replacement has an object already, so it cannot import another.
         if let (Some(error), Some(label), EventAction::Create) = (error, &event.logical_id, event.action) {
             self.is_template = event.formation_id.starts_with("form_");
-            let namespace = event.resource_type.as_deref().and_then(|it| it.split("::").next());
+            let namespace = event.resource_type.as_deref().and_then(|type_name| type_name.split("::").next());
             if !self.is_template && namespace == Some("K8S") {
                 self.in_kubernetes += 1;
             } else {
@@ -63,7 +64,7 @@ impl Existing {
             );
         }
         if self.in_kubernetes > 0 {
-            lines.extend(KUBERNETES.map(str::to_owned));
+            lines.extend(KUBERNETES_ADVICE.map(str::to_owned));
         }
         if self.found.is_empty() {
             return lines;
@@ -71,7 +72,7 @@ impl Existing {
         lines.push(
             "  to manage an object that exists already, import it by adding to its resource:".to_owned(),
         );
-        for (label, id) in self.found.iter().take(LISTED) {
+        for (label, id) in self.found.iter().take(MAX_LISTED) {
             let id = id.as_deref().unwrap_or("…");
             lines.push(if self.is_template {
                 format!("    {label}: `import: {}`", serde_json::Value::from(id))
@@ -79,9 +80,9 @@ impl Existing {
                 format!("    {label}: `formwork {{ importId = {} }}`", pkl_data::literal::plain(id))
             });
         }
-        lines.extend(
-            (self.found.len() > LISTED).then(|| format!("    and {} more", self.found.len() - LISTED)),
-        );
+        if self.found.len() > MAX_LISTED {
+            lines.push(format!("    and {} more", self.found.len() - MAX_LISTED));
+        }
         lines
     }
 }

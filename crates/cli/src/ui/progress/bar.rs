@@ -21,7 +21,7 @@ impl Bar {
     pub(super) fn new(steps: &[PlannedStep]) -> Self {
         let mut bar = Self::default();
         for step in
-            steps.iter().filter(|it| !it.conditional && !matches!(it.action.as_str(), "no-op" | "read"))
+            steps.iter().filter(|step| !step.conditional && !matches!(step.action.as_str(), "no-op" | "read"))
         {
             *bar.open.entry((step.resource_type.clone(), step.logical_id.clone())).or_default() += 1;
             bar.total += 1;

@@ -1,4 +1,5 @@
-//! Progress on stderr: live on a terminal, one line per event elsewhere.
+//! Shows the progress of an operation (one execution of a plan) on stderr: live on a terminal, one line per event
+//! elsewhere.
 
 mod already_exists;
 mod bar;
@@ -44,13 +45,13 @@ pub(crate) struct Progress {
     started: Instant,
     last_printed: Instant,
     /// The running steps, by [`active_key`].
-    active: IndexMap<String, Active>,
+    active: IndexMap<String, RunningStep>,
     counts: Counts,
     bar: Bar,
     failures: Vec<String>,
     /// The creates whose outcome stayed unknown, by the names that `--adopt` and `--discard` take.
     unknown: Vec<String>,
-    existing: already_exists::Existing,
+    existing: already_exists::ExistingObjects,
     /// Where the resources are declared, by type and label; read at the first failure.
     places: Option<HashMap<(String, String), String>>,
     /// The resources that are only removed from the state, for the steps that fail or are skipped; read with `places`.
@@ -68,7 +69,8 @@ struct Counts {
     unchanged: usize,
 }
 
-struct Active {
+/// A step that has started and not ended.
+struct RunningStep {
     line: String,
     since: Instant,
     attempt: u32,
@@ -77,7 +79,7 @@ struct Active {
 
 /// The suggested next step after a failed operation.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Next<'a> {
+pub(crate) enum NextStep<'a> {
     /// Run this.
     Command(&'a str),
     /// Run this, which writes a plan file, and apply that.
@@ -91,7 +93,7 @@ pub(crate) enum Next<'a> {
 /// How the view ends.
 pub(crate) enum Ending<'a> {
     /// The operation has ended. `next` is suggested if it failed.
-    Over { end: &'a OperationEnd, next: Option<Next<'a>> },
+    Over { end: &'a OperationEnd, next: Option<NextStep<'a>> },
     /// The user stopped following the operation, which continues in the server.
     Detached { operation: &'a str, program: &'a str },
     /// The user ended the process that was running the operation.
@@ -119,7 +121,7 @@ impl Progress {
             bar: Bar::default(),
             failures: Vec::new(),
             unknown: Vec::new(),
-            existing: already_exists::Existing::default(),
+            existing: already_exists::ExistingObjects::default(),
             places: None,
             forgets: HashSet::new(),
             ticker,
@@ -217,7 +219,7 @@ impl Progress {
             self.marked("…", self.style.active, &subject);
         }
         let key = active_key(event, &subject);
-        self.active.insert(key, Active { line: subject, since: Instant::now(), attempt, note: None });
+        self.active.insert(key, RunningStep { line: subject, since: Instant::now(), attempt, note: None });
     }
 
     fn step_waiting(&mut self, event: &OperationEvent, subject: &str) {
@@ -264,7 +266,8 @@ impl Progress {
                     |error| format!("{}: {}", error.code, error.message),
                 );
                 let resource = event.resource_type.clone().zip(event.logical_id.clone());
-                let place = resource.and_then(|it| self.places.as_ref()?.get(&it)).map_or("", String::as_str);
+                let place =
+                    resource.and_then(|key| self.places.as_ref()?.get(&key)).map_or("", String::as_str);
                 let why = clean(&format!("{why}{place}"));
                 self.marked("✗", self.style.error, &format!("{subject}{took}  {why}"));
                 self.failures.push(subject.to_owned());
@@ -319,7 +322,7 @@ impl Progress {
         }
     }
 
-    fn print_summary(&mut self, end: &OperationEnd, next: Option<Next<'_>>) {
+    fn print_summary(&mut self, end: &OperationEnd, next: Option<NextStep<'_>>) {
         let took = seconds(self.started.elapsed());
         let counts = self.counts.to_string();
         if end.status == OperationStatus::Succeeded {
@@ -334,33 +337,40 @@ impl Progress {
         self.marked(word, self.style.error, &format!("after {took}   {counts}"));
         if !self.failures.is_empty() {
             self.say(&Line::plain(format!("  failed: {}", self.failures.join(", "))));
-        } else if let Some(error) =
-            end.error.as_ref().filter(|it| it.code == formwork_core_model::ErrorCode::SharedObject.as_str())
+        } else if let Some(error) = end
+            .error
+            .as_ref()
+            .filter(|error| error.code == formwork_core_model::ErrorCode::SharedObject.as_str())
         {
             // No step has failed, so nothing above says why. The message names the next command.
             return self.say(&Line::plain(clean(&format!("  {}: {}", error.code, error.message))));
-        } else if let Some(error) = end.error.as_ref().filter(|_| self.mode == Mode::Failures && !canceled) {
+        } else if self.mode == Mode::Failures
+            && !canceled
+            && let Some(error) = &end.error
+        {
             self.say(&Line::plain(clean(&format!("  {}: {}", error.code, error.message))));
         }
         let advice = if self.unknown.is_empty() { self.existing.advice() } else { Vec::new() };
         for line in advice {
             self.say(&Line::plain(clean(&line)));
         }
-        if let Some(next) = next.filter(|_| !self.unknown.is_empty()) {
+        if !self.unknown.is_empty()
+            && let Some(next) = next
+        {
             for line in unknown_outcome::advice(&self.unknown, next) {
                 self.say(&Line::plain(clean(&line)));
             }
         } else if let Some(next) = next {
             let cause = if canceled { "" } else { "fix the cause, then " };
             let next = match next {
-                Next::Command(command) => format!("`{command}`"),
-                Next::Replan(command) => {
+                NextStep::Command(command) => format!("`{command}`"),
+                NextStep::Replan(command) => {
                     format!("`{command}` with the same variables, project and options as before")
                 }
-                Next::SaveAgain => {
+                NextStep::SaveAgain => {
                     "run the same `--plan-out` command again, and apply the new plan".to_owned()
                 }
-                Next::Same => "run the same command again".to_owned(),
+                NextStep::Same => "run the same command again".to_owned(),
             };
             self.say(&Line::plain(format!("  next: {cause}{next}")));
         }
@@ -395,7 +405,7 @@ impl Progress {
         self.screen.draw(&lines);
     }
 
-    fn active_line(&self, active: &Active) -> Line {
+    fn active_line(&self, active: &RunningStep) -> Line {
         let attempt =
             if active.attempt > 1 { format!("  attempt {}", active.attempt) } else { String::new() };
         let note = active.note.as_ref().map(|note| format!("  {note}")).unwrap_or_default();
@@ -425,7 +435,7 @@ impl std::fmt::Display for Counts {
 }
 
 /// The heartbeat line of plain output.
-fn still_running(active: &IndexMap<String, Active>, elapsed: Duration) -> String {
+fn still_running(active: &IndexMap<String, RunningStep>, elapsed: Duration) -> String {
     let named: Vec<_> = active.values().take(3).map(|active| active.line.as_str()).collect();
     if named.is_empty() {
         return format!("… still running, {} in all", seconds(elapsed));
@@ -466,8 +476,8 @@ fn active_key(event: &OperationEvent, subject: &str) -> String {
     format!("{} {subject}", event.formation_id)
 }
 
-/// The source locations to show with failures, by type and label. A step does not name its stack, so namesakes that are
-/// declared in different places have none.
+/// The source locations to show with failures, by type and label. A step does not name its stack, so resources with the
+/// same type and label that are declared in different places have none.
 fn places(steps: Vec<PlannedStep>) -> HashMap<(String, String), String> {
     let mut found: HashMap<_, Option<String>> = HashMap::new();
     for step in steps.into_iter().filter(|step| step.action != "no-op") {
@@ -490,10 +500,10 @@ mod tests {
     use formwork_api::view::decode;
     use serde_json::json;
 
-    fn active(names: &[&str]) -> IndexMap<String, Active> {
+    fn active(names: &[&str]) -> IndexMap<String, RunningStep> {
         let step = |name: &&str| {
             let line = format!("create tool {name}");
-            (line.clone(), Active { line, since: Instant::now(), attempt: 1, note: None })
+            (line.clone(), RunningStep { line, since: Instant::now(), attempt: 1, note: None })
         };
         names.iter().map(step).collect()
     }

@@ -1,4 +1,6 @@
-//! Attaches the state's objects to the resources and module calls that a forma declares.
+//! Matches the objects of a Terraform state with the resources and module calls that a forma declares.
+//!
+//! Each match is an *adoption*: it tells the server to manage the existing object instead of creating one.
 
 use super::source::Input;
 use super::{Import, counted, note};
@@ -51,9 +53,10 @@ impl Import<'_> {
         is_new: bool,
     ) -> Result<(Vec<Adoption>, Tally), CommandError> {
         let stack = &self.arguments.stack;
-        let declared = forma.resources.iter().filter(|it| *it.stack == **stack);
-        let declared: BTreeMap<_, _> =
-            declared.map(|it| ((it.type_name.as_str(), it.label.as_str()), it)).collect();
+        let declared = forma.resources.iter().filter(|resource| *resource.stack == **stack);
+        let declared: BTreeMap<_, _> = declared
+            .map(|resource| ((resource.type_name.as_str(), resource.label.as_str()), resource))
+            .collect();
         let calls = declared
             .keys()
             .filter(|(type_name, label)| *type_name == MODULE_TYPE && call_of(label) == Some(*label));
@@ -64,7 +67,7 @@ impl Import<'_> {
             let is_in_call = call_of(&instance.address).is_some_and(|call| calls.contains(call));
             match (declared.contains_key(&(type_name.as_str(), instance.address.as_str())), is_in_call) {
                 (true, true) => {
-                    return Err(CommandError::Nothing(format!(
+                    return Err(CommandError::Unavailable(format!(
                         "`{}` declares `{}` and the module call that has it; nothing was imported. Remove one of them",
                         self.main.display(),
                         instance.address
@@ -81,30 +84,36 @@ impl Import<'_> {
         }
         let count = self.input.state.instances.len() - missing.len();
         if count == 0 {
-            return Err(CommandError::Nothing(format!(
+            return Err(CommandError::Unavailable(format!(
                 "`{}` exists and declares none of the state's resources in the stack `{stack}`; nothing was imported. \
                  Choose another `--out`, or delete the file",
                 self.main.display()
             )));
         }
-        if let Some(first) = missing.first().filter(|_| is_new && self.root.is_some()) {
-            return Err(CommandError::Nothing(format!(
+        if is_new
+            && self.root.is_some()
+            && let Some(first) = missing.first()
+        {
+            return Err(CommandError::Unavailable(format!(
                 "`{first}` is in the state, but the configuration does not give it; nothing was imported. Declare it in \
                  `{}`, and run the command again",
                 self.main.display()
             )));
         }
-        for address in missing.iter().filter(|_| !is_new) {
-            note(&format!("warning: `{address}` is not declared there, so it is not imported"));
+        if !is_new {
+            for address in &missing {
+                note(&format!("warning: `{address}` is not declared there, so it is not imported"));
+            }
         }
-        let loses_safeguard = |it: &&Adoption| {
-            let resource = declared[&(it.type_name.as_str(), it.label.as_str())];
-            it.instance.deletion_policy() == DeletionPolicy::Retain
+        let loses_safeguard = |adoption: &&Adoption| {
+            let resource = declared[&(adoption.type_name.as_str(), adoption.label.as_str())];
+            adoption.instance.deletion_policy() == DeletionPolicy::Retain
                 && forma.safeguards_of(resource).policy() == DeletionPolicy::Delete
         };
-        let exposed: Vec<_> = adoptions.iter().filter(loses_safeguard).map(|it| it.label.as_str()).collect();
+        let exposed: Vec<_> =
+            adoptions.iter().filter(loses_safeguard).map(|adoption| adoption.label.as_str()).collect();
         if !exposed.is_empty() {
-            return Err(CommandError::Nothing(format!(
+            return Err(CommandError::Unavailable(format!(
                 "the state has `destroy = false` for `{}`, but `{}` would allow deletion; nothing was imported. \
                  Declare `formwork {{ retain = true }}` there, or delete the file",
                 exposed.join("`, `"),
@@ -140,7 +149,7 @@ impl Import<'_> {
             return Ok(Vec::new());
         }
         let state: Value = serde_json::from_str(self.input.text.expose()).unwrap_or_default();
-        let of = |call: &&str| {
+        let adopt_call = |call: &&str| {
             let mut excluded = self.arguments.exclude.iter();
             if let Some(pattern) = excluded.find(|pattern| selects(call, pattern) || selects(pattern, call)) {
                 return Err(CommandError::Argument(format!(
@@ -153,6 +162,6 @@ impl Import<'_> {
             let instance = instance_of_call(&state, call, &passed).map_or_else(empty, Secret::into_exposed);
             Ok(self.adoption(MODULE_TYPE, call, instance))
         };
-        calls.iter().map(of).collect()
+        calls.iter().map(adopt_call).collect()
     }
 }

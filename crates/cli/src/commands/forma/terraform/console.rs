@@ -25,7 +25,7 @@ use std::process::Command;
 const VARIABLES: &str = "formwork.tfvars.json";
 const QUESTION: &str = "formwork.question";
 
-/// An answer to each question.
+/// Evaluates each question, which is an HCL expression. If the console fails, every answer is unknown, with the reason.
 pub(super) fn ask(root: &Root, input: &Input, questions: &BTreeSet<String>) -> BTreeMap<String, Answer> {
     let printed = if input.directory.join(".terraform").is_dir() {
         run(root, input, questions).map_err(|error| format!("Terraform cannot give its value: {error}"))
@@ -34,7 +34,7 @@ pub(super) fn ask(root: &Root, input: &Input, questions: &BTreeSet<String>) -> B
     };
     // A list is printed with one element on each line.
     let lines: Vec<&str> =
-        printed.iter().flat_map(|it| it.lines()).skip_while(|line| *line != "[").skip(1).collect();
+        printed.iter().flat_map(|output| output.lines()).skip_while(|line| *line != "[").skip(1).collect();
     let answer = |(at, question): (usize, &String)| {
         let line = lines.get(at).map_or("", |line| line.trim().trim_end_matches(','));
         (question.clone(), printed.as_ref().map_or_else(|why| Answer::Unknown(why.clone()), |_| parse(line)))
@@ -53,6 +53,7 @@ fn parse(line: &str) -> Answer {
     value.map_or_else(|_| Answer::Unknown("Terraform does not know its value".to_owned()), Answer::Value)
 }
 
+/// Runs the console on a temporary copy, and returns its output: a list with one element for each question.
 fn run(root: &Root, input: &Input, questions: &BTreeSet<String>) -> io::Result<String> {
     let scratch = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o700)).tempdir()?;
     let copy = scratch.path();
@@ -66,15 +67,15 @@ fn run(root: &Root, input: &Input, questions: &BTreeSet<String>) -> io::Result<S
     fs::write(states.join(STATE), input.text.expose())?;
     let locals: Vec<String> = (0..questions.len()).map(|at| format!("local.formwork_value_{at}")).collect();
     fs::write(copy.join(QUESTION), format!("[{}]\n", locals.join(", ")))?;
-    let named = std::env::var_os("FORMWORK_TERRAFORM").filter(|it| !it.is_empty());
-    for program in named.map_or_else(|| vec!["tofu".into(), "terraform".into()], |it| vec![it]) {
+    let named = std::env::var_os("FORMWORK_TERRAFORM").filter(|path| !path.is_empty());
+    for program in named.map_or_else(|| vec!["tofu".into(), "terraform".into()], |path| vec![path]) {
         let mut chdir = OsString::from("-chdir=");
         chdir.push(copy);
         let mut command = Command::new(program);
         for (name, _) in std::env::vars_os() {
             let is_own = ["TF_CLI_ARGS", "TF_DATA_DIR", "TF_LOG", "TF_ENCRYPTION"]
                 .iter()
-                .any(|it| name.to_string_lossy().starts_with(it));
+                .any(|prefix| name.to_string_lossy().starts_with(prefix));
             if is_own {
                 command.env_remove(name);
             }
@@ -98,8 +99,10 @@ fn run(root: &Root, input: &Input, questions: &BTreeSet<String>) -> io::Result<S
         }
         // The details may quote a value.
         let errors = String::from_utf8_lossy(&ran.stderr);
-        let summary =
-            errors.lines().find_map(|line| line.split_once("Error: ")).map_or("it failed", |(_, it)| it);
+        let summary = errors
+            .lines()
+            .find_map(|line| line.split_once("Error: "))
+            .map_or("it failed", |(_, message)| message);
         return Err(io::Error::other(summary.to_owned()));
     }
     Err(io::Error::other("neither `tofu` nor `terraform` is installed"))
@@ -110,8 +113,9 @@ fn link_files(directory: &Path, copy: &Path) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let name = entry?.file_name();
         let text = name.to_string_lossy();
-        let is_replaced = [".terraform", "terraform.tf", "formwork."].iter().any(|it| text.starts_with(it))
-            || text.contains(".tfvars");
+        let is_replaced =
+            [".terraform", "terraform.tf", "formwork."].iter().any(|prefix| text.starts_with(prefix))
+                || text.contains(".tfvars");
         if text == ".terraform.lock.hcl" {
             fs::copy(directory.join(&name), copy.join(&name))?;
         } else if !is_replaced && !Configuration::is_file(&text) {
@@ -123,7 +127,7 @@ fn link_files(directory: &Path, copy: &Path) -> io::Result<()> {
     let Ok(list) = text::read(directory.join(INSTALLED_MODULES)) else { return Ok(()) };
     let mut list: Value = serde_json::from_str(&list)?;
     let modules = list.get_mut("Modules").and_then(Value::as_array_mut).into_iter().flatten();
-    for module in modules.filter(|it| it.is_object() && it["Key"] != "") {
+    for module in modules.filter(|module| module.is_object() && module["Key"] != "") {
         module["Dir"] =
             directory.join(module["Dir"].as_str().unwrap_or_default()).display().to_string().into();
     }
@@ -133,11 +137,14 @@ fn link_files(directory: &Path, copy: &Path) -> io::Result<()> {
 /// The root module without its backend and its outputs, and with a local for each question.
 fn configuration(original: &Configuration, questions: &BTreeSet<String>) -> io::Result<String> {
     let mut body = Body::new();
-    for declared in original.blocks.iter().filter(|it| !["check", "import", "output"].contains(&it.kind())) {
+    for declared in
+        original.blocks.iter().filter(|declared| !["check", "import", "output"].contains(&declared.kind()))
+    {
         let mut block = declared.block.clone();
-        for name in ["backend", "cloud", "encryption"].into_iter().filter(|_| declared.kind() == "terraform")
-        {
-            block.body.remove_blocks(name);
+        if declared.kind() == "terraform" {
+            for name in ["backend", "cloud", "encryption"] {
+                block.body.remove_blocks(name);
+            }
         }
         body.push(block);
     }

@@ -20,8 +20,8 @@ mod translation;
 
 use super::options::RequestOptions;
 use super::refresh::RefreshOption;
-use super::work::{Route, Work};
-use super::{extract, in_project, load_forma, lookups, quoted_path, unfinished_import};
+use super::work::{PlanWorkflow, Route};
+use super::{extract, load_forma, lookups, project_flag, quoted_path, unfinished_import};
 use crate::args::{self, FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
 use crate::commands::answer::send_request;
 use crate::commands::project;
@@ -67,7 +67,9 @@ pub(crate) async fn import_terraform(
     let mut root = arguments.source.is_some().then(|| Root::read(arguments, &input)).transpose()?;
     let mut providers = Providers::of(&input, arguments).await?;
     let main = arguments.out.join("main.pkl");
-    if let Some(root) = root.as_mut().filter(|_| main.symlink_metadata().is_err()) {
+    if let Some(root) = &mut root
+        && main.symlink_metadata().is_err()
+    {
         Box::pin(root.install(arguments, &input, &mut providers)).await?;
     }
     crate::context::use_providers(providers.versions());
@@ -79,9 +81,11 @@ pub(crate) async fn import_terraform(
     outcome
 }
 
+/// One run of `import terraform`.
 struct Import<'a> {
     session: &'a Session,
     arguments: &'a ImportTerraform,
+    /// The path of the project's `main.pkl`.
     main: PathBuf,
     input: Input,
     providers: Providers,
@@ -102,9 +106,9 @@ impl Import<'_> {
         let is_new = self.main.symlink_metadata().is_err();
         let lookups =
             lookups::through(self.session, self.arguments.project_id.as_ref(), self.arguments.take_over);
-        let mut warned = None;
+        let mut warning_summary = None;
         match &self.root {
-            Some(root) if is_new => warned = self.translate(root, &lookups).await?,
+            Some(root) if is_new => warning_summary = self.translate(root, &lookups).await?,
             None if is_new => self.generate().await?,
             _ => {
                 note(&format!(
@@ -114,7 +118,7 @@ impl Import<'_> {
             }
         }
         let outcome = Box::pin(self.adopt(is_new, &lookups)).await;
-        if let Some(count) = warned {
+        if let Some(count) = warning_summary {
             note(&count);
         }
         outcome
@@ -124,17 +128,12 @@ impl Import<'_> {
     async fn adopt(&self, is_new: bool, lookups: &Lookups) -> Result<Exit, CommandError> {
         let code = code::with_imports(&self.main);
         let secrets = self.root.as_ref().map(|root| root.secrets(&code)).unwrap_or_default();
-        let Evaluated { mut forma, drawn } = load_forma(
-            &self.main,
-            (&VarFiles { paths: Vec::new() }, &secrets),
-            "apply",
-            "reconcile",
-            lookups,
-        )?;
+        let Evaluated { mut forma, drawn } =
+            load_forma(&self.main, &VarFiles { paths: Vec::new() }, &secrets, "apply", "reconcile", lookups)?;
         // Built before the adoptions are attached, for the final plan.
         let plain = self.command(&forma);
-        let tally;
-        (forma.selection.adopt, tally) = self.adoptions(&forma, is_new)?;
+        let (adoptions, tally) = self.adoptions(&forma, is_new)?;
+        forma.selection.adopt = adoptions;
         let adopted = self
             .work(self.arguments.simulate)?
             .run(self.session, self.command(&forma), Arc::clone(&drawn))
@@ -148,7 +147,8 @@ impl Import<'_> {
         }
         unfinished_import::end(&self.main)?;
         note(&format!("\n{} Planning {}:", tally.summary(&self.arguments.stack), self.main.display()));
-        let planned = Work { verb: "plan", ..self.work(true)? }.run(self.session, plain, drawn).await?;
+        let planned =
+            PlanWorkflow { verb: "plan", ..self.work(true)? }.run(self.session, plain, drawn).await?;
         note(&self.advice(planned == Exit::Changes, &secrets));
         Ok(Exit::Done)
     }
@@ -194,13 +194,13 @@ impl Import<'_> {
         )
         .await;
         let written: ExtractedForma =
-            decode(&answer.inspect_err(|_| chosen.advice.iter().for_each(|it| note(it)))?)?;
+            decode(&answer.inspect_err(|_| chosen.advice.iter().for_each(|advice| note(advice)))?)?;
         for report in &written.reports {
             note(&extract::format_report(report));
         }
         if written.reports.iter().any(extract::is_unsafe) {
             let message = "cannot generate code for every object; nothing was imported. Leave out those above with `--exclude`";
-            return Err(CommandError::Nothing(message.to_owned()));
+            return Err(CommandError::Unavailable(message.to_owned()));
         }
         project::provide(&arguments.out, &written.packages, self.providers.pins()).await?;
         let text = written.files.first().map(|file| file.text.as_str()).unwrap_or_default();
@@ -235,14 +235,14 @@ impl Import<'_> {
         }
     }
 
-    fn work(&self, simulate: bool) -> Result<Work<'static>, CommandError> {
+    fn work(&self, simulate: bool) -> Result<PlanWorkflow<'static>, CommandError> {
         static DECISIONS: FormaDecisions = FormaDecisions { adopt: Vec::new(), discard: Vec::new() };
         static OUTPUT: FormaOutput = FormaOutput {
             output_consumer: args::Consumer::Human,
             output_schema: args::Machine::Json,
             plan_format: None,
         };
-        Ok(Work {
+        Ok(PlanWorkflow {
             submits: false,
             verb: VERB,
             question: "Adopt these objects?",
@@ -295,7 +295,7 @@ impl Import<'_> {
             "Terraform still has these objects in its state: do not apply or destroy them with it.\n\n  {} plan {}{}",
             hint::program(),
             quoted_path(&self.main),
-            in_project(self.arguments.project_id.as_ref())
+            project_flag(self.arguments.project_id.as_ref())
         ));
         lines.join("\n")
     }

@@ -2,7 +2,7 @@
 
 use super::note;
 use crate::args::{self, ProviderSources};
-use crate::commands::provider::{self, InstalledProvider, Request};
+use crate::commands::provider::{self, InstalledProvider, ProviderRequest};
 use crate::error::{CommandError, ProviderError};
 use formwork_client::project::lock::{Lock, LockedPlugin};
 use formwork_plugin_terraform::installed::Installed;
@@ -13,14 +13,14 @@ use std::path::Path;
 const COPIES: &str = ".terraform/providers";
 
 /// Chooses the version that the project has locked, else the one that Terraform uses, else the newest installed one.
-pub(super) struct Chooser {
+pub(super) struct VersionChooser {
     /// The lock of the project that is imported into; empty for a new one.
     pub(super) lock: Lock,
     /// The entries for the providers that it lacks.
     pub(super) pins: Vec<(String, LockedPlugin)>,
 }
 
-impl Chooser {
+impl VersionChooser {
     pub(super) fn new(project: &Path) -> Result<Self, CommandError> {
         Ok(Self { lock: Lock::read(project)?.unwrap_or_default(), pins: Vec::new() })
     }
@@ -44,13 +44,13 @@ impl Chooser {
             }
             Err(error) => return Err(ProviderError::from(error).into()),
         };
-        let wanted = Wanted { source, address, theirs, directory, sources };
+        let wanted = RequiredProvider { source, address, theirs, directory, sources };
         let is_locked = |provider: &&InstalledProvider| {
             self.lock.version(provider.plugin()) == Some(provider.index.manifest.version.as_str())
         };
         let chosen = match installed.iter().find(is_locked) {
             Some(locked) => locked.clone(),
-            None => wanted.among(&installed).await?,
+            None => wanted.choose_version(&installed).await?,
         };
         let plugin = chosen.plugin();
         if let Some(theirs) = wanted.theirs.as_ref().filter(|theirs| **theirs != chosen.version) {
@@ -59,7 +59,7 @@ impl Chooser {
             let command = format!("`{} provider {verb} {short}@{theirs}`", args::program());
             let ours = &chosen.version;
             if ours < theirs {
-                return Err(CommandError::Nothing(format!(
+                return Err(CommandError::Unavailable(format!(
                     "`{TERRAFORM_LOCK}` has {short} {theirs}, and the older {ours} must not read its state. Run {command} first"
                 )));
             }
@@ -71,12 +71,12 @@ impl Chooser {
         if self.lock.entry(plugin).is_none() {
             self.pins.push((plugin.to_owned(), chosen.entry()));
         }
-        Installed::open(&chosen.directory).map_err(|error| CommandError::Nothing(error.to_string()))
+        Installed::open(&chosen.directory).map_err(|error| CommandError::Unavailable(error.to_string()))
     }
 }
 
 /// A provider of the root module.
-struct Wanted<'a> {
+struct RequiredProvider<'a> {
     /// Its address as the state has it.
     source: &'a str,
     address: Address,
@@ -86,17 +86,20 @@ struct Wanted<'a> {
     sources: &'a ProviderSources,
 }
 
-impl Wanted<'_> {
-    /// Terraform's version, if it is installed or can be. A missing one comes from the sources that the user names, or else
-    /// from Terraform's own copy.
-    async fn among(&self, installed: &[InstalledProvider]) -> Result<InstalledProvider, CommandError> {
+impl RequiredProvider<'_> {
+    /// Chooses Terraform's version if it is installed or can be, and otherwise the closest newer or the newest one. A
+    /// missing version comes from the sources that the user names, or else from Terraform's own copy.
+    async fn choose_version(
+        &self,
+        installed: &[InstalledProvider],
+    ) -> Result<InstalledProvider, CommandError> {
         let has_source = !self.sources.mirror.is_empty() || self.sources.registry.is_some();
         let copies = self.directory.join(COPIES);
         let copy = copies.join(self.source);
         let Some(newest) = installed.first() else {
             if !has_source && !copy.is_dir() {
                 let version = self.theirs.as_ref().map(|version| format!("@{version}")).unwrap_or_default();
-                return Err(CommandError::Nothing(format!(
+                return Err(CommandError::Unavailable(format!(
                     "the provider `{0}` is not installed, and `{1}` has no copy of it. Run `{2} provider add {0}{version}`, \
                      or pass `--mirror DIR`",
                     self.address.short(),
@@ -123,10 +126,10 @@ impl Wanted<'_> {
 
     /// Installs the version of the root module's lock file, or else the newest.
     async fn install(&self, plugin: Option<&str>) -> Result<InstalledProvider, CommandError> {
-        let request = Request {
+        let request = ProviderRequest {
             directory: self.directory.to_owned(),
             plugin: plugin.map(str::to_owned),
-            ..Request::new(self.address.short(), self.sources.clone())
+            ..ProviderRequest::new(self.address.short(), self.sources.clone())
         };
         let provider = provider::ensure(request).await?.provider;
         note(&format!(

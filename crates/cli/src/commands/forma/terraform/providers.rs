@@ -1,6 +1,6 @@
-//! Finds the plugin of each provider in a state, and installs those that are missing.
+//! Finds the plugin of each provider in a Terraform state, and installs those that are missing.
 
-use super::provider_versions::Chooser;
+use super::provider_versions::VersionChooser;
 use super::source::Input;
 use crate::args::{self, ImportTerraform, ProviderSources};
 use crate::error::{CommandError, ProviderError};
@@ -18,13 +18,13 @@ pub(super) struct Providers {
     plugins: BTreeMap<String, Installed>,
     /// Formwork's type of each instance.
     pub(super) types: Vec<String>,
-    versions: Chooser,
+    versions: VersionChooser,
 }
 
 impl Providers {
     pub(super) async fn of(input: &Input, arguments: &ImportTerraform) -> Result<Self, CommandError> {
         let sources = &arguments.sources;
-        let mut versions = Chooser::new(&arguments.out)?;
+        let mut versions = VersionChooser::new(&arguments.out)?;
         let mut plugins = BTreeMap::new();
         let mut types = Vec::new();
         for instance in &input.state.instances {
@@ -35,7 +35,7 @@ impl Providers {
                 }
             };
             let Some(entry) = plugin.provider_entry(TypeKind::Resource, &instance.provider_type) else {
-                return Err(CommandError::Nothing(format!(
+                return Err(CommandError::Unavailable(format!(
                     "cannot import `{}`: {} {} has no such type. Install the version that Terraform uses with `{} provider add`",
                     instance.address,
                     plugin.settings.address,
@@ -67,7 +67,9 @@ impl Providers {
             let plugin = self.plugin(&instance.provider);
             if let (Entry::Vacant(place), Some(entry)) = (schemas.entry(type_name), plugin.entry(type_name)) {
                 place.insert(
-                    plugin.type_schema(entry).map_err(|error| CommandError::Nothing(error.to_string()))?,
+                    plugin
+                        .type_schema(entry)
+                        .map_err(|error| CommandError::Unavailable(error.to_string()))?,
                 );
             }
         }
@@ -84,14 +86,14 @@ impl Providers {
     ) -> Result<String, CommandError> {
         let address = source.parse::<Address>().map_err(ProviderError::from)?;
         let is_same =
-            |known: &&String| known.parse::<Address>().is_ok_and(|it| it.is_same_provider(&address));
+            |known: &&String| known.parse::<Address>().is_ok_and(|parsed| parsed.is_same_provider(&address));
         if let Some(known) = self.plugins.keys().find(is_same) {
             return Ok(known.clone());
         }
         let copies =
             ["registry.opentofu.org", "registry.terraform.io"].map(|host| format!("{host}/{source}"));
         let copy =
-            copies.into_iter().find(|it| input.directory.join(".terraform/providers").join(it).is_dir());
+            copies.into_iter().find(|path| input.directory.join(".terraform/providers").join(path).is_dir());
         let source = copy.unwrap_or_else(|| source.to_owned());
         let plugin = self.versions.plugin(&source, &input.directory, sources).await?;
         self.plugins.insert(source.clone(), plugin);

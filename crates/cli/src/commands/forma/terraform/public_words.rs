@@ -25,7 +25,7 @@ pub(super) fn of<'i>(arguments: &ImportTerraform, input: &'i Input) -> Vec<BTree
         Some(public_words(&configuration, &assigned_values(&configuration, &|_| None, &[]).ok()?))
     };
     let instances = &input.state.instances;
-    let ports = instances.iter().filter_map(|it| it.json.expose()["attributes"]["port"].as_u64());
+    let ports = instances.iter().filter_map(|instance| instance.json.expose()["attributes"]["port"].as_u64());
     let ports: BTreeSet<String> = ports.map(|port| port.to_string()).collect();
     let mut by_module = BTreeMap::new();
     let mut all = Vec::new();

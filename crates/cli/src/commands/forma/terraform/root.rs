@@ -1,10 +1,10 @@
-//! Reads the root module that `--source` names, and installs the modules and providers that it uses.
+//! Reads the Terraform root module that `--source` names, and installs the modules and providers that it uses.
 
 use super::note;
 use super::providers::Providers;
 use super::source::{DEFAULT_WORKSPACE, Input};
 use crate::args::ImportTerraform;
-use crate::commands::module::{self, Added};
+use crate::commands::module::{self, AddedModule};
 use crate::error::CommandError;
 use formwork_client::project::lock::Lock;
 use formwork_client::project::modules::LockedModule;
@@ -36,6 +36,7 @@ pub(super) struct Root {
     remote_values: Secret<Value>,
     /// Its provider configurations, by name.
     pub(super) configs: BTreeMap<String, ProviderConfig>,
+    /// The Pkl class of each resource type, and of each data source type as `data.TYPE`.
     pub(super) classes: BTreeMap<String, Class>,
     /// The called modules, by the names of their calls.
     pub(super) modules: BTreeMap<String, Module>,
@@ -44,7 +45,7 @@ pub(super) struct Root {
 }
 
 fn unusable(problem: impl std::fmt::Display) -> CommandError {
-    CommandError::Nothing(format!("cannot read the configuration: {problem}; nothing was imported"))
+    CommandError::Unavailable(format!("cannot read the configuration: {problem}; nothing was imported"))
 }
 
 /// The variable files that Terraform reads by itself, in its order.
@@ -90,7 +91,7 @@ impl Root {
                 .state
                 .instances
                 .iter()
-                .map(|it| (it.provider.to_string(), it.provider.clone()))
+                .map(|instance| (instance.provider.to_string(), instance.provider.clone()))
                 .collect(),
             classes: BTreeMap::new(),
             modules: BTreeMap::new(),
@@ -100,7 +101,7 @@ impl Root {
 
     /// Whether it has the `provider` block of a configuration.
     pub(super) fn has_block(&self, name: &str) -> bool {
-        self.configuration.of_kind("provider").any(|it| provider_of(&self.configuration, it) == name)
+        self.configuration.of_kind("provider").any(|block| provider_of(&self.configuration, block) == name)
     }
 
     /// Whether a module call may get a path that starts at its directory. A state does not show the files that a module reads.
@@ -156,9 +157,11 @@ impl Root {
     /// For each provider configuration that a call passes, its name in the module. `call` is an address with its key.
     pub(super) fn passed_providers(&self, call: &str) -> BTreeMap<String, String> {
         let address = without_keys(call);
-        let declared =
-            self.configuration.of_kind("module").find(|it| it.label(0) == address.strip_prefix("module."));
-        let passed = declared.map(|it| providers_of_call(&self.configuration, it)).unwrap_or_default();
+        let declared = self
+            .configuration
+            .of_kind("module")
+            .find(|block| block.label(0) == address.strip_prefix("module."));
+        let passed = declared.map(|block| providers_of_call(&self.configuration, block)).unwrap_or_default();
         // If one is passed twice, the shorter name wins.
         passed.into_iter().rev().map(|(own, root)| (root, own)).collect()
     }
@@ -174,7 +177,7 @@ impl Root {
             let value = values
                 .get(name)
                 .or_else(|| self.remote_values.expose().get(name))
-                .filter(|it| !it.is_null())?;
+                .filter(|value| !value.is_null())?;
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             Some(Assignment { name: name.to_owned(), value: Some(value) })
         };
@@ -189,7 +192,7 @@ impl Root {
         providers: &mut Providers,
     ) -> Result<(), CommandError> {
         let configuration = self.configuration.clone();
-        let mut fetched: BTreeMap<(String, Option<String>), Added> = BTreeMap::new();
+        let mut fetched: BTreeMap<(String, Option<String>), AddedModule> = BTreeMap::new();
         let values = self.variables.expose().as_object().into_iter().flatten();
         let inputs: Inputs = values.map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
         for (call, declared) in configuration
@@ -203,10 +206,11 @@ impl Root {
             }
             let key = (call.source.clone(), version_in_use(&call, &input.directory));
             if !fetched.contains_key(&key) {
-                let added = self.add_module(arguments, input, declared, key.clone()).await?;
+                let (source, version) = key.clone();
+                let added = self.add_module(arguments, input, declared, source, version).await?;
                 fetched.insert(key.clone(), added);
             }
-            let Added { name, variables, outputs, providers: required, .. } = fetched[&key].clone();
+            let AddedModule { name, variables, outputs, providers: required, .. } = fetched[&key].clone();
             let passed = providers_of_call(&configuration, declared);
             let mut pairs = Vec::new();
             for provider in required {
@@ -227,20 +231,22 @@ impl Root {
         for declared in configuration.of_kind("resource").chain(data_sources) {
             let name = provider_of(&configuration, declared);
             let requirement =
-                required.iter().find(|it| it.source.rsplit('/').next() == name.split('.').next());
+                required.iter().find(|provider| provider.source.rsplit('/').next() == name.split('.').next());
             // No object needs this provider. Without it, the translation warns, and takes its values from the state.
-            if let Some(requirement) = requirement.filter(|_| !self.configs.contains_key(&name))
+            if let Some(requirement) = requirement
+                && !self.configs.contains_key(&name)
                 && let Ok(source) = providers.add(&requirement.source, input, &arguments.sources).await
             {
                 self.add_config(&name, &source);
             }
             let kind = if declared.kind() == "data" { TypeKind::DataSource } else { TypeKind::Resource };
-            self.add_class((kind, declared.label(0).unwrap_or_default()), &name, providers)?;
+            self.add_class(kind, declared.label(0).unwrap_or_default(), &name, providers)?;
         }
         // The schemas of the objects in modules tell which inputs are secrets.
         for instance in &input.state.instances {
             self.add_class(
-                (TypeKind::Resource, instance.provider_type.as_str()),
+                TypeKind::Resource,
+                &instance.provider_type,
                 &instance.provider.to_string(),
                 providers,
             )?;
@@ -254,21 +260,24 @@ impl Root {
         self.configs.entry(name.to_owned()).or_insert(config);
     }
 
+    /// Records the Pkl class of a resource or data source type, if the provider is known and has that type.
     fn add_class(
         &mut self,
-        (kind, provider_type): (TypeKind, &str),
+        kind: TypeKind,
+        provider_type: &str,
         provider: &str,
         providers: &Providers,
     ) -> Result<(), CommandError> {
         let prefix = if kind == TypeKind::DataSource { "data." } else { "" };
         let key = format!("{prefix}{provider_type}");
-        let Some(config) = self.configs.get(provider).filter(|_| !self.classes.contains_key(&key)) else {
+        if self.classes.contains_key(&key) {
             return Ok(());
-        };
+        }
+        let Some(config) = self.configs.get(provider) else { return Ok(()) };
         let plugin = providers.plugin(config);
         let Some(entry) = plugin.provider_entry(kind, provider_type) else { return Ok(()) };
         let block =
-            plugin.type_schema(entry).map_err(|error| CommandError::Nothing(error.to_string()))?.block;
+            plugin.type_schema(entry).map_err(|error| CommandError::Unavailable(error.to_string()))?.block;
         let import = format!("@{}/{}", plugin.settings.plugin, entry.names.module);
         self.classes.insert(key, Class { import, name: entry.names.class().to_owned(), block });
         Ok(())
@@ -280,15 +289,16 @@ impl Root {
         arguments: &ImportTerraform,
         input: &Input,
         call: &Declared,
-        (source, version): (String, Option<String>),
-    ) -> Result<Added, CommandError> {
+        source: String,
+        version: Option<String>,
+    ) -> Result<AddedModule, CommandError> {
         let project = arguments.out.clone();
         std::fs::create_dir_all(&project)
             .map_err(|source| CommandError::Write { path: project.clone(), source })?;
         let lock = Lock::read(&project)?.unwrap_or_default();
         let base = input.directory.clone();
         let registry = arguments.sources.registry.clone();
-        let request = module::Request { source, version, base, project, registry, locked: None };
+        let request = module::ModuleRequest { source, version, base, project, registry, locked: None };
         let added = module::ensure(request).await.inspect_err(|_| {
             note(&format!("{}:{}: cannot install the module of this call.", call.file, call.line));
         })?;
@@ -296,11 +306,13 @@ impl Root {
             .chain((2..u32::MAX).map(|number| format!("{}{number}", added.name)));
         let mut free = names.filter(|name| {
             let holder = self.locked.get(name).or_else(|| lock.modules().get(name));
-            holder.is_none_or(|it| it.source == added.entry.source && it.version == added.entry.version)
+            holder.is_none_or(|locked| {
+                locked.source == added.entry.source && locked.version == added.entry.version
+            })
         });
         let name = free.next().unwrap_or_default();
         self.locked.insert(name.clone(), added.entry.clone());
-        Ok(Added { name, ..added })
+        Ok(AddedModule { name, ..added })
     }
 }
 
@@ -308,7 +320,7 @@ impl Root {
 /// could plan changes.
 fn version_in_use(call: &Call, directory: &Path) -> Option<String> {
     installed_module(directory, &call.name, "Version").or_else(|| {
-        // `module add` reads `6.1` and `~> 5` otherwise than a call does.
+        // `module add` and a module call give `6.1` and `~> 5` different meanings.
         let written = call.version.as_deref()?;
         Some(
             formwork_module_install::module_constraint(written)
@@ -320,6 +332,6 @@ fn version_in_use(call: &Call, directory: &Path) -> Option<String> {
 /// A member of the record of a module that `terraform init` has installed. `key` is like `net.subnets`.
 pub(super) fn installed_module(directory: &Path, key: &str, member: &str) -> Option<String> {
     let list: Value = serde_json::from_str(&text::read(directory.join(INSTALLED_MODULES)).ok()?).ok()?;
-    let installed = list["Modules"].as_array()?.iter().find(|it| it["Key"] == key)?;
+    let installed = list["Modules"].as_array()?.iter().find(|module| module["Key"] == key)?;
     installed[member].as_str().map(str::to_owned)
 }

@@ -1,4 +1,4 @@
-//! Reads the state, and selects the instances to import.
+//! Reads a Terraform state file, and selects the instances to import.
 
 use super::note;
 use crate::args::ImportTerraform;
@@ -37,24 +37,31 @@ impl Input {
         let unreadable = |source| CommandError::Read { path: path.clone(), source };
         let read =
             if is_piped { text::read_from(std::io::stdin(), text::MAX_BYTES) } else { text::read(&path) };
-        let rejected =
-            |problem: String| CommandError::Nothing(format!("cannot import `{}`: {problem}", path.display()));
+        let rejected = |problem: String| {
+            CommandError::Unavailable(format!("cannot import `{}`: {problem}", path.display()))
+        };
         let text = read.map_err(unreadable)?;
         let mut state = StateFile::parse(&text).map_err(|error| {
-            let is_json = || serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok();
-            let hint = formwork_diagnostics::pasted_text_hint(&text).filter(|_| !is_json());
-            rejected(hint.map_or_else(|| error.to_string(), |hint| format!("it is not valid JSON: {hint}")))
+            if let Some(hint) = formwork_diagnostics::pasted_text_hint(&text)
+                && serde_json::from_str::<serde::de::IgnoredAny>(&text).is_err()
+            {
+                return rejected(format!("it is not valid JSON: {hint}"));
+            }
+            rejected(error.to_string())
         })?;
-        let total = state.instances.iter().filter(|it| !it.is_deposed).count();
+        let total = state.instances.iter().filter(|instance| !instance.is_deposed).count();
         for pattern in &arguments.exclude {
-            if !state.instances.iter().chain(&state.data).any(|it| selects(pattern, &it.address)) {
+            if !state.instances.iter().chain(&state.data).any(|instance| selects(pattern, &instance.address))
+            {
                 return Err(CommandError::Argument(format!(
                     "`--exclude {pattern}` matches no resource in the state"
                 )));
             }
         }
-        state.instances.retain(|it| !arguments.exclude.iter().any(|pattern| selects(pattern, &it.address)));
-        if let Some(deposed) = state.instances.iter().find(|it| it.is_deposed) {
+        state
+            .instances
+            .retain(|instance| !arguments.exclude.iter().any(|pattern| selects(pattern, &instance.address)));
+        if let Some(deposed) = state.instances.iter().find(|instance| instance.is_deposed) {
             return Err(rejected(format!(
                 "`{}` has a deposed object, left by a replacement that did not finish. Run `terraform apply` to delete it, \
                  or leave the resource out with `--exclude`",
@@ -64,8 +71,10 @@ impl Input {
         let built_in = state.instances.extract_if(.., |instance| instance.provider.is_built_in());
         let built_in: Vec<String> = built_in.map(|instance| instance.address).collect();
         // A translation has its own warning, and a module call adopts all of its objects.
-        for address in built_in.iter().filter(|_| arguments.source.is_none()) {
-            note(&format!("warning: `{address}` is left out: its type is part of Terraform itself"));
+        if arguments.source.is_none() {
+            for address in &built_in {
+                note(&format!("warning: `{address}` is left out: its type is part of Terraform itself"));
+            }
         }
         if state.instances.is_empty() {
             return Err(rejected("it has no resources to import".to_owned()));
@@ -85,14 +94,15 @@ impl Input {
         };
         // A state that was pulled is that of the selected workspace.
         let selected = || {
+            if path.file_name() == Some(STATE.as_ref()) {
+                return None;
+            }
             let file = || text::read(directory.join(".terraform/environment")).ok();
-            std::env::var("TF_WORKSPACE")
-                .ok()
-                .or_else(file)
-                .filter(|_| path.file_name() != Some(STATE.as_ref()))
+            std::env::var("TF_WORKSPACE").ok().or_else(file)
         };
-        let workspace =
-            named.or_else(selected).map_or_else(|| DEFAULT_WORKSPACE.to_owned(), |it| it.trim().to_owned());
+        let workspace = named
+            .or_else(selected)
+            .map_or_else(|| DEFAULT_WORKSPACE.to_owned(), |name| name.trim().to_owned());
         Ok(Self { state, total, built_in, directory, workspace, text: Secret::new(text) })
     }
 }

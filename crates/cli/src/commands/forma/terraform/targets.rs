@@ -1,4 +1,6 @@
-//! Chooses a target for each provider configuration, which a state names but does not describe.
+//! Chooses a target for each provider configuration, which a Terraform state names but does not describe.
+//!
+//! A *target* is Formwork's provider configuration: an address and credentials.
 
 use super::providers::Providers;
 use super::root::Root;
@@ -43,21 +45,25 @@ pub(super) async fn choose(
     let existing: Vec<FormaTarget> =
         decode(&send_request(session, HttpMethod::Get, "/targets", &project, None, &Arc::default()).await?)?;
     let mut configs: BTreeSet<&ProviderConfig> =
-        input.state.instances.iter().map(|it| &it.provider).collect();
-    configs.extend(root.into_iter().flat_map(|it| it.configs.values()));
+        input.state.instances.iter().map(|instance| &instance.provider).collect();
+    configs.extend(root.into_iter().flat_map(|root| root.configs.values()));
     let flags = Flags::parse(arguments, &configs.iter().map(ToString::to_string).collect())?;
     let mut chosen = ChosenTargets::default();
     for config in configs {
         let name = config.to_string();
         let plugin = providers.plugin(config);
-        let block = plugin.provider_block().map_err(|error| CommandError::Nothing(error.to_string()))?;
+        let block = plugin.provider_block().map_err(|error| CommandError::Unavailable(error.to_string()))?;
         let has_keys = !block.attributes.is_empty() || !block.blocks.is_empty();
-        let has_block = root.is_some_and(|it| it.has_block(&name));
+        let has_block = root.is_some_and(|root| root.has_block(&name));
         let namespace = &plugin.settings.namespace;
-        let own: Vec<&str> =
-            existing.iter().filter(|it| it.namespace == *namespace).map(|it| &*it.label).collect();
-        let words =
-            name.split(|letter: char| !letter.is_alphanumeric() && letter != '_').filter(|it| !it.is_empty());
+        let own: Vec<&str> = existing
+            .iter()
+            .filter(|target| target.namespace == *namespace)
+            .map(|target| &*target.label)
+            .collect();
+        let words = name
+            .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+            .filter(|word| !word.is_empty());
         let label = words.fold(arguments.stack.clone(), |label, word| format!("{label}-{word}"));
         let reused = match (flags.targets.get(&*name), flags.settings.contains_key(&*name), &own[..]) {
             (Some(named), _, _) if own.contains(named) => Some(*named),
@@ -86,21 +92,21 @@ pub(super) async fn choose(
         if let Some((key, _)) = block
             .attributes
             .iter()
-            .find(|(key, it)| it.required && !has_block && !settings.contains_key(*key))
+            .find(|(key, attribute)| attribute.required && !has_block && !settings.contains_key(*key))
         {
             return Err(CommandError::Argument(format!(
                 "the provider `{name}` requires `{key}`. Pass {how}"
             )));
         }
+        let data_sources = if root.is_some() { input.state.data.as_slice() } else { &[] };
         // All providers of a called module run in the directory of the call's target.
-        let mut instances = input
-            .state
-            .instances
-            .iter()
-            .chain(input.state.data.iter().filter(|_| root.is_some()))
-            .filter(|it| it.provider == *config || root.is_some() && !it.module.is_empty());
+        let mut instances =
+            input.state.instances.iter().chain(data_sources).filter(|instance| {
+                instance.provider == *config || root.is_some() && !instance.module.is_empty()
+            });
         // Relative paths in the state only resolve if the provider runs where Terraform ran.
-        if instances.any(|it| has_relative_path("", &it.json.expose()["attributes"], &input.directory))
+        if instances
+            .any(|instance| has_relative_path("", &instance.json.expose()["attributes"], &input.directory))
             || root.is_some_and(|root| root.passes_paths(&input.directory))
         {
             settings
@@ -184,8 +190,10 @@ fn settings(name: &str, given: &[(&str, &str)], block: &Block) -> Result<Map<Str
             serde_json::from_str(text)
                 .map_err(|_| invalid("expected JSON, such as `true`, `5` or `{\"key\": \"value\"}`"))?
         };
-        let is_repeated =
-            block.blocks.get(key).is_some_and(|it| !it.is_one_object() && it.nesting != Nesting::Map);
+        let is_repeated = block
+            .blocks
+            .get(key)
+            .is_some_and(|nested| !nested.is_one_object() && nested.nesting != Nesting::Map);
         let value = if is_repeated && value.is_object() { Value::Array(vec![value]) } else { value };
         if holds_secret_setting(block, key, &value) {
             return Err(invalid(

@@ -1,5 +1,7 @@
-//! Translates the root module into `main.pkl` and the files beside it. Each draft is evaluated and compared with the state,
-//! and what fails is replaced in the next one.
+//! Translates the Terraform root module into `main.pkl` and the files beside it.
+//!
+//! The translation is repeated. Each attempt, a *draft*, is evaluated and compared with the state. The expressions that
+//! fail or differ are recorded as *lessons*, and the next draft replaces them.
 
 use super::root::Root;
 use super::{Import, VERB, console, counted, load_forma, note, targets};
@@ -23,16 +25,17 @@ use std::sync::Arc;
 
 /// Begins the names of the files in which drafts are evaluated.
 const DRAFT: &str = ".import-draft.";
-/// The most drafts. Each replaces at least one expression.
-const MOST_DRAFTS: usize = 200;
-/// The most problems that one error lists.
-const MOST_LISTED: usize = 20;
+/// The maximum number of drafts. Each replaces at least one expression.
+const MAX_DRAFTS: usize = 200;
+/// The maximum number of problems that one error lists.
+const MAX_LISTED: usize = 20;
 
-fn listed(problems: &[String]) -> String {
-    let mut lines: Vec<String> = problems.iter().take(MOST_LISTED).map(|it| format!("  {it}\n")).collect();
-    lines.extend(
-        (problems.len() > MOST_LISTED).then(|| format!("  and {} more\n", problems.len() - MOST_LISTED)),
-    );
+fn format_problems(problems: &[String]) -> String {
+    let mut lines: Vec<String> =
+        problems.iter().take(MAX_LISTED).map(|problem| format!("  {problem}\n")).collect();
+    if problems.len() > MAX_LISTED {
+        lines.push(format!("  and {} more\n", problems.len() - MAX_LISTED));
+    }
     lines.concat()
 }
 
@@ -55,7 +58,7 @@ fn compare(draft: &Draft, forma: &Forma, lessons: &mut Lessons) -> bool {
 }
 
 /// The closing line that counts some warnings by their causes; `None` if there are none.
-fn count_of(warnings: &[Warning]) -> Option<String> {
+fn summarise_warnings(warnings: &[Warning]) -> Option<String> {
     let mut causes: BTreeMap<&str, usize> = BTreeMap::new();
     for warning in warnings {
         *causes.entry(warning.cause.name()).or_default() += 1;
@@ -107,7 +110,7 @@ impl Import<'_> {
         lookups: &Lookups,
     ) -> Result<Option<String>, CommandError> {
         let arguments = self.arguments;
-        self.demand_own_stack().await?;
+        self.check_stack_has_no_other_resources().await?;
         let targets = self.targets(root).await?;
         std::fs::create_dir_all(&arguments.out)
             .map_err(|source| CommandError::Write { path: arguments.out.clone(), source })?;
@@ -133,20 +136,20 @@ impl Import<'_> {
         };
         let next = |lessons: &Lessons| {
             translate(&source, lessons).map_err(|problems| {
-                CommandError::Nothing(format!(
+                CommandError::Unavailable(format!(
                     "nothing was imported:\n{}Check `--source`, run `terraform apply` first, or leave objects out with `--exclude`",
-                    listed(&problems)
+                    format_problems(&problems)
                 ))
             })
         };
         let mut lessons = Lessons::default();
         let mut draft = next(&lessons)?;
-        let plugins: BTreeSet<String> = targets.values().map(|it| it.plugin.clone()).collect();
+        let plugins: BTreeSet<String> = targets.values().map(|target| target.plugin.clone()).collect();
         project::provide(&arguments.out, &Vec::from_iter(plugins), self.providers.pins()).await?;
         if !root.locked.is_empty() {
             module::record(&arguments.out, &Vec::from_iter(root.locked.clone()))?;
         }
-        for _ in 0..MOST_DRAFTS {
+        for _ in 0..MAX_DRAFTS {
             if !draft.questions.is_empty() {
                 lessons.answers.extend(console::ask(root, &self.input, &draft.questions));
             } else if !draft.refusals.is_empty() || !self.learn(root, lookups, &draft, &mut lessons)? {
@@ -165,7 +168,7 @@ impl Import<'_> {
             ));
         }
         if !draft.questions.is_empty() {
-            return Err(CommandError::Nothing(
+            return Err(CommandError::Unavailable(
                 "too many expressions cannot be translated; nothing was imported".to_owned(),
             ));
         }
@@ -178,11 +181,11 @@ impl Import<'_> {
             note(&format!("`{name}` is from an earlier import, and this one does not use it."));
         }
         if draft.refusals.is_empty() {
-            return Ok(count_of(&draft.warnings));
+            return Ok(summarise_warnings(&draft.warnings));
         }
-        Err(CommandError::Nothing(format!(
+        Err(CommandError::Unavailable(format!(
             "nothing was imported:\n{}Replace each `throw` in `{}`, and run `{} {VERB}` again",
-            listed(&draft.refusals),
+            format_problems(&draft.refusals),
             if draft.parts.is_empty() { &self.main } else { &arguments.out }.display(),
             hint::program()
         )))
@@ -214,25 +217,28 @@ impl Import<'_> {
     }
 
     /// Rejects a stack with resources that the state does not have, since applying the forma would delete them.
-    async fn demand_own_stack(&self) -> Result<(), CommandError> {
+    async fn check_stack_has_no_other_resources(&self) -> Result<(), CommandError> {
         let project = Vec::from_iter(self.arguments.project_id.as_deref().map(|id| ("project_id", id)));
         let entries: Vec<StateEntry> = decode(
             &send_request(self.session, HttpMethod::Get, "/state", &project, None, &Arc::default()).await?,
         )?;
         let state = &self.input.state;
-        let addresses =
-            state.instances.iter().chain(&state.data).map(|it| call_of(&it.address).unwrap_or(&it.address));
+        let addresses = state
+            .instances
+            .iter()
+            .chain(&state.data)
+            .map(|instance| call_of(&instance.address).unwrap_or(&instance.address));
         let own: BTreeSet<&str> = addresses.collect();
         let calls = |label: &str| {
             let name = label.strip_prefix("module.").and_then(|rest| rest.split('[').next());
             self.root.as_ref().zip(name).is_some_and(|(root, name)| root.modules.contains_key(name))
                 && call_of(label) == Some(label)
         };
-        let is_other = |it: &&StateEntry| {
-            it.stack == self.arguments.stack && !own.contains(it.label.as_str()) && !calls(&it.label)
+        let is_other = |entry: &&StateEntry| {
+            entry.stack == self.arguments.stack && !own.contains(entry.label.as_str()) && !calls(&entry.label)
         };
         match entries.iter().find(is_other) {
-            Some(other) => Err(CommandError::Nothing(format!(
+            Some(other) => Err(CommandError::Unavailable(format!(
                 "cannot import into the stack `{}`: it has other resources, such as `{}`. Choose a new stack",
                 other.stack, other.label
             ))),
@@ -243,17 +249,18 @@ impl Import<'_> {
     async fn targets(&self, root: &Root) -> Result<BTreeMap<String, Target>, CommandError> {
         let chosen =
             targets::choose(self.session, self.arguments, &self.input, &self.providers, Some(root)).await?;
-        let target = |(config, label): (&ProviderConfig, &String)| {
+        let to_target = |(config, label): (&ProviderConfig, &String)| {
             let plugin = self.providers.plugin(config);
-            let block = plugin.provider_block().map_err(|error| CommandError::Nothing(error.to_string()))?;
-            let new = chosen.new.iter().find(|it| it.label == *label);
-            let settings = new.map(|it| it.config.as_object().cloned().unwrap_or_default());
+            let block =
+                plugin.provider_block().map_err(|error| CommandError::Unavailable(error.to_string()))?;
+            let new = chosen.new.iter().find(|target| target.label == *label);
+            let settings = new.map(|target| target.config.as_object().cloned().unwrap_or_default());
             Ok((
                 config.to_string(),
                 Target { label: label.clone(), plugin: plugin.settings.plugin.clone(), block, settings },
             ))
         };
-        chosen.labels.iter().map(target).collect()
+        chosen.labels.iter().map(to_target).collect()
     }
 
     /// Evaluates a draft, and returns whether the next one will be better. An error that it cannot repair is shown later,
@@ -271,8 +278,9 @@ impl Import<'_> {
         let written = files.iter().map(|file| self.write_beside(&file.name, &file.text));
         let paths = written.collect::<Result<Vec<_>, _>>()?;
         let code: String = files.iter().map(|file| file.text.as_str()).collect();
-        let given = (&VarFiles { paths: Vec::new() }, &root.secrets(&code)[..]);
-        let evaluated = load_forma(&paths[0], given, "apply", "reconcile", lookups);
+        let secrets = root.secrets(&code);
+        let evaluated =
+            load_forma(&paths[0], &VarFiles { paths: Vec::new() }, &secrets, "apply", "reconcile", lookups);
         for path in paths {
             std::fs::remove_file(&path).map_err(|source| CommandError::Write { path, source })?;
         }

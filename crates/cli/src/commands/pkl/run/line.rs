@@ -30,7 +30,7 @@ pub(super) fn read<'c>(command: &'c Command, words: &[String]) -> Result<Line<'c
     });
     Ok(named
         .map(|(command, matches)| {
-            (command, command.options.iter().map(|it| raw_values(it, matches)).collect())
+            (command, command.options.iter().map(|option| raw_values(option, matches)).collect())
         })
         .collect())
 }
@@ -84,6 +84,7 @@ fn check(command: &Command) -> Result<(), String> {
     Ok(())
 }
 
+/// Builds the clap parser for a Pkl command and its subcommands.
 fn parser(command: &Command) -> Result<clap::Command, String> {
     check(command)?;
     let mut made = clap::Command::new(command.name.clone())
