@@ -87,7 +87,9 @@ pub(super) fn project() -> Result<PathBuf, CommandError> {
     let text = root.as_ref().and_then(|root| formwork_diagnostics::text::read(root.join("PklProject")).ok());
     let imports_schema = text.is_some_and(|text| definition::imported_copies(&text).contains(ABOUT.name));
     match root {
-        Some(root) if imports_schema => Ok(here.ancestors().take_while(|directory| *directory != root).map(|_| "..").collect()),
+        Some(root) if imports_schema => {
+            Ok(here.ancestors().take_while(|directory| *directory != root).map(|_| "..").collect())
+        }
         _ => Err(CommandError::Unavailable(
             "this directory is not in a project that imports the plugin's schema: run `formwork init --include k8s`"
                 .to_owned(),

@@ -16,7 +16,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The default name of the aggregate report.
-const AGGREGATE: &str = "pkl-tests";
+const DEFAULT_AGGREGATE_NAME: &str = "pkl-tests";
 
 /// Runs the named test modules, or else the project's.
 ///
@@ -144,7 +144,7 @@ fn save_examples(tested: &Tested, expected: Option<&Path>, actual: Option<&Path>
 /// Writes the JUnit reports. Returns `false` if two modules had the same report name.
 fn write_reports(reports: &PklReports, directory: &Path, all: &[ModuleResults]) -> Result<bool, PklError> {
     if reports.junit_aggregate_reports {
-        let name = reports.junit_aggregate_suite_name.as_deref().unwrap_or(AGGREGATE);
+        let name = reports.junit_aggregate_suite_name.as_deref().unwrap_or(DEFAULT_AGGREGATE_NAME);
         write_file(&directory.join(format!("{name}.xml")), junit::aggregate(name, all).as_bytes())?;
         return Ok(true);
     }

@@ -1,4 +1,6 @@
 //! `plugin test`: runs the conformance tests and scenarios of a plugin, which need not be installed.
+//!
+//! A *scenario* is a template that is deployed with the plugin, with variants that update and replace its resources.
 
 use crate::args::PluginTest;
 use crate::error::{CommandError, PluginError};
@@ -23,8 +25,8 @@ use tempfile::TempDir;
 
 /// The scenario parameters that are set by default: an empty directory, and an id that distinguishes runs which share a
 /// provider.
-const DIRECTORY: &str = "ScratchDirectory";
-const RUN: &str = "RunId";
+const SCRATCH_DIRECTORY_PARAMETER: &str = "ScratchDirectory";
+const RUN_ID_PARAMETER: &str = "RunId";
 
 pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
     // Catch signals, so that the plugin's process and the temporary directories are always cleaned up.
@@ -70,7 +72,7 @@ async fn run_trial(
     listener: Listener,
     limit: Duration,
 ) -> Result<TrialReport, PluginError> {
-    usable(plugins, staged)?;
+    check_usable(plugins, staged)?;
     let trial = Trial::new(plugins.clone(), plugins.registrations(), scenarios)?;
     trial.with_hints(plugins.hints()).overhearing(listener).run(limit).await.map_err(PluginError::Bench)
 }
@@ -89,8 +91,8 @@ fn read_scenarios(
         };
     }
     let mut values = BTreeMap::from([
-        (DIRECTORY.to_owned(), scratch.path().display().to_string()),
-        (RUN.to_owned(), hex(&random_bytes::<4>())),
+        (SCRATCH_DIRECTORY_PARAMETER.to_owned(), scratch.path().display().to_string()),
+        (RUN_ID_PARAMETER.to_owned(), hex(&random_bytes::<4>())),
     ]);
     values.extend(arguments.values.iter().cloned());
     Ok(scenarios(&directory, &values)?)
@@ -121,7 +123,7 @@ async fn load(
     Ok(plugins::load_from(&data_dir, staged.directory(), &staged.name, variables, overhear).await?)
 }
 
-fn usable<'p>(plugins: &'p Plugins, staged: &Staged) -> Result<&'p Plugin, PluginError> {
+fn check_usable<'p>(plugins: &'p Plugins, staged: &Staged) -> Result<&'p Plugin, PluginError> {
     let name = staged.name.clone();
     match plugins.all() {
         [plugin] if plugin.faults.is_empty() => Ok(plugin),
