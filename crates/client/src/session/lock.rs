@@ -53,11 +53,7 @@ impl Holder {
     /// share a database can have the same one.
     pub(super) fn owner(&self) -> OwnerId {
         let system = rustix::system::uname();
-        formwork_engine::owner_id(
-            &self.directory,
-            (self.pid, self.since),
-            &system.nodename().to_string_lossy(),
-        )
+        formwork_engine::owner_id(&self.directory, self.pid, self.since, &system.nodename().to_string_lossy())
     }
 }
 

@@ -229,7 +229,7 @@ impl<'a> Scopes<'a> {
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             for (project, target, scope) in records {
                 if let Some(object) = &target.current {
-                    ScopeRecord::store_first(tx, &project, (&target.id, &object.sent), scope)?;
+                    ScopeRecord::store_first(tx, &project, &target.id, &object.sent, scope)?;
                 }
             }
             Ok(Json::Null)

@@ -48,7 +48,7 @@ impl Assessor {
         let declared = places.reconfigured.get(target.label.as_str()).cloned();
         let endpoint = declared.unwrap_or_else(|| Endpoint::from(target.clone()));
         let actor = ActorId::from(ACTOR);
-        match self.engine.contents((&plan.project, &actor), &*plugin, &endpoint, objects).await {
+        match self.engine.contents(&plan.project, &actor, &*plugin, &endpoint, objects).await {
             Ok(all) => {
                 for contents in all {
                     let Some(deletion) = site.deletions.get(contents.deleted) else { continue };
