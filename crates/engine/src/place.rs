@@ -141,7 +141,7 @@ impl Calls {
         result.map(drop)
     }
 
-    /// [`ensure_expected_place`](Self::demand_place) for a poll. If the target rejects the check, the poll is sent, and reports
+    /// [`Self::ensure_expected_place`] for a poll. If the target rejects the check, the poll is sent, and reports
     /// that rejection itself.
     pub(crate) async fn ensure_expected_place_to_poll(
         &self,

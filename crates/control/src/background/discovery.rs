@@ -120,7 +120,7 @@ impl Discovery {
             }
             let mut rows = self.reader.rows(&target_stack(&project)).await?;
             rows.retain(|row| !closed.contains(row.label.as_str()));
-            ReapedTargets::among(&rows).demand_none_of(target.map(TargetName::from).as_ref())?;
+            ReapedTargets::among(&rows).check_none_of(target.map(TargetName::from).as_ref())?;
             let wanted = |row: &&Row| {
                 row.current.is_some()
                     && target.map_or_else(|| is_discoverable(row), |name| name == row.label.as_str())

@@ -7,9 +7,9 @@ use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::{
     AssessRequest, Clearance, Effect, FrontEndWarnings, Intent, Pipeline, PreparedPlan, Purpose,
 };
-use crate::forma::cascade::{RequestScope, demand_asked_for};
+use crate::forma::cascade::{RequestScope, check_asked_for};
 use crate::forma::expiry::end;
-use crate::forma::paused::demand_resumed;
+use crate::forma::paused::check_not_paused;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::stacks::StackRecord;
 use crate::forma::start::show_or_start;
@@ -236,7 +236,7 @@ impl StackPolicies {
         stack: &StackRecord,
         cascade: bool,
     ) -> Result<Option<OperationId>, ControlError> {
-        demand_resumed(stack)?;
+        check_not_paused(stack)?;
         let request = DestroyForma {
             project_id: Some(project.clone()),
             what: DestroySelector::Stack(stack.doc.label.clone()),
@@ -256,7 +256,7 @@ impl StackPolicies {
         project: &ProjectId,
         stack: &StackRecord,
     ) -> Result<Option<OperationId>, ControlError> {
-        demand_resumed(stack)?;
+        check_not_paused(stack)?;
         let effect = Effect::Stack(stack.doc.label.clone());
         let p = &self.redeclarer.pipeline.authoriser.clear(p, project, Purpose::Apply, effect.into()).await?;
         self.stacks.confine_policy_run(p, project, &stack.doc.label).await?;
@@ -323,7 +323,7 @@ impl Redeclarer {
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         // The cascade reloads the rows, so check them again.
         check_unchanged(made_from, &input.rows)?;
-        demand_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
+        check_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
         let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
         let prepared = PreparedPlan { observed: input.observed, is_unattended: true, ..prepared };
         let request =

@@ -54,8 +54,8 @@ impl FormaPlanner {
                     may_move = true;
                 }
                 // The id may be all that ties a relabelled resource to its row.
-                if let Some(name) =
-                    names.get(&row.stack).filter(|_| (&row.stack, &row.label) != (&stack.id, &resource.label))
+                if let Some(name) = names.get(&row.stack)
+                    && (row.stack != stack.id || row.label != resource.label)
                 {
                     resource.alias.get_or_insert_with(|| format!("{name}/{}", row.label).as_str().into());
                 }
@@ -174,7 +174,7 @@ fn instance(of: &TerraformInstance) -> Instance {
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(super) fn demand_no_writes(plan: &Plan) -> Result<(), ControlError> {
+pub(super) fn check_no_writes(plan: &Plan) -> Result<(), ControlError> {
     let writes = |step: &&formwork_core_model::Step| match step.action {
         Action::NoOp | Action::Adopt { .. } | Action::Record | Action::Read => false,
         Action::Create | Action::Update => !is_target_stack(&step.stack),

@@ -12,7 +12,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// Every such use, with its source location; or a target whose API version has no schema.
-    pub(super) async fn demand_versions(
+    pub(super) async fn check_api_versions(
         &self,
         forma: &Arc<Forma>,
         targets: &[Row],

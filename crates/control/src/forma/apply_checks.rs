@@ -1,7 +1,7 @@
 //! Checks that the plan of an apply changes no other stack and overwrites no drift, unless its request allows that.
 
 use super::FormaPlanner;
-use super::cascade::{self, CascadedChange, RequestScope, demand_asked_for};
+use super::cascade::{self, CascadedChange, RequestScope, check_asked_for};
 use super::drift::drift_error;
 use super::forced::Forced;
 use super::stacks::NamedStack;
@@ -106,7 +106,7 @@ pub(super) fn check_cascade(
     assessment: &mut Assessment,
 ) {
     assessment.warn(cascade::warning(cascaded));
-    if let Err(error) = demand_asked_for(cascaded, context.options.cascade) {
+    if let Err(error) = check_asked_for(cascaded, context.options.cascade) {
         assessment.refuse(RefusalKind::NeedsFlag, error);
     }
 }
@@ -121,7 +121,7 @@ impl FormaPlanner {
     ) -> Result<(), ControlError> {
         // What looks like drift may be the work of another operation. A run can wait for that one, and plan again.
         if context.intent == Intent::Run && !assessment.stops(Intent::Run) {
-            self.demand_no_concurrent_operation(context.clearance, context.prepared).await?;
+            self.check_no_concurrent_operation(context.clearance, context.prepared).await?;
         }
         assessment.refuse(RefusalKind::NeedsFlag, error);
         Ok(())

@@ -88,7 +88,7 @@ impl Cascade {
     }
 
     /// Fails if one of the rows has changed since its declaration was rebuilt.
-    pub(super) fn demand_unchanged(&self, rows: &[Row]) -> Result<(), ControlError> {
+    pub(super) fn check_unchanged(&self, rows: &[Row]) -> Result<(), ControlError> {
         let has_changed =
             |row: &Row| self.revisions.get(&row.id).is_some_and(|revision| *revision != row.revision);
         if rows.iter().any(has_changed) { Err(crate::deploy::outdated("A stack")) } else { Ok(()) }
@@ -236,7 +236,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// The blocking resources, at the source location of each changed configuration key.
-    pub(super) async fn demand_portable(
+    pub(super) async fn check_replacements_portable(
         &self,
         p: &Clearance,
         forma: &Forma,
@@ -344,7 +344,7 @@ impl FormaStacks {
 }
 
 /// Rejects changes to stacks outside the forma, unless `cascade` allows them.
-pub(crate) fn demand_asked_for(cascaded: &[CascadedChange], cascade: bool) -> Result<(), ControlError> {
+pub(crate) fn check_asked_for(cascaded: &[CascadedChange], cascade: bool) -> Result<(), ControlError> {
     if cascade || cascaded.is_empty() {
         return Ok(());
     }

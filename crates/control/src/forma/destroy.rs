@@ -303,7 +303,7 @@ impl Formae {
                 // Objects on a reaped target may still exist, so only a user may decide to forget them.
                 let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| to_delete.contains(&row.id));
                 let targets: Vec<_> = rows.filter_map(Row::target).collect();
-                self.stacks.reaped(&project).await?.demand_none_of(targets)?;
+                self.stacks.reaped(&project).await?.check_none_of(targets)?;
             }
             let RecordChanges { writes: records, settings } = match &request.what {
                 DestroySelector::Declared(forma) => {

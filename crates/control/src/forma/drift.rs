@@ -19,7 +19,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// `OPERATION_IN_PROGRESS` if it still runs, `PLAN_OUTDATED` if it has ended.
-    pub(super) async fn demand_no_concurrent_operation(
+    pub(super) async fn check_no_concurrent_operation(
         &self,
         p: &Principal,
         prepared: &PreparedPlan,

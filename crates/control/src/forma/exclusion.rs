@@ -50,7 +50,7 @@ impl Exclusion {
     ///
     /// # Errors
     /// `VALIDATION_FAILED`.
-    pub(super) fn demand_unaffected(&self, plan: &Plan) -> Result<(), ControlError> {
+    pub(super) fn check_unaffected(&self, plan: &Plan) -> Result<(), ControlError> {
         let referrers: BTreeMap<&RowId, &Row> = (self.rows.values().filter(|row| row.is_live()))
             .flat_map(|row| row.references.iter().map(move |on| (on, row)))
             .collect();

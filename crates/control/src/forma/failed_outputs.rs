@@ -30,7 +30,7 @@ impl FormaStacks {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` if one fails.
-    pub(super) async fn demand_computable_outputs(
+    pub(super) async fn check_computable_outputs(
         &self,
         p: &Principal,
         forma: &Forma,

@@ -261,7 +261,7 @@ impl Owners {
     ///
     /// # Errors
     /// `PLAN_OUTDATED` if another project has become the owner of a stack since.
-    pub(super) fn demand_unchanged(&self, now: &[StackDoc]) -> Result<(), ControlError> {
+    pub(super) fn check_unchanged(&self, now: &[StackDoc]) -> Result<(), ControlError> {
         for StackDoc { label, source_project, .. } in now {
             let is_new = |owner: &&String| **owner != self.project && self.stacks.get(label) != Some(*owner);
             if let Some(owner) = source_project.as_ref().filter(is_new) {

@@ -56,7 +56,7 @@ pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(super) fn demand_none_lost(
+pub(super) fn check_none_lost(
     forma: &Forma,
     stack: &str,
     [before, after]: [&OutputDeclarations; 2],

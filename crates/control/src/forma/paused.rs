@@ -42,7 +42,7 @@ pub(crate) fn change(
 }
 
 /// Fails if the policies of a stack are paused.
-pub(crate) fn demand_resumed(stack: &StackRecord) -> Result<(), ControlError> {
+pub(crate) fn check_not_paused(stack: &StackRecord) -> Result<(), ControlError> {
     if !stack.doc.policies_paused {
         return Ok(());
     }

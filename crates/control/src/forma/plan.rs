@@ -243,7 +243,7 @@ impl FormaPlanner {
         let _phase = progress::enter(Phase::Planning);
         // Taken before `--only` narrows the forma, so that changes to its other stacks are not cascades.
         let mut named = RequestScope::of(&request.forma, project);
-        super::validate::demand_no_repetition(&request.forma)?;
+        super::validate::check_no_repetition(&request.forma)?;
         let renames = self.stacks.renames(p, project, request).await?;
         named.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
         let whole = request;
@@ -303,18 +303,19 @@ impl FormaPlanner {
         }
         // Plan, add the cascade, and check the complete plan.
         let mut planning = self.plan_adopting_found(p, &mut input).await?;
-        self.demand_portable(p, &request.forma, &replacements, &planning.plan, &input.rows).await?;
+        self.check_replacements_portable(p, &request.forma, &replacements, &planning.plan, &input.rows)
+            .await?;
         planning = self.without_unchanged_targets(p, &mut input, planning).await?;
         planning = self.with_cascade(p, &mut input, planning, request.on_failure).await?;
         named.followers.clone_from(&input.rotations.followers);
         if !instances.is_empty() {
-            adoption::demand_no_writes(&planning.plan)?;
+            adoption::check_no_writes(&planning.plan)?;
         }
-        super::lookups::demand_undisturbed(&request.forma, &planning.plan)?;
-        super::lookups::demand_no_loss_by_guess(&request.forma, &planning.plan, &input.rows)?;
-        super::lookups::demand_no_loss_by_sight(&request.forma, &planning.plan, &input.rows)?;
-        self.stacks.demand_computable_outputs(p, &whole.forma, &planning.plan).await?;
-        self.demand_accepted(p, &input.desired, &planning.plan).await?;
+        super::lookups::check_undisturbed(&request.forma, &planning.plan)?;
+        super::lookups::check_no_loss_by_guess(&request.forma, &planning.plan, &input.rows)?;
+        super::lookups::check_no_loss_by_sight(&request.forma, &planning.plan, &input.rows)?;
+        self.stacks.check_computable_outputs(p, &whole.forma, &planning.plan).await?;
+        self.check_accepted(p, &input.desired, &planning.plan).await?;
         requests::hand_over(&input.desired, &planning.plan, &mut planning.secrets)?;
         let forced = Forced::of(whole, &planning.plan)?;
         let adopt_unchanged = forced.adopt_unchanged(&input.desired);
@@ -380,12 +381,12 @@ impl FormaPlanner {
         desired: &mut Desired,
         targets: Vec<Row>,
     ) -> Result<TargetReplacements, ControlError> {
-        ReapedTargets::among(&targets).demand_declared(forma)?;
-        self.demand_versions(forma, &targets).await?;
+        ReapedTargets::among(&targets).check_declared(forma)?;
+        self.check_api_versions(forma, &targets).await?;
         let replacements = self.replacements(forma, &targets)?;
         mark(desired, &replacements);
         super::secret_settings::seal(desired, forma, &targets);
-        self.demand_valid(forma, desired, &targets)?;
+        self.check_valid(forma, desired, &targets)?;
         if self.leaves_targets_alone(desired, targets) {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         }
@@ -409,11 +410,11 @@ impl FormaPlanner {
         mut planning: PlanOutput,
         on_failure: OnFailure,
     ) -> Result<PlanOutput, ControlError> {
-        input.exclusion.demand_unaffected(&planning.plan)?;
+        input.exclusion.check_unaffected(&planning.plan)?;
         while self.extend(p, input, &planning.plan, on_failure).await? {
             self.load(p, input).await?;
             planning = self.consulted_plan(p, input).await?;
-            input.exclusion.demand_unaffected(&planning.plan)?;
+            input.exclusion.check_unaffected(&planning.plan)?;
         }
         generators::check(input, &mut planning, &self.catalog)?;
         Ok(planning)

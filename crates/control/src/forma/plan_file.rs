@@ -356,7 +356,7 @@ impl Formae {
             self.stacks.sign_policies(p, &project, &mut records).await?;
             self.projects.demand_project(&project).await?;
             if let Some(owners) = &rest.owners {
-                owners.demand_unchanged(&NamedStack::docs(
+                owners.check_unchanged(&NamedStack::docs(
                     &self.stacks.stacks_labelled(&project, &labels).await?,
                 ))?;
             }
@@ -368,8 +368,8 @@ impl Formae {
                 rows.extend(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?);
             }
             check_rows_unchanged(&public.plan, &rest.used, &rows)?;
-            self.demand_lookups_unchanged(&public.plan, &public.lookups).await?;
-            self.demand_answers_unchanged(p, &project, &rest.reads, request.simulate).await?;
+            self.check_lookups_unchanged(&public.plan, &public.lookups).await?;
+            self.check_answers_unchanged(p, &project, &rest.reads, request.simulate).await?;
             let mut prepared = PreparedPlan {
                 secrets,
                 observed: rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect(),

@@ -32,7 +32,7 @@ impl ReapedTargets {
     }
 
     /// Rejects a forma that has resources on a reaped target and does not declare that target.
-    pub(crate) fn demand_declared(mut self, forma: &Forma) -> Result<(), ControlError> {
+    pub(crate) fn check_declared(mut self, forma: &Forma) -> Result<(), ControlError> {
         self.0.retain(|name| {
             forma.targets.iter().all(|target| target.label != *name)
                 && forma.resources.iter().any(|resource| resource.target == *name)
@@ -41,7 +41,7 @@ impl ReapedTargets {
     }
 
     /// Fails if any of these targets is reaped.
-    pub(crate) fn demand_none_of<'t>(
+    pub(crate) fn check_none_of<'t>(
         self,
         targets: impl IntoIterator<Item = &'t TargetName>,
     ) -> Result<(), ControlError> {

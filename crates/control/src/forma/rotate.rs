@@ -151,7 +151,7 @@ impl Formae {
         let planning = self.planner.consulted_plan(p, &mut input).await?;
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         // The declarations were rebuilt from rows that may have changed while the plan was made.
-        input.cascade.demand_unchanged(&input.rows)?;
+        input.cascade.check_unchanged(&input.rows)?;
         let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
         self.pipeline.consultant.keep_reads(p, prepared.hash, input.consultation);
         Ok(PreparedPlan { observed: input.observed, known_places: input.relocations.places, ..prepared })

@@ -361,7 +361,7 @@ impl FormaStacks {
             after.outputs.extend(declared_outputs.clone());
             after.outputs.extend(self.sealed_outputs(forma, label, id, before.as_ref()));
             let mut before = before.unwrap_or_default();
-            super::outputs::demand_none_lost(forma, label, [&before.outputs, &after.outputs])?;
+            super::outputs::check_none_lost(forma, label, [&before.outputs, &after.outputs])?;
             super::unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);
             super::unconfirmed_safeguards::mark(request, plan, id, &mut before, &mut after);
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));

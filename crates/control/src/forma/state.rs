@@ -174,13 +174,13 @@ impl State {
     ) -> Result<&'r Listed, ControlError> {
         let found = find_row(name, rows);
         if found.is_err() && !rows.iter().any(|(stack, _)| is_within(name, stack)) {
-            self.demand_no_formation(p, project, name).await?;
+            self.check_no_formation(p, project, name).await?;
         }
         found
     }
 
     /// Rejects an address that begins with the name or the id of a formation that the caller may read.
-    pub(super) async fn demand_no_formation(
+    pub(super) async fn check_no_formation(
         &self,
         p: &Principal,
         project: &ProjectId,

@@ -79,7 +79,7 @@ impl State {
         self.pipeline.versions.follow(known.iter().map(|stack| stack.id.clone()).collect()).await?;
         for stack in &known {
             if stack.record.is_none() {
-                self.demand_no_formation(p, &project, &format!("{}/", stack.label)).await?;
+                self.check_no_formation(p, &project, &format!("{}/", stack.label)).await?;
             }
             self.pipeline.locks.demand_idle(p, &stack.id).await?;
         }

@@ -32,7 +32,7 @@ impl Formae {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
             let p = self.planner.clear(p, &project, Purpose::Plan, forma).await?;
-            demand_no_repetition(forma)?;
+            check_no_repetition(forma)?;
             let targets = self.reader.rows(&target_stack(&project)).await?;
             let request = DesireRequest {
                 project: &project,
@@ -42,8 +42,8 @@ impl Formae {
             };
             let desired = desired(forma, &request);
             p.cover_declared(&desired, &targets).await?;
-            self.planner.demand_versions(forma, &targets).await?;
-            self.planner.demand_valid(forma, &desired, &targets)?;
+            self.planner.check_api_versions(forma, &targets).await?;
+            self.planner.check_valid(forma, &desired, &targets)?;
             if !with_providers {
                 return Ok(());
             }
@@ -59,7 +59,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// Every problem, with its source location.
-    pub(super) fn demand_valid(
+    pub(super) fn check_valid(
         &self,
         forma: &Forma,
         desired: &Desired,
@@ -89,7 +89,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// Every rejection, with its source location; or a plugin's failure to validate.
-    pub(super) async fn demand_accepted(
+    pub(super) async fn check_accepted(
         &self,
         p: &Principal,
         desired: &Desired,
@@ -112,7 +112,7 @@ impl FormaPlanner {
 }
 
 /// Rejects a forma that declares something twice. Evaluation does that for Pkl, but a forma may arrive as JSON.
-pub(super) fn demand_no_repetition(forma: &Forma) -> Result<(), ControlError> {
+pub(super) fn check_no_repetition(forma: &Forma) -> Result<(), ControlError> {
     let mut found = Diagnostics::default();
     for (error, first) in forma.repetitions() {
         let place = forma.source_map.place(&error.path);

@@ -19,7 +19,7 @@ type Findings = BTreeMap<(ResourceKey, Path), Label>;
 ///
 /// # Errors
 /// `VALIDATION_FAILED`, with the location of each such property.
-pub(super) fn demand_no_replacement(
+pub(super) fn check_no_replacement(
     input: &FormaPlanInput,
     plan: &Plan,
     catalog: &TypeCatalog,

@@ -49,9 +49,9 @@ pub(super) fn check(
     planning: &mut PlanOutput,
     catalog: &TypeCatalog,
 ) -> Result<(), ControlError> {
-    create_only::demand_no_replacement(input, &planning.plan, catalog)?;
-    versions::demand_values_taken(input, &planning.plan, catalog)?;
-    own_login::demand_no_lockout(input, &planning.plan)?;
+    create_only::check_no_replacement(input, &planning.plan, catalog)?;
+    versions::check_values_taken(input, &planning.plan, catalog)?;
+    own_login::check_no_lockout(input, &planning.plan)?;
     planning.warnings.extend(keepers::keeper_warnings(&input.desired, &planning.plan));
     Ok(())
 }

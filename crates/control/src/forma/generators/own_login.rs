@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 ///
 /// # Errors
 /// `VALIDATION_FAILED`, with the location of each such property.
-pub(super) fn demand_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<(), ControlError> {
+pub(super) fn check_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<(), ControlError> {
     for (rotating, rotates_in_plan) in [(drawn(input, plan), true), (scheduled(input), false)] {
         if rotating.is_empty() {
             continue;

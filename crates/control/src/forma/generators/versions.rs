@@ -20,7 +20,7 @@ const WRITE_ONLY: &str = "_wo";
 ///
 /// # Errors
 /// `VALIDATION_FAILED`, with the location of each such property.
-pub(super) fn demand_values_taken(
+pub(super) fn check_values_taken(
     input: &FormaPlanInput,
     plan: &Plan,
     catalog: &TypeCatalog,

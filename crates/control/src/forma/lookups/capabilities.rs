@@ -25,7 +25,7 @@ impl FormaPlanner {
         request: &LookUp,
     ) -> Result<Lookup, ControlError> {
         let asked = self.data_question(project, request)?.asked;
-        self.demand_data_source(&asked)?;
+        self.check_data_source(&asked)?;
         let values = match Box::pin(self.read_data(p, project, request)).await {
             Ok(answer) => answer.values,
             Err(error) => {
@@ -42,7 +42,7 @@ impl FormaPlanner {
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(in crate::forma) fn demand_no_loss_by_guess(
+pub(in crate::forma) fn check_no_loss_by_guess(
     forma: &Forma,
     plan: &Plan,
     rows: &[Row],
@@ -90,7 +90,7 @@ pub(in crate::forma) fn demand_no_loss_by_guess(
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(in crate::forma) fn demand_no_loss_by_sight(
+pub(in crate::forma) fn check_no_loss_by_sight(
     forma: &Forma,
     plan: &Plan,
     rows: &[Row],

@@ -108,7 +108,7 @@ impl FormaPlanner {
     ) -> Result<Lookup, ControlError> {
         let DataQuestion { asked, target, forma, mut desired, references, is_masked } =
             self.data_question(project, request)?;
-        self.demand_data_source(&asked)?;
+        self.check_data_source(&asked)?;
         check_references_name_stacks(&asked, &references)?;
         let targets = self.reader.rows(&target_stack(project)).await?;
         crate::forma::secret_settings::seal(&mut desired, &forma, &targets);
@@ -137,7 +137,7 @@ impl FormaPlanner {
             return Err(p.refusal_to_look_up(&target).await?);
         }
         check_references_exist(&asked, &input)?;
-        self.demand_valid(&forma, &input.desired, &targets)?;
+        self.check_valid(&forma, &input.desired, &targets)?;
         let place = match (self.replacements(&forma, &targets)?.is_empty(), request.take_over) {
             (false, _) => LookupPlace::Replaced,
             (true, true) => LookupPlace::TakenOver,
@@ -178,7 +178,7 @@ impl FormaPlanner {
         })
     }
 
-    pub(super) fn demand_data_source(&self, asked: &Lookup) -> Result<(), ControlError> {
+    pub(super) fn check_data_source(&self, asked: &Lookup) -> Result<(), ControlError> {
         match self.catalog.get(&asked.name.as_str().into()) {
             Some(rules) if rules.abilities().data_source || rules.unavailable().is_some() => Ok(()),
             Some(_) => Err(failed(

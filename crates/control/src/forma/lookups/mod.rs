@@ -21,9 +21,9 @@ mod records;
 mod saved_reads;
 mod values;
 
-pub(super) use capabilities::{demand_no_loss_by_guess, demand_no_loss_by_sight, keep_capabilities};
+pub(super) use capabilities::{check_no_loss_by_guess, check_no_loss_by_sight, keep_capabilities};
 pub(crate) use outputs::WantedOutputs;
-pub(super) use records::{cover, demand_undisturbed, kept};
+pub(super) use records::{check_undisturbed, cover, kept};
 pub(super) use saved_reads::SavedRead;
 
 use crate::ControlError;

@@ -13,7 +13,7 @@ impl Formae {
     ///
     /// # Errors
     /// `PLAN_OUTDATED`; `OPERATION_IN_PROGRESS` if it is too early to tell.
-    pub(in crate::forma) async fn demand_lookups_unchanged(
+    pub(in crate::forma) async fn check_lookups_unchanged(
         &self,
         plan: &Plan,
         lookups: &[Lookup],

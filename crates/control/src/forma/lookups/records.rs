@@ -56,7 +56,7 @@ pub(in crate::forma) async fn cover(p: &Clearance, forma: &Forma) -> Result<(), 
 ///
 /// # Errors
 /// `VALIDATION_FAILED`.
-pub(in crate::forma) fn demand_undisturbed(forma: &Forma, plan: &Plan) -> Result<(), ControlError> {
+pub(in crate::forma) fn check_undisturbed(forma: &Forma, plan: &Plan) -> Result<(), ControlError> {
     if !forma.selection.only.is_empty() {
         return Ok(());
     }

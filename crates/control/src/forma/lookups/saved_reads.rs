@@ -107,7 +107,7 @@ impl Formae {
     ///
     /// # Errors
     /// `PLAN_OUTDATED` if an answer has changed; those of a lookup.
-    pub(in crate::forma) async fn demand_answers_unchanged(
+    pub(in crate::forma) async fn check_answers_unchanged(
         &self,
         p: &Principal,
         project: &ProjectId,

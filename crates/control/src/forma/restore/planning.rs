@@ -251,7 +251,7 @@ impl Restorer {
         let view = input.view.take().unwrap_or_default();
         view.unmask(&mut planning.plan);
         survey.check_harmless(&planning.plan, &self.catalog)?;
-        self.planner.demand_accepted(p, &input.desired, &planning.plan).await?;
+        self.planner.check_accepted(p, &input.desired, &planning.plan).await?;
 
         // The guards and the engine get the whole rows.
         let (mut rows, _) = self.planner.stored_rows(&input).await?;

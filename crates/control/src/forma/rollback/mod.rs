@@ -111,7 +111,7 @@ impl Formae {
         let mut resources = self.earlier_declarations(project, &now, undone, stack_policy).await?;
         warnings.extend(secrets.keep(&mut resources, &self.catalog, &self.key));
         let targets: Vec<_> = resources.iter().filter_map(|resource| resource.target.clone()).collect();
-        self.stacks.reaped(project).await?.demand_none_of(&targets)?;
+        self.stacks.reaped(project).await?.check_none_of(&targets)?;
         let mut records = Vec::new();
         if stack.record.is_none() && !resources.is_empty() {
             let mut doc = StackDoc { label: stack.label.clone(), ..StackDoc::default() };
@@ -139,7 +139,7 @@ impl Formae {
         keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
         let planning = self.plan_around_excluded(p, &mut input).await?;
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
-        self.planner.demand_accepted(p, &input.desired, &planning.plan).await?;
+        self.planner.check_accepted(p, &input.desired, &planning.plan).await?;
         let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
         self.pipeline.consultant.keep_reads(p, prepared.hash, input.consultation);
         let mut prepared = PreparedPlan {

@@ -118,7 +118,7 @@ impl State {
             prepared.plan.stacks.iter().map(|stack| stack.key.name.to_string()).collect();
         let known = self.stacks.stacks_labelled(project, &labels).await?;
         for stack in known.iter().filter(|stack| stack.record.is_none()) {
-            self.demand_no_formation(clearance, project, &format!("{}/", stack.label)).await?;
+            self.check_no_formation(clearance, project, &format!("{}/", stack.label)).await?;
         }
         let origin = Origin::of(&request.options);
         let mut warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&known), None)?;
