@@ -4,7 +4,7 @@
 //! function or loop. A reference is known only during the apply.
 
 use crate::Cause;
-use crate::declarations::Kind;
+use crate::declarations::DeclarationKind;
 use crate::mentions::Mentions;
 use crate::shape::Shape;
 use crate::term::{Term, Translated, Ty};
@@ -13,7 +13,7 @@ use formwork_forma_model::extract::frames::HOLE;
 use formwork_hcl::Declared;
 use std::collections::BTreeSet;
 
-/// The reading of arguments in place of references.
+/// Tracks the arguments that are read directly from a declaration, in place of references.
 #[derive(Default)]
 pub(crate) struct DirectReads {
     is_on: bool,
@@ -32,7 +32,7 @@ fn may_be_ignored(declared: &Declared, key: &str) -> bool {
 }
 
 impl Translator<'_> {
-    /// Translates something with references, or else with the arguments that they stand for.
+    /// Runs `translate` with references. If it needs a value before the apply, runs it again with direct reads.
     pub(crate) fn with_references_or_arguments(
         &mut self,
         translate: impl Fn(&mut Self) -> Translated,
@@ -50,7 +50,10 @@ impl Translator<'_> {
     /// An argument of a resource, if references do not suffice and its value needs no other resource.
     pub(crate) fn argument(&mut self, of: &Term, position: usize, key: &str) -> Option<Term> {
         let declaration = &self.declarations[position];
-        if !self.direct_reads.is_on || declaration.is_data() || !matches!(declaration.kind, Kind::Object(_)) {
+        if !self.direct_reads.is_on
+            || declaration.is_data()
+            || !matches!(declaration.kind, DeclarationKind::Object(_))
+        {
             return None;
         }
         let field = declaration.outputs.get(key).filter(|field| !field.is_secret && !field.is_write_only)?;
@@ -70,6 +73,6 @@ impl Translator<'_> {
         }
         let property = of.then(&format!(".{}", pkl_data::identifier::in_source(&field.name)), Ty::Plain);
         self.direct_reads.from.insert(position);
-        Some(self.through("known", &property, ty).framed(HOLE))
+        Some(self.unary_helper("known", &property, ty).framed(HOLE))
     }
 }

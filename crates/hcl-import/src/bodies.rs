@@ -1,4 +1,6 @@
 //! Translates the arguments and nested blocks of a resource, a data source or a provider.
+//!
+//! A [`Gap`] is the reason why something has no translation. Such an argument of a resource gets the state's value.
 
 use crate::Cause;
 use crate::comments::Comments;
@@ -10,7 +12,7 @@ use crate::literals::Literals;
 use crate::mentions::Mentions;
 use crate::names::{comment, string};
 use crate::shape::{Field, Fields, Shape};
-use crate::stored::{is_within, marks};
+use crate::stored::{is_within, sensitive_pointers};
 use crate::term::{Gap, Term, Translated, Ty};
 use crate::translator::{Translator, site};
 use formwork_hcl::hcl::edit::expr::Expression;
@@ -20,7 +22,7 @@ use formwork_hcl::hcl::edit::{Decorate as _, Span as _};
 use std::ops::Range;
 
 /// The arguments and blocks of a resource that are Terraform's own.
-const OF_RESOURCES: &[&str] =
+const RESOURCE_META_ARGUMENTS: &[&str] =
     &["connection", "count", "depends_on", "for_each", "lifecycle", "provider", "provisioner"];
 
 /// An argument, or all nested blocks of one name.
@@ -35,7 +37,7 @@ impl<'b> Member<'b> {
     }
 
     pub(crate) fn expression(&self) -> Option<&'b Expression> {
-        self.parts.first().copied()?.as_attribute().map(|it| &it.value)
+        self.parts.first().copied()?.as_attribute().map(|attribute| &attribute.value)
     }
 
     /// The bodies of its blocks; for a dynamic one, its `content`.
@@ -69,9 +71,10 @@ fn is_literal(part: &Structure) -> bool {
     }
 }
 
+/// The body of a block; for a `dynamic` block, that of its `content`.
 pub(crate) fn content(block: &Block) -> Option<&Body> {
     if block.has_ident("dynamic") {
-        block.body.blocks().find(|it| it.has_ident("content")).map(|it| &it.body)
+        block.body.blocks().find(|nested| nested.has_ident("content")).map(|nested| &nested.body)
     } else {
         Some(&block.body)
     }
@@ -84,11 +87,11 @@ pub(crate) fn members<'b>(bodies: &[&'b Body]) -> Vec<Member<'b>> {
         let key = match part {
             Structure::Attribute(attribute) => attribute.key.as_str(),
             Structure::Block(block) if block.has_ident("dynamic") => {
-                block.labels.first().map_or("", |it| it.as_str())
+                block.labels.first().map_or("", |label| label.as_str())
             }
             Structure::Block(block) => block.ident.as_str(),
         };
-        match all.iter_mut().find(|it| it.key == key) {
+        match all.iter_mut().find(|member| member.key == key) {
             Some(member) => member.parts.push(part),
             None => all.push(Member { key, parts: vec![part] }),
         }
@@ -96,9 +99,9 @@ pub(crate) fn members<'b>(bodies: &[&'b Body]) -> Vec<Member<'b>> {
     all
 }
 
-/// Where a body is.
+/// The location of a body or member, and the way in which secrets are written there.
 #[derive(Clone)]
-pub(crate) struct At {
+pub(crate) struct BodyLocation {
     /// The position of its resource among the declarations; `None` in a provider.
     pub(crate) object: Option<usize>,
     /// The JSON pointer to it in the state's attributes, if it has a fixed place there.
@@ -106,7 +109,7 @@ pub(crate) struct At {
     pub(crate) secrets: Secrets,
 }
 
-impl At {
+impl BodyLocation {
     fn below(&self, step: Option<&str>) -> Self {
         Self {
             pointer: self.pointer.as_ref().zip(step).map(|(own, step)| format!("{own}{step}")),
@@ -117,7 +120,7 @@ impl At {
 
 /// The members of a resource's body, and the options that its fallbacks need.
 #[derive(Default)]
-pub(crate) struct Written {
+pub(crate) struct TranslatedBody {
     pub(crate) lines: Vec<String>,
     /// The entries of `ignoreChanges`.
     pub(crate) ignored: Vec<String>,
@@ -126,21 +129,27 @@ pub(crate) struct Written {
 }
 
 impl Translator<'_> {
-    pub(crate) fn body(&mut self, body: &Body, fields: &Fields, at: &At) -> Translated<Written> {
+    /// Translates the members of a body, with a fallback for each argument of a resource that has no translation.
+    pub(crate) fn body(
+        &mut self,
+        body: &Body,
+        fields: &Fields,
+        at: &BodyLocation,
+    ) -> Translated<TranslatedBody> {
         let is_root = at.pointer.as_deref() == Some("");
         let address =
             at.object.map(|position| self.declarations[position].address.clone()).unwrap_or_default();
-        let mut written = Written::default();
+        let mut written = TranslatedBody::default();
         let mut kept = Vec::new();
         let data_source = at.object.filter(|position| self.declarations[*position].is_data());
         written.lines = self.comment_lines(&Comments::found(|comments| comments.add(body.decor().prefix())));
         for member in &members(&[body]) {
             let key = member.key;
-            let is_terraforms = is_root && OF_RESOURCES.contains(&key);
-            if is_terraforms || member.expression().is_some() {
+            let is_meta_argument = is_root && RESOURCE_META_ARGUMENTS.contains(&key);
+            if is_meta_argument || member.expression().is_some() {
                 written.lines.extend(self.comment_lines(&member.comments()));
             }
-            if is_terraforms {
+            if is_meta_argument {
                 continue;
             }
             let Some(field) = fields.get(key) else {
@@ -150,7 +159,7 @@ impl Translator<'_> {
                     return Err(gap);
                 }
                 if let Some(position) = data_source {
-                    self.give_up(position, key, &gap);
+                    self.mark_unusable(position, key, &gap);
                 }
                 let stand_in = self.refuse(member.span(), &format!("`{key}`"), &gap);
                 written.lines.push(format!("{} = {stand_in}", self.names.property(key)));
@@ -164,11 +173,11 @@ impl Translator<'_> {
             let name = format!("{address}{pointer}");
             written.lines.push(site(&name));
             if data_source.is_some() {
-                written.lines.extend(self.data_argument(position, (member, field), &at));
+                written.lines.extend(self.data_argument(position, member, field, &at));
                 continue;
             }
             let translated = self
-                .untried(&name)
+                .check_not_failed_before(&name)
                 .and_then(|()| self.without_secrets(|this| this.member(member, field, &at)));
             if translated.is_err() && member.expression().is_none() {
                 written.lines.extend(self.comment_lines(&member.comments()));
@@ -176,11 +185,13 @@ impl Translator<'_> {
             match translated {
                 Ok((lines, is_calculated)) => {
                     let placeholder = self.placeholder();
-                    if lines.iter().any(|it| it.contains(&placeholder)) {
-                        self.note_kept(position, member, pointer);
+                    if lines.iter().any(|line| line.contains(&placeholder)) {
+                        self.record_placeholder(position, member, pointer);
                     }
                     written.lines.extend(lines);
-                    written.calculated.extend(is_calculated.then(|| key.to_owned()));
+                    if is_calculated {
+                        written.calculated.push(key.to_owned());
+                    }
                 }
                 Err(_) if field.is_write_only => written.lines.push(self.write_only(member, field)),
                 Err(_) if is_root && self.is_stored_as_digest(position, member, field) => {
@@ -189,7 +200,7 @@ impl Translator<'_> {
                     written.lines.push(self.leave_out(member.span(), &format!("`{key}`"), &gap));
                     written.ignored.push(key.to_owned());
                 }
-                Err(gap) => match self.stored_member(position, (member, field), pointer, &gap) {
+                Err(gap) => match self.stored_member(position, member, field, pointer, &gap) {
                     Some(lines) => written.lines.extend(lines),
                     None => kept.push(string(&field.name)),
                 },
@@ -209,31 +220,32 @@ impl Translator<'_> {
     fn data_argument(
         &mut self,
         position: usize,
-        (member, field): (&Member<'_>, &Field),
-        at: &At,
+        member: &Member<'_>,
+        field: &Field,
+        at: &BodyLocation,
     ) -> Vec<String> {
         let pointer = at.pointer.as_deref().unwrap_or_default();
         let name = format!("{}{pointer}", self.declarations[position].address);
-        let gap = match self.untried(&name).and_then(|()| self.member(member, field, at)) {
+        let gap = match self.check_not_failed_before(&name).and_then(|()| self.member(member, field, at)) {
             Ok((lines, _)) => return lines,
             Err(gap) => gap,
         };
         let placeholder = self.placeholder();
         let has_values = !self.declarations[position].instances.is_empty();
-        let stored = self.stored_member(position, (member, field), pointer, &gap);
+        let stored = self.stored_member(position, member, field, pointer, &gap);
         stored
             .filter(|lines| has_values && lines.iter().all(|line| !line.contains(&placeholder)))
             .unwrap_or_else(|| {
-                self.give_up(position, member.key, &gap);
+                self.mark_unusable(position, member.key, &gap);
                 Vec::new()
             })
     }
 
     /// Accounts for a member that has a placeholder in place of its expression.
-    fn note_kept(&mut self, position: usize, member: &Member<'_>, pointer: &str) {
+    fn record_placeholder(&mut self, position: usize, member: &Member<'_>, pointer: &str) {
         // Fixed blocks have done so for their own members.
         if member.expression().is_none()
-            && member.parts.iter().filter_map(|it| it.as_block()).all(|it| !it.has_ident("dynamic"))
+            && member.parts.iter().filter_map(|part| part.as_block()).all(|block| !block.has_ident("dynamic"))
         {
             return;
         }
@@ -255,19 +267,22 @@ impl Translator<'_> {
     /// Warns if a secret that keeps the state's value has another one in the configuration.
     pub(crate) fn warn_if_edited(&mut self, position: usize, member: &Member<'_>, pointer: &str) {
         let literals = Literals::new(self.source.configuration, self.source.variables);
-        let Some(serde_json::Value::String(own)) = member.expression().and_then(|it| literals.exact(it))
+        let Some(serde_json::Value::String(own)) =
+            member.expression().and_then(|expression| literals.exact(expression))
         else {
             return;
         };
         let instances = self.declarations[position].instances.iter();
-        let mut stored = instances.filter_map(|it| it.json.expose()["attributes"].pointer(pointer)?.as_str());
-        if stored.any(|it| it != own && !is_digest(it)) {
+        let mut stored =
+            instances.filter_map(|instance| instance.json.expose()["attributes"].pointer(pointer)?.as_str());
+        if stored.any(|value| value != own && !is_digest(value)) {
             let message =
                 format!("`{}` keeps the state's value, which is not that of the configuration", member.key);
             self.warn(Cause::Secret, member.span(), &message);
         }
     }
 
+    /// Warns that a write-only argument is left out, and returns the comment that takes its place.
     fn write_only(&mut self, member: &Member<'_>, field: &Field) -> String {
         let why = "it is write-only, so no state has its value. Set it before you change the resource";
         self.warn(Cause::Secret, member.span(), &format!("`{}` is left out: {why}", member.key));
@@ -279,19 +294,19 @@ impl Translator<'_> {
         &mut self,
         member: &Member<'_>,
         field: &Field,
-        at: &At,
+        at: &BodyLocation,
     ) -> Translated<(Vec<String>, bool)> {
         let name = self.names.property(&field.name);
         let Some(expression) = member.expression() else {
             if field.is_secret {
                 return Err(Gap::secret());
             }
-            let bodies = member.parts.iter().filter_map(|it| it.as_block());
-            let lines = self.blocks_of(&bodies.collect::<Vec<_>>(), &name, &field.shape, at)?;
+            let bodies = member.parts.iter().filter_map(|part| part.as_block());
+            let lines = self.nested_blocks(&bodies.collect::<Vec<_>>(), &name, &field.shape, at)?;
             return Ok((lines, !member.mentions().0.is_empty()));
         };
         self.is_in_sensitive_argument = self.is_marked_sensitive(at);
-        let (term, reads) = self.watching(|this| match at.object {
+        let (term, reads) = self.tracking_reads(|this| match at.object {
             Some(_) => this.term(expression),
             None => this.setting(expression),
         });
@@ -310,20 +325,23 @@ impl Translator<'_> {
     }
 
     /// Whether the state marks the whole value at a place as sensitive, in any instance.
-    fn is_marked_sensitive(&self, at: &At) -> bool {
+    fn is_marked_sensitive(&self, at: &BodyLocation) -> bool {
         let (Some(position), Some(pointer)) = (at.object, &at.pointer) else { return false };
         let instances = &self.declarations[position].instances;
-        instances.iter().any(|instance| marks(instance).iter().any(|mark| is_within(pointer, mark)))
+        instances
+            .iter()
+            .any(|instance| sensitive_pointers(instance).iter().any(|mark| is_within(pointer, mark)))
     }
 
-    fn blocks_of(
+    /// Translates all nested blocks of one name into the property `name`.
+    fn nested_blocks(
         &mut self,
         blocks: &[&Block],
         name: &str,
         shape: &Shape,
-        at: &At,
+        at: &BodyLocation,
     ) -> Translated<Vec<String>> {
-        let is_fixed = blocks.iter().all(|it| !it.has_ident("dynamic"));
+        let is_fixed = blocks.iter().all(|block| !block.has_ident("dynamic"));
         let (fields, is_single) = match shape {
             Shape::Object(fields) | Shape::One(fields) => (fields, true),
             Shape::List(element) | Shape::Set(element) => match &**element {
@@ -340,7 +358,9 @@ impl Translator<'_> {
                 Shape::Set(_) => None,
                 _ => Some(format!("/{index}")),
             };
-            let at = At { secrets, ..at.below(step.as_deref().filter(|_| is_fixed)) };
+            // With a `dynamic` block among them, a block's index in the state is unknown.
+            let step = if is_fixed { step.as_deref() } else { None };
+            let at = BodyLocation { secrets, ..at.below(step) };
             let write = |this: &mut Self| -> Translated<String> {
                 let body = content(block).ok_or_else(needs_value)?;
                 let members = this.body(body, fields, &at)?.lines.join("\n");
@@ -360,15 +380,17 @@ impl Translator<'_> {
         })
     }
 
+    /// Translates a `dynamic` block into a `for`, or into a `when` if the schema allows only one block.
     fn dynamic(
         &mut self,
         block: &Block,
         is_single: bool,
         write: impl FnOnce(&mut Self) -> Translated<String>,
     ) -> Translated<String> {
-        let label = block.labels.first().map_or("item", |it| it.as_str());
-        let iterator = block.body.get_attribute("iterator").and_then(|it| it.value.as_variable());
-        let iterator = iterator.map_or(label, |it| it.as_str());
+        let label = block.labels.first().map_or("item", |label| label.as_str());
+        let iterator =
+            block.body.get_attribute("iterator").and_then(|attribute| attribute.value.as_variable());
+        let iterator = iterator.map_or(label, |name| name.as_str());
         let over = self.term(&block.body.get_attribute("for_each").ok_or_else(needs_value)?.value)?;
         self.withheld.check(&over.code)?;
         let bound = |entries| vec![(iterator.to_owned(), Term { ty: Ty::Unusable, ..Term::object(entries) })];
@@ -378,7 +400,7 @@ impl Translator<'_> {
                 Ty::List(_) | Ty::Set(_) => over,
                 Ty::Ref(_) | Ty::Unusable => return Err(needs_value()),
                 other => {
-                    let entries = self.through("entries", &over, Ty::Plain);
+                    let entries = self.unary_helper("entries", &over, Ty::Plain);
                     entries.then(".values", Ty::List(other.element().into())).framed(over.element_frame())
                 }
             };
@@ -392,7 +414,7 @@ impl Translator<'_> {
             )?;
             return Ok(format!("when (!{}.isEmpty) {{\n{member}\n}}", over.operand()));
         }
-        let generator = self.generator(&over, (&format!("{iterator}_key"), iterator), true)?;
+        let generator = self.generator(&over, &format!("{iterator}_key"), iterator, true)?;
         let entries =
             vec![("key".to_owned(), generator.key.clone()), ("value".to_owned(), generator.value.clone())];
         let member = self.binding(bound(entries), write)?;

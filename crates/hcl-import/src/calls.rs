@@ -1,6 +1,6 @@
 //! Translates module calls and providers. A state has none of their arguments, so Terraform gives the missing values.
 
-use crate::bodies::{At, members};
+use crate::bodies::{BodyLocation, members};
 use crate::comments::Comments;
 use crate::expressions::{needs_value, static_key};
 use crate::fit::{Fitted, Secrets, Slot};
@@ -24,24 +24,30 @@ use formwork_plugin_terraform::naming::WORKING_DIRECTORY_KEY;
 use serde_json::Value as Json;
 
 /// The arguments of a call that are Terraform's own.
-const OF_CALLS: &[&str] = &["count", "depends_on", "for_each", "providers", "source", "version"];
-const OPEN: Slot = Slot { is_secret: false, secrets: Secrets::Checked };
+const CALL_META_ARGUMENTS: &[&str] = &["count", "depends_on", "for_each", "providers", "source", "version"];
+/// The slot for a value that is known to have no secret.
+const PUBLIC_SLOT: Slot = Slot { is_secret: false, secrets: Secrets::Checked };
 
 impl Translator<'_> {
     /// The value that Terraform gives an expression, in place of its translation.
+    ///
+    /// If Terraform has not been asked yet, this records the question and returns a stand-in.
     pub(crate) fn answer(&mut self, expression: &Expression, gap: &Gap) -> Translated {
         let mentions = Mentions::of(expression);
-        self.want_lookups(expression.span().as_ref(), mentions.clone());
-        let own_loop = self.own_loop.clone().filter(|_| mentions.vary());
+        self.record_wanted_lookups(expression.span().as_ref(), mentions.clone());
+        let own_loop = if mentions.vary() { self.own_loop.clone() } else { None };
+        // The question can bind the block's own loop, but no `for` or `dynamic` inside it.
         if self.scope.len() > usize::from(self.own_loop.is_some()) {
             return Err(gap.clone());
         }
         let text = format!("(\n{expression}\n)");
-        let question =
-            own_loop.as_ref().map_or_else(|| text.clone(), |it| format!("{} {text} }}", it.in_hcl));
+        let question = own_loop
+            .as_ref()
+            .map_or_else(|| text.clone(), |own_loop| format!("{} {text} }}", own_loop.in_hcl));
         let secrecy = self.secrecy(mentions.clone(), gap);
         let literals = Literals::new(self.source.configuration, self.source.variables);
-        let written = literals.exact(expression).filter(|_| secrecy == Secrecy::Doubtful).map(Answer::Value);
+        let written =
+            if secrecy == Secrecy::Doubtful { literals.exact(expression).map(Answer::Value) } else { None };
         let term = match written.as_ref().or_else(|| self.lessons.answers.get(&question)) {
             Some(Answer::Value(value)) if self.withheld.allows_all(value, secrecy) => Term::of_json(value),
             Some(Answer::Value(_) | Answer::Secret) => {
@@ -82,11 +88,11 @@ impl Translator<'_> {
         };
         match expression {
             Expression::Array(items) => {
-                Ok(Term::list(items.iter().map(|it| self.term_or_answer(it)).collect::<Translated<_>>()?))
+                Ok(Term::list(items.iter().map(|item| self.term_or_answer(item)).collect::<Translated<_>>()?))
             }
             Expression::Object(object) if object.iter().all(|(key, _)| static_key(key).is_some()) => {
-                let entries = object.iter().map(|(key, it)| {
-                    Ok((static_key(key).unwrap_or_default(), self.term_or_answer(it.expr())?))
+                let entries = object.iter().map(|(key, value)| {
+                    Ok((static_key(key).unwrap_or_default(), self.term_or_answer(value.expr())?))
                 });
                 Ok(Term::object(entries.collect::<Translated<_>>()?))
             }
@@ -106,7 +112,7 @@ impl Translator<'_> {
         }
     }
 
-    /// The inputs of a call.
+    /// The lines that set the inputs of a module call.
     pub(crate) fn inputs(&mut self, position: usize, module: &Module) -> Vec<String> {
         let declared = self.declarations[position].declared;
         let address = self.declarations[position].address.clone();
@@ -124,14 +130,14 @@ impl Translator<'_> {
                     gap: &Gap::new("a project locks its modules"),
                 });
             }
-            if OF_CALLS.contains(&key) {
+            if CALL_META_ARGUMENTS.contains(&key) {
                 continue;
             }
             let own = format!("{address}/{key}");
             let name = self.names.property(names.get(key).map_or(key, String::as_str));
             let warned = self.warnings.len();
-            let written = match module.variables.iter().find(|it| it.name == key) {
-                Some(variable) => self.input(position, input, variable, (&own, &name)),
+            let written = match module.variables.iter().find(|variable| variable.name == key) {
+                Some(variable) => self.input(position, input, variable, &own, &name),
                 None => Err(Gap::new("the installed version of the module has no such variable")),
             };
             lines.push(site(&own));
@@ -152,7 +158,9 @@ impl Translator<'_> {
                 }
             }
         }
-        lines.extend((!nulls.is_empty()).then(|| format!("nullInputs {{\n{}\n}}", nulls.join("\n"))));
+        if !nulls.is_empty() {
+            lines.push(format!("nullInputs {{\n{}\n}}", nulls.join("\n")));
+        }
         lines
     }
 
@@ -162,7 +170,8 @@ impl Translator<'_> {
         position: usize,
         input: &Attribute,
         variable: &Variable,
-        (site, name): (&str, &str),
+        site: &str,
+        name: &str,
     ) -> Translated<(Option<String>, Option<String>)> {
         let expression = &input.value;
         let shape = Shape::of_variable(&variable.kind);
@@ -172,13 +181,13 @@ impl Translator<'_> {
         let usable = if is_cyclic {
             Err(Gap::because(Cause::Cycle, "the module and the values that it uses depend on each other"))
         } else {
-            self.untried(site)
+            self.check_not_failed_before(site)
         };
         if !is_cyclic {
             self.declarations[position].dependencies.extend(dependencies);
         }
         let slot = Slot { is_secret, secrets: Secrets::Refused };
-        let (mut translated, reads) = self.watching(|this| -> Translated<(Fitted, Term)> {
+        let (mut translated, reads) = self.tracking_reads(|this| -> Translated<(Fitted, Term)> {
             usable?;
             let term = if is_secret { this.term(expression)? } else { this.term_or_answer(expression)? };
             Ok((this.fit(&term, &shape, slot)?, term))
@@ -186,7 +195,7 @@ impl Translator<'_> {
         // A secret that is written into the configuration becomes a secret variable.
         let literals = Literals::new(self.source.configuration, self.source.variables);
         let is_refused = translated.as_ref().is_err_and(|gap| gap.is_secret);
-        if let Some(value) = literals.exact(expression).filter(|it| is_refused && !it.is_null()) {
+        if let Some(value) = literals.exact(expression).filter(|value| is_refused && !value.is_null()) {
             let call = self.declarations[position].declared.label(0).unwrap_or_default();
             let own = Variable { name: input_property(call, &variable.name), ..variable.clone() };
             let term = self.property(&own, Some(&value), true);
@@ -200,7 +209,7 @@ impl Translator<'_> {
             Err(gap) if gap.was_asked => return Err(gap),
             Err(gap) => {
                 let term = self.answer(expression, &gap)?;
-                (self.fit(&term, &shape, OPEN)?, term)
+                (self.fit(&term, &shape, PUBLIC_SLOT)?, term)
             }
         };
         // An input that is null in Pkl is not passed, and so has its default.
@@ -226,10 +235,9 @@ impl Translator<'_> {
         };
         let configured: Vec<_> = known.iter().copied().filter(|(_, root)| has_settings(root)).collect();
         // Without settings, a target still has the directory that relative paths start at.
-        let in_directory = known
-            .iter()
-            .copied()
-            .max_by_key(|(_, root)| targets[root].settings.as_ref().is_some_and(|it| !it.is_empty()));
+        let in_directory = known.iter().copied().max_by_key(|(_, root)| {
+            targets[root].settings.as_ref().is_some_and(|settings| !settings.is_empty())
+        });
         let only = match configured[..] {
             [] => in_directory,
             [only] if !only.0.contains('.') => Some(only),
@@ -262,12 +270,12 @@ impl Translator<'_> {
         );
         self.define(&symbol, Section::Target, text);
         if let Some(call) = self.current {
-            self.house(&symbol, call);
+            self.assign_file(&symbol, call);
         }
         Ok(format!("{symbol}.res"))
     }
 
-    /// The reference to the target of a provider configuration.
+    /// The reference to the target of a provider configuration. The first call defines the target.
     pub(crate) fn target(&mut self, name: &str) -> Translated<String> {
         let source = self.source;
         let target = source
@@ -276,15 +284,17 @@ impl Translator<'_> {
             .ok_or_else(|| Gap::new(format!("the provider `{name}` is not installed")))?;
         let symbol = self.names.symbol(&format!("provider.{name}"), &[name, &format!("target_{name}")]);
         let reference = if target.settings.is_some() { format!("{symbol}.res") } else { symbol.clone() };
-        if self.definitions.iter().any(|it| it.symbol == symbol) {
+        if self.definitions.iter().any(|definition| definition.symbol == symbol) {
             return Ok(reference);
         }
         let formae = self.formae();
         let label = string(&target.label);
-        let block =
-            source.configuration.of_kind("provider").find(|it| provider_of(source.configuration, it) == name);
+        let block = source
+            .configuration
+            .of_kind("provider")
+            .find(|declared| provider_of(source.configuration, declared) == name);
         if let Some(block) = block {
-            self.house(&symbol, block);
+            self.assign_file(&symbol, block);
             self.warn_of_overrides(block, target);
         }
         let Some(given) = &target.settings else {
@@ -298,19 +308,19 @@ impl Translator<'_> {
             WORKING_DIRECTORY_KEY.to_owned(),
             Field::optional(WORKING_DIRECTORY_KEY.to_owned(), Shape::Text),
         );
-        let outer = (
-            std::mem::replace(&mut self.current, block),
-            self.own_loop.take(),
-            std::mem::take(&mut self.scope),
-            self.waits.clone(),
-        );
+        // The settings belong to the `provider` block, not to the declaration that asked for the target.
+        let outer_block = std::mem::replace(&mut self.current, block);
+        let outer_loop = self.own_loop.take();
+        let outer_scope = std::mem::take(&mut self.scope);
+        let outer_waits = self.waits.clone();
         let mut lines = Vec::new();
-        let written = members(block.map(|it| &it.block.body).as_slice());
-        for member in
-            written.iter().filter(|it| !["alias", "version"].contains(&it.key) && !given.contains_key(it.key))
+        let written = members(block.map(|declared| &declared.block.body).as_slice());
+        for member in written
+            .iter()
+            .filter(|member| !["alias", "version"].contains(&member.key) && !given.contains_key(member.key))
         {
             let key = member.key;
-            let at = At { object: None, pointer: None, secrets: Secrets::Refused };
+            let at = BodyLocation { object: None, pointer: None, secrets: Secrets::Refused };
             let own = format!("provider.{name}/{key}");
             let subject = format!("`{key}` of the provider `{name}`");
             let field = fields
@@ -320,7 +330,11 @@ impl Translator<'_> {
             if member.expression().is_some() {
                 lines.extend(self.comment_lines(&member.comments()));
             }
-            match self.untried(&own).and(field).and_then(|field| self.member(member, field, &at)) {
+            match self
+                .check_not_failed_before(&own)
+                .and(field)
+                .and_then(|field| self.member(member, field, &at))
+            {
                 Ok((written, _)) => lines.extend(written),
                 Err(gap) if gap.is_secret => {
                     let why = "it has a secret. Set the provider's environment variable, or use a sensitive variable";
@@ -330,12 +344,15 @@ impl Translator<'_> {
                     let stand_in = self.refuse(member.span(), &subject, &gap);
                     lines.push(format!(
                         "{} = {stand_in}",
-                        self.names.property(fields.get(key).map_or(key, |it| it.name.as_str()))
+                        self.names.property(fields.get(key).map_or(key, |field| field.name.as_str()))
                     ));
                 }
             }
         }
-        (self.current, self.own_loop, self.scope, self.waits) = outer;
+        self.current = outer_block;
+        self.own_loop = outer_loop;
+        self.scope = outer_scope;
+        self.waits = outer_waits;
         lines.push(site(""));
         for (key, value) in given {
             let field = fields.get(key).ok_or_else(needs_value)?;
@@ -345,7 +362,7 @@ impl Translator<'_> {
             }
             let is_one = matches!(field.shape, Shape::One(_)) && value.is_object();
             let term = if is_one { Term::list(vec![Term::of_json(value)]) } else { Term::of_json(value) };
-            let fitted = self.fit(&term, &field.shape, OPEN)?;
+            let fitted = self.fit(&term, &field.shape, PUBLIC_SLOT)?;
             lines.push(fitted.member(&self.names.property(&field.name)));
         }
         let plugin = self.import(&format!("@{0}/{0}.pkl", target.plugin), &[&target.plugin]);
@@ -360,7 +377,7 @@ impl Translator<'_> {
         Ok(reference)
     }
 
-    /// Warns of the calculated settings of a `provider` block in whose place an existing target or a flag has values.
+    /// Warns of each calculated setting of a `provider` block that an existing target or a flag overrides.
     fn warn_of_overrides(&mut self, block: &Declared, target: &Target) {
         let is_replaced = |key: &str| target.settings.as_ref().is_none_or(|given| given.contains_key(key));
         for member in

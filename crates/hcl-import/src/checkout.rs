@@ -31,7 +31,7 @@ fn is_root_directory(expression: &Expression) -> bool {
 
 impl Translator<'_> {
     /// The translation of a call, if its result depends on the place of the checkout.
-    pub(crate) fn of_checkout(&mut self, call: &FuncCall) -> Option<Translated> {
+    pub(crate) fn checkout_dependent_call(&mut self, call: &FuncCall) -> Option<Translated> {
         if argument_of(call, "basename").is_some_and(is_root_directory) {
             // The name is part of the relative path, so it is the same in every checkout.
             let name = self.source.relative_directory.rsplit('/').next()?;

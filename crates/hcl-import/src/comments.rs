@@ -1,4 +1,4 @@
-//! Carries comments over. Those inside an expression move above its argument.
+//! Copies comments from HCL to Pkl. A comment inside an expression moves above its argument.
 
 use crate::literals::strings;
 use crate::names::comment;
@@ -9,19 +9,19 @@ use formwork_hcl::hcl::edit::structure::{Attribute, Block, Body};
 use formwork_hcl::hcl::edit::visit::{self, Visit};
 use formwork_hcl::hcl::edit::{Decorate, RawString};
 
-/// The lines of some comments, without their signs.
+/// The lines of some comments, without `#`, `//` or `/*`.
 #[derive(Default)]
 pub(crate) struct Comments(Vec<String>);
 
 impl Comments {
-    /// Those above a block, and beside its last line.
+    /// The comments above a block, and beside its last line.
     pub(crate) fn around(block: &Block) -> Self {
         let mut comments = Self::default();
         comments.inside(block, |_| {});
         comments
     }
 
-    /// All that a visit finds.
+    /// The comments that `visit` collects.
     pub(crate) fn found(visit: impl FnOnce(&mut Self)) -> Self {
         let mut comments = Self::default();
         visit(&mut comments);
@@ -104,7 +104,7 @@ impl Translator<'_> {
         comments.0.iter().filter(is_public).map(|line| comment(line).trim_end().to_owned()).collect()
     }
 
-    /// The same as a text, in which each line is ended.
+    /// Like [`Self::comment_lines`], as one string with a newline after each line.
     pub(crate) fn comment_text(&self, comments: &Comments) -> String {
         self.comment_lines(comments).into_iter().map(|line| line + "\n").collect()
     }
@@ -112,7 +112,7 @@ impl Translator<'_> {
     /// The text of all comments of a block whose body has no counterpart, and of its `description` if it is an output.
     pub(crate) fn block_comments(&self, declared: &Declared) -> String {
         let mut comments = Comments::found(|comments| comments.visit_block(&declared.block));
-        let description = declared.attribute("description").filter(|_| declared.kind() == "output");
+        let description = if declared.kind() == "output" { declared.attribute("description") } else { None };
         if let Some(serde_json::Value::String(text)) = description.and_then(formwork_hcl::literal) {
             comments.0.extend(text.trim().lines().map(str::to_owned));
         }

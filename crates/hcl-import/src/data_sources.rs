@@ -20,15 +20,15 @@ pub(crate) const LOOKUP_SITE: &str = "lookup ";
 
 /// The treatment of data sources, by their addresses. All others are declared, and referred to.
 #[derive(Default)]
-pub(crate) struct Choices {
+pub(crate) struct DataSourceChoices {
     pub(crate) looked_up: BTreeSet<String>,
-    /// Those that cannot be declared, each with the reason.
+    /// The data sources that cannot be declared, each with the reason.
     pub(crate) left_out: BTreeMap<String, String>,
 }
 
 /// The facts from one translation that the choices for the next one depend on.
 #[derive(Default)]
-pub(crate) struct Findings {
+pub(crate) struct DataSourceFindings {
     /// For each expression without a translation, by its file and offset: the data sources whose values may give it one.
     wanted: BTreeMap<(String, usize), BTreeSet<String>>,
     /// The data sources that cannot be declared, each with the reason.
@@ -37,12 +37,13 @@ pub(crate) struct Findings {
 
 /// Translates a configuration with the lookups that it needs.
 pub(crate) fn translate(source: &Source<'_>, lessons: &Lessons) -> Result<Draft, Vec<String>> {
-    let attempt = |choices: &Choices| Translator::new(source, lessons, choices)?.document();
-    let mut choices = Choices::default();
+    let attempt = |choices: &DataSourceChoices| Translator::new(source, lessons, choices)?.document();
+    let mut choices = DataSourceChoices::default();
     let (draft, first) = attempt(&choices)?;
     if first.wanted.is_empty() && first.unusable.is_empty() {
         return Ok(draft);
     }
+    // Try every lookup that might help, then keep those after which an expression has a translation.
     choices.looked_up = first.wanted.values().flatten().cloned().collect();
     let (_, second) = attempt(&choices)?;
     let solved = first.wanted.into_iter().filter(|(place, _)| !second.wanted.contains_key(place));
@@ -70,9 +71,11 @@ impl Declaration<'_> {
 
 impl Translator<'_> {
     /// Notes that an expression with these mentions has no translation.
-    pub(crate) fn want_lookups(&mut self, span: Option<&Range<usize>>, mentions: Mentions) {
-        let sources =
-            self.dependencies(mentions).into_iter().filter_map(|position| self.independent(position));
+    pub(crate) fn record_wanted_lookups(&mut self, span: Option<&Range<usize>>, mentions: Mentions) {
+        let sources = self
+            .dependencies(mentions)
+            .into_iter()
+            .filter_map(|position| self.early_readable_sources(position));
         let addresses: BTreeSet<String> = sources.flatten().collect();
         if let Some(declared) = self.current
             && !addresses.is_empty()
@@ -83,7 +86,7 @@ impl Translator<'_> {
     }
 
     /// The addresses of a data source and of those that it uses, if all can be read before anything is adopted.
-    fn independent(&self, position: usize) -> Option<BTreeSet<String>> {
+    fn early_readable_sources(&self, position: usize) -> Option<BTreeSet<String>> {
         let mut addresses = BTreeSet::new();
         let mut open = vec![position];
         while let Some(next) = open.pop() {
@@ -101,7 +104,7 @@ impl Translator<'_> {
     }
 
     /// Notes that an argument keeps a data source from being declared. Unlike a resource, it has no value to keep.
-    pub(crate) fn give_up(&mut self, position: usize, key: &str, gap: &Gap) {
+    pub(crate) fn mark_unusable(&mut self, position: usize, key: &str, gap: &Gap) {
         let reason = format!("its `{key}` has no translation: {}", gap.reason);
         self.findings.unusable.entry(self.declarations[position].address.clone()).or_insert(reason);
     }
@@ -130,7 +133,7 @@ impl Translator<'_> {
             }
         };
         self.define(&values, Section::Declaration, format!("{own}\nlocal {values} = {code}"));
-        self.house(&values, declared);
+        self.assign_file(&values, declared);
     }
 }
 
@@ -139,14 +142,17 @@ pub(crate) fn looked_up(result: &Term, field: &Field) -> Translated {
     if field.shape.has_secret() {
         return Err(Gap::secret());
     }
-    let (conversion, ty) =
-        if field.is_secret { (String::new(), Ty::Ref(field.shape.clone())) } else { converted(&field.shape) };
+    let (conversion, ty) = if field.is_secret {
+        (String::new(), Ty::Ref(field.shape.clone()))
+    } else {
+        conversion_of(&field.shape)
+    };
     let name = if field.name == "default" { "default_" } else { &field.name };
     Ok(result.then(&format!(".{}{conversion}", pkl_data::identifier::in_source(name)), ty).framed(HOLE))
 }
 
 /// The calls that turn the `List`s and `Map`s of a lookup into the collections of a term, and the type of that term.
-fn converted(shape: &Shape) -> (String, Ty) {
+fn conversion_of(shape: &Shape) -> (String, Ty) {
     match shape {
         Shape::Text => (String::new(), Ty::Text),
         Shape::Number => (String::new(), Ty::Number),
@@ -156,12 +162,12 @@ fn converted(shape: &Shape) -> (String, Ty) {
             ("?.sort()?.toListing()".to_owned(), Ty::Set(Ty::Text.into()))
         }
         Shape::List(element) | Shape::Set(element) => {
-            let (inner, ty) = converted(element);
+            let (inner, ty) = conversion_of(element);
             let each = if inner.is_empty() { inner } else { format!("?.map((part) -> part{inner})") };
             (format!("{each}?.toListing()"), Ty::List(ty.into()))
         }
         Shape::Map(element) => {
-            let (inner, ty) = converted(element);
+            let (inner, ty) = conversion_of(element);
             let each =
                 if inner.is_empty() { inner } else { format!("?.mapValues((_, part) -> part{inner})") };
             (format!("{each}?.toMapping()"), Ty::Map(ty.into()))
@@ -180,7 +186,7 @@ fn converted(shape: &Shape) -> (String, Ty) {
 /// The object that has the members of the `Map` named `part`.
 fn object_of(fields: &Fields) -> Term {
     let member = |(key, field): (&String, &Field)| {
-        let (conversion, ty) = converted(&field.shape);
+        let (conversion, ty) = conversion_of(&field.shape);
         (key.clone(), Term::new(format!("part.getOrNull({}){conversion}", string(key)), ty))
     };
     Term::object(fields.iter().map(member).collect())

@@ -1,12 +1,12 @@
 //! Decides which blocks the forma declares, and matches them with the state.
 
 use crate::arguments::DirectReads;
-use crate::data_sources::{Choices, Findings};
+use crate::data_sources::{DataSourceChoices, DataSourceFindings};
 use crate::layout::file_names;
 use crate::mentions::Mentions;
 use crate::names::Names;
 use crate::options::path_text;
-use crate::secrets::Withheld;
+use crate::secrets::WithheldSecrets;
 use crate::shape::{Field, Fields, Shape, fields};
 use crate::term::Ty;
 use crate::translator::{Reads, Translator, place, warning};
@@ -21,13 +21,15 @@ use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+/// The kind of block that is declared, with its schema.
 #[derive(Clone, Copy)]
-pub(crate) enum Kind<'a> {
+pub(crate) enum DeclarationKind<'a> {
     /// A resource or a data source.
     Object(&'a Class),
     Call(&'a Module),
 }
 
+/// Whether a block has `count`, `for_each` or neither.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
     Once,
@@ -37,17 +39,18 @@ pub(crate) enum Repeat {
     ForEach,
 }
 
+/// A `resource`, `data` or `module` block that the forma declares.
 pub(crate) struct Declaration<'a> {
     pub(crate) declared: &'a Declared,
     pub(crate) address: String,
     pub(crate) symbol: String,
     /// The symbol of its values, if it is a data source that is looked up.
     pub(crate) lookup: Option<String>,
-    pub(crate) kind: Kind<'a>,
+    pub(crate) kind: DeclarationKind<'a>,
     pub(crate) repeat: Repeat,
     /// Its objects; for a call, those inside the module.
     pub(crate) instances: Vec<&'a Instance>,
-    /// What a reference can name. An object's arguments are among these.
+    /// The attributes or outputs that a reference can name. An object's arguments are among these.
     pub(crate) outputs: Rc<Fields>,
     pub(crate) dependencies: BTreeSet<usize>,
 }
@@ -78,8 +81,9 @@ fn reference_text(expression: &Expression) -> String {
 /// The name that a state has for a provider configuration such as `amazon.west`, in which a local name is the provider's own.
 pub fn configuration_name(configuration: &Configuration, reference: &str) -> String {
     let (local, alias) = reference.split_at(reference.find('.').unwrap_or(reference.len()));
-    let required = configuration.providers().unwrap_or_default().into_iter().find(|it| it.name == local);
-    let source = required.map_or_else(|| local.to_owned(), |it| it.source);
+    let required =
+        configuration.providers().unwrap_or_default().into_iter().find(|provider| provider.name == local);
+    let source = required.map_or_else(|| local.to_owned(), |provider| provider.source);
     format!("{}{alias}", source.rsplit('/').next().unwrap_or_default())
 }
 
@@ -90,7 +94,7 @@ pub fn provider_of(configuration: &Configuration, declared: &Declared) -> String
         declared
             .attribute("alias")
             .and_then(Expression::as_str)
-            .map_or_else(|| label.to_owned(), |it| format!("{label}.{it}"))
+            .map_or_else(|| label.to_owned(), |alias| format!("{label}.{alias}"))
     } else {
         let implied = || label.split('_').next().unwrap_or_default().to_owned();
         declared.attribute("provider").map_or_else(implied, reference_text)
@@ -131,8 +135,11 @@ fn block_of(instance: &Instance) -> String {
 }
 
 fn repeat_of(declared: &Declared, instances: &[&Instance]) -> Repeat {
-    let is_whole =
-        || instances.iter().all(|it| key_of(it).as_u64().is_some_and(|at| at < instances.len() as u64));
+    let is_whole = || {
+        instances
+            .iter()
+            .all(|instance| key_of(instance).as_u64().is_some_and(|at| at < instances.len() as u64))
+    };
     match (declared.attribute("count"), declared.attribute("for_each")) {
         (Some(_), _) if declared.kind() != "resource" || is_whole() => Repeat::Count,
         (Some(_), _) => Repeat::SomeOfCount,
@@ -142,7 +149,7 @@ fn repeat_of(declared: &Declared, instances: &[&Instance]) -> Repeat {
 }
 
 /// Whether an instance has the kind of key that its block gives.
-fn fits(instance: &Instance, repeat: Repeat) -> bool {
+fn has_matching_key(instance: &Instance, repeat: Repeat) -> bool {
     let own = call_of(&instance.address).unwrap_or(&instance.address);
     match repeat {
         Repeat::Once => !own.ends_with(']'),
@@ -157,9 +164,11 @@ fn unfinished_moves(source: &Source<'_>) -> Vec<String> {
         let address = |name: &str| declared.attribute(name).and_then(path_text);
         let from = address("from")?;
         let to = address("to");
-        let is_left = |it: &&Instance| match &to {
-            Some(to) => selects(&from, &it.address) && (selects(to, &from) || !selects(to, &it.address)),
-            None => selects(&from, &it.resource),
+        let is_left = |instance: &&Instance| match &to {
+            Some(to) => {
+                selects(&from, &instance.address) && (selects(to, &from) || !selects(to, &instance.address))
+            }
+            None => selects(&from, &instance.resource),
         };
         let left = source.state.instances.iter().find(is_left)?;
         Some(format!(
@@ -178,16 +187,17 @@ fn unfinished_moves(source: &Source<'_>) -> Vec<String> {
 }
 
 impl<'a> Translator<'a> {
+    /// Declares the blocks of the configuration. Fails if the state has an object that none of them declares.
     pub(crate) fn new(
         source: &'a Source<'a>,
         lessons: &'a Lessons,
-        choices: &'a Choices,
+        choices: &'a DataSourceChoices,
     ) -> Result<Self, Vec<String>> {
         let configuration = source.configuration;
         if let Some(json) = configuration
             .blocks
             .iter()
-            .find(|it| it.is_json() && !["variable", "terraform"].contains(&it.kind()))
+            .find(|declared| declared.is_json() && !["variable", "terraform"].contains(&declared.kind()))
         {
             return Err(vec![format!("{}: a configuration in JSON cannot be translated", json.file)]);
         }
@@ -196,7 +206,7 @@ impl<'a> Translator<'a> {
             return Err(unfinished);
         }
         if let Some(repeated) =
-            configuration.of_kind("provider").find(|it| it.attribute("for_each").is_some())
+            configuration.of_kind("provider").find(|declared| declared.attribute("for_each").is_some())
         {
             return Err(vec![format!(
                 "{}: a provider with `for_each` cannot be translated",
@@ -204,14 +214,17 @@ impl<'a> Translator<'a> {
             )]);
         }
         let locals = configuration.of_kind("locals").flat_map(|declared| {
-            declared.block.body.attributes().map(move |it| (it.key.as_str(), (declared, &it.value)))
+            declared.block.body.attributes().map(move |local| (local.key.as_str(), (declared, &local.value)))
         });
-        let blocks = configuration.blocks.iter().filter_map(|it| Some((address_of(it)?, (it, None))));
+        let blocks = configuration
+            .blocks
+            .iter()
+            .filter_map(|declared| Some((address_of(declared)?, (declared, None))));
         let mut this = Self {
             source,
             lessons,
             choices,
-            findings: Findings::default(),
+            findings: DataSourceFindings::default(),
             variables: configuration.variables().map_err(|error| vec![error.to_string()])?,
             locals: locals.collect(),
             declarations: Vec::new(),
@@ -229,7 +242,7 @@ impl<'a> Translator<'a> {
             is_in_sensitive_argument: false,
             own_loop: None,
             waits: BTreeSet::new(),
-            withheld: Withheld::default(),
+            withheld: WithheldSecrets::default(),
             pins: BTreeMap::new(),
             warnings: Vec::new(),
             refusals: Vec::new(),
@@ -251,17 +264,18 @@ impl<'a> Translator<'a> {
             this.declare(declared, address, own);
         }
         this.order_as_written();
-        let declared = |it: &Instance| {
-            let position = this.blocks.get(&block_of(it)).and_then(|(_, position)| *position);
-            position.is_some_and(|position| fits(it, this.declarations[position].repeat))
+        let is_declared = |instance: &Instance| {
+            let position = this.blocks.get(&block_of(instance)).and_then(|(_, position)| *position);
+            position.is_some_and(|position| has_matching_key(instance, this.declarations[position].repeat))
         };
-        let missing = source.state.instances.iter().filter(|it| !declared(it));
+        let missing = source.state.instances.iter().filter(|instance| !is_declared(instance));
         let missing: Vec<String> = missing
-            .map(|it| format!("`{}` is in the state, but not in the configuration", it.address))
+            .map(|instance| format!("`{}` is in the state, but not in the configuration", instance.address))
             .collect();
         if missing.is_empty() { Ok(this) } else { Err(missing) }
     }
 
+    /// Adds the declaration of a block, unless it is excluded or cannot be imported.
     fn declare(&mut self, declared: &'a Declared, address: String, instances: Vec<&'a Instance>) {
         let source = self.source;
         let name = declared.label(0).unwrap_or_default();
@@ -272,15 +286,18 @@ impl<'a> Translator<'a> {
             return;
         }
         let kind = match declared.kind() {
-            "module" => source.modules.get(name).map(Kind::Call),
+            "module" => source.modules.get(name).map(DeclarationKind::Call),
             "data" => {
                 let class = source.classes.get(&format!("data.{name}"));
                 let missing = class.is_none().then_some("its provider is not installed, or does not have it");
                 let why = self.choices.left_out.get(&address).map(String::as_str).or(missing);
-                let message = why.map(|why| format!("`{address}` is left out: {why}"));
-                self.warnings
-                    .extend(message.map(|message| warning(Cause::DataSource, declared, None, &message)));
-                if why.is_none() { class.map(Kind::Object) } else { None }
+                if let Some(why) = why {
+                    let message = format!("`{address}` is left out: {why}");
+                    self.warnings.push(warning(Cause::DataSource, declared, None, &message));
+                    None
+                } else {
+                    class.map(DeclarationKind::Object)
+                }
             }
             _ if instances.is_empty() && (repeat == Repeat::Once || !source.classes.contains_key(name)) => {
                 let why = if name == "terraform_data" {
@@ -292,15 +309,15 @@ impl<'a> Translator<'a> {
                 self.warnings.push(warning(Cause::NotImported, declared, None, &message));
                 None
             }
-            _ => source.classes.get(name).map(Kind::Object),
+            _ => source.classes.get(name).map(DeclarationKind::Object),
         };
         let Some(kind) = kind else { return };
         let (outputs, symbol) = match kind {
-            Kind::Object(class) => (
+            DeclarationKind::Object(class) => (
                 fields(&class.block, Level::Resource),
                 self.names.symbol(&address, &[&address, &format!("the_{address}")]),
             ),
-            Kind::Call(module) => {
+            DeclarationKind::Call(module) => {
                 let names = output_names(&module.outputs).into_iter();
                 let outputs = names.map(|(key, name)| (key.to_owned(), Field::optional(name, Shape::Any)));
                 (outputs.collect(), self.names.symbol(&address, &[name, &address]))
@@ -330,12 +347,14 @@ impl<'a> Translator<'a> {
     /// Sorts the declarations by their places, and finds the dependencies of the objects. Those of a call are added as its
     /// inputs are translated, because Terraform allows cycles through a module and Formwork does not.
     fn order_as_written(&mut self) {
-        self.declarations.sort_by_key(|it| (it.declared.file.clone(), it.declared.line));
+        self.declarations
+            .sort_by_key(|declaration| (declaration.declared.file.clone(), declaration.declared.line));
         for (position, declaration) in self.declarations.iter().enumerate() {
             self.blocks.insert(declaration.address.clone(), (declaration.declared, Some(position)));
         }
         for position in 0..self.declarations.len() {
-            let Declaration { declared, kind: Kind::Object(_), .. } = self.declarations[position] else {
+            let Declaration { declared, kind: DeclarationKind::Object(_), .. } = self.declarations[position]
+            else {
                 continue;
             };
             let mut mentions = Mentions::default();

@@ -1,15 +1,18 @@
-//! Writes the declarations and the outputs, and makes the draft.
+//! Writes the declarations and the outputs, and assembles them into a draft.
+//!
+//! A *site* is the argument, loop, local or output that a line was translated from. The draft records the site of each
+//! line, so that an evaluation error can be traced to it.
 
-use crate::bodies::{At, Written};
+use crate::bodies::{BodyLocation, TranslatedBody};
 use crate::comments::Comments;
-use crate::data_sources::Findings;
-use crate::declarations::{Declaration, Kind, Repeat};
-use crate::draft::Expected;
+use crate::data_sources::DataSourceFindings;
+use crate::declarations::{Declaration, DeclarationKind, Repeat};
+use crate::draft::ExpectedInstances;
 use crate::fit::Secrets;
 use crate::freeze::Frozen;
-use crate::layout::Members;
+use crate::layout::FileMembers;
 use crate::mentions::Mentions;
-use crate::stored::{is_within, marks};
+use crate::stored::{is_within, sensitive_pointers};
 use crate::term::{Gap, Term, Translated, Ty};
 use crate::translator::{SITE, Section, Translator, site};
 use crate::{Cause, Draft, provider_of};
@@ -19,9 +22,10 @@ use formwork_plugin_terraform::state_file::call_of;
 use std::collections::BTreeMap;
 
 impl<'a> Translator<'a> {
-    pub(crate) fn document(mut self) -> Result<(Draft, Findings), Vec<String>> {
-        self.withhold();
-        let mut members: BTreeMap<String, Members> = BTreeMap::new();
+    /// Translates the whole configuration once.
+    pub(crate) fn document(mut self) -> Result<(Draft, DataSourceFindings), Vec<String>> {
+        self.find_secrets();
+        let mut members: BTreeMap<String, FileMembers> = BTreeMap::new();
         for position in 0..self.declarations.len() {
             self.declaration(position).map_err(|gap| {
                 vec![format!(
@@ -34,11 +38,13 @@ impl<'a> Translator<'a> {
             let declaration = &self.declarations[position];
             let symbol = &declaration.symbol;
             let own = members.entry(self.file_of(declaration.declared)).or_default();
-            own.resources.extend(declaration.is_listed().then(|| match declaration.repeat {
-                Repeat::Once => symbol.clone(),
-                Repeat::Count => format!("...{symbol}"),
-                Repeat::SomeOfCount | Repeat::ForEach => format!("...{symbol}.toMap().values"),
-            }));
+            if declaration.is_listed() {
+                own.resources.push(match declaration.repeat {
+                    Repeat::Once => symbol.clone(),
+                    Repeat::Count => format!("...{symbol}"),
+                    Repeat::SomeOfCount | Repeat::ForEach => format!("...{symbol}.toMap().values"),
+                });
+            }
         }
         let source = self.source;
         for declared in source.configuration.of_kind("output") {
@@ -68,6 +74,7 @@ impl<'a> Translator<'a> {
         Ok((Draft { text, parts, warnings, refusals, questions, sites, expected, outputs }, findings))
     }
 
+    /// Defines the Pkl local for one resource, data source or module call.
     fn declaration(&mut self, position: usize) -> Translated<()> {
         let Declaration { declared, kind, repeat, .. } = self.declarations[position];
         let address = self.declarations[position].address.clone();
@@ -76,28 +83,33 @@ impl<'a> Translator<'a> {
         self.own_loop = None;
         let name = declared.label(0).unwrap_or_default();
         let (class, target) = match kind {
-            Kind::Object(class) => {
+            DeclarationKind::Object(class) => {
                 let stem = class.import.rsplit('/').next().unwrap_or_default().trim_end_matches(".pkl");
                 let module =
                     self.import(&class.import, &[stem, name, &format!("{}_{name}", declared.kind())]);
-                let stored = self.declarations[position].instances.first().map(|it| it.provider.to_string());
+                let stored = self.declarations[position]
+                    .instances
+                    .first()
+                    .map(|instance| instance.provider.to_string());
                 let provider = stored.unwrap_or_else(|| provider_of(self.source.configuration, declared));
                 (format!("{module}.{}", class.name), self.target(&provider)?)
             }
-            Kind::Call(module) => {
+            DeclarationKind::Call(module) => {
                 let wishes = [format!("{}_module", module.name), format!("module_{}", module.name)];
                 let import = self.import(&format!("@modules/{}.pkl", module.name), &[&wishes[0], &wishes[1]]);
                 (format!("{import}.Module"), self.target_of_call(name, module)?)
             }
         };
         let repetition = self.repetition(position);
-        self.own_loop = repetition.as_ref().map(|it| it.own.clone());
-        let bound = repetition.iter().map(|it| it.bound.clone()).collect();
+        self.own_loop = repetition.as_ref().map(|repetition| repetition.own.clone());
+        let bound = repetition.iter().map(|repetition| repetition.bound.clone()).collect();
         let mut written = self.binding(bound, |this| match kind {
-            Kind::Call(module) => Ok(Written { lines: this.inputs(position, module), ..Written::default() }),
-            Kind::Object(_) => {
+            DeclarationKind::Call(module) => {
+                Ok(TranslatedBody { lines: this.inputs(position, module), ..TranslatedBody::default() })
+            }
+            DeclarationKind::Object(_) => {
                 let secrets = if declared.kind() == "data" { Secrets::Refused } else { Secrets::Kept };
-                let at = At { object: Some(position), pointer: Some(String::new()), secrets };
+                let at = BodyLocation { object: Some(position), pointer: Some(String::new()), secrets };
                 let fields = this.declarations[position].outputs.clone();
                 this.body(&declared.block.body, &fields, &at)
             }
@@ -105,18 +117,17 @@ impl<'a> Translator<'a> {
         let body = written.lines.join("\n");
         let mut lines = vec![format!("label = {}", self.label(position))];
         // The forma's first target is the default.
-        let is_only =
-            self.source.targets.len() == 1 && self.source.modules.values().all(|it| it.providers.len() == 1);
-        lines.extend(
-            (!is_only || self.source.targets.values().any(|it| it.settings.is_none()))
-                .then(|| format!("target = {target}")),
-        );
-        lines.extend([body.clone(), site("")].into_iter().filter(|it| !it.is_empty()));
+        let is_only = self.source.targets.len() == 1
+            && self.source.modules.values().all(|module| module.providers.len() == 1);
+        if !is_only || self.source.targets.values().any(|other| other.settings.is_none()) {
+            lines.push(format!("target = {target}"));
+        }
+        lines.extend([body.clone(), site("")].into_iter().filter(|line| !line.is_empty()));
         lines.extend(self.depends_on(position, &body));
         lines.extend(self.lifecycle(position, &mut written.ignored));
         // The state has only the last answer of a data source, in which the provider may have rewritten the arguments.
         if declared.kind() != "data" {
-            self.expect(position, &written);
+            self.record_expected(position, &written);
         }
         self.own_loop = None;
         let object = format!("new {class} {{\n{}\n}}", lines.join("\n"));
@@ -137,35 +148,37 @@ impl<'a> Translator<'a> {
             }
         };
         self.define(&symbol, Section::Declaration, text);
-        self.house(&symbol, declared);
+        self.assign_file(&symbol, declared);
         self.define_lookup(position, &target);
         Ok(())
     }
 
-    /// Notes what the evaluation of a declaration must give.
-    fn expect(&mut self, position: usize, written: &Written) {
+    /// Records the labels and values that the evaluation of a declaration must give.
+    fn record_expected(&mut self, position: usize, written: &TranslatedBody) {
         let Declaration { address, kind, instances, .. } = &self.declarations[position];
-        let labels = instances.iter().map(|it| call_of(&it.address).unwrap_or(&it.address).to_owned());
+        let labels = instances
+            .iter()
+            .map(|instance| call_of(&instance.address).unwrap_or(&instance.address).to_owned());
         let is_ignored = |key: &str| {
             written
                 .ignored
                 .iter()
                 .filter_map(|path| path.split(['.', '[']).next())
-                .any(|it| it == key || it == "all")
+                .any(|ignored_key| ignored_key == key || ignored_key == "all")
         };
         let mut values = Vec::new();
         for instance in instances {
-            let marks = marks(instance);
+            let sensitive_pointers = sensitive_pointers(instance);
             let is_open = |key: &&String| {
-                !is_ignored(key) && !marks.iter().any(|mark| is_within(mark, &format!("/{key}")))
+                !is_ignored(key) && !sensitive_pointers.iter().any(|mark| is_within(mark, &format!("/{key}")))
             };
             let stored = &instance.json.expose()["attributes"];
             let open =
                 written.calculated.iter().filter(is_open).filter(|key| !stored[key.as_str()].is_null());
             values.extend(open.map(|key| (instance.address.clone(), key.clone(), stored[key].clone())));
         }
-        let may_have_more = matches!(kind, Kind::Call(_));
-        self.expected.push(Expected {
+        let may_have_more = matches!(kind, DeclarationKind::Call(_));
+        self.expected.push(ExpectedInstances {
             address: address.clone(),
             labels: labels.collect(),
             may_have_more,
@@ -173,14 +186,17 @@ impl<'a> Translator<'a> {
         });
     }
 
+    /// The line of the stack's `outputs` for an `output` block; `None` if its value is null.
     fn stack_output(&mut self, declared: &'a Declared) -> Option<String> {
         self.current = Some(declared);
         let name = declared.label(0)?;
         let expression = declared.attribute("value")?;
         let own = format!("output.{name}");
-        let is_secret = declared.attribute("sensitive").is_some_and(|it| it.as_bool() != Some(false))
-            || self.source.state.sensitive_outputs.iter().any(|it| it == name);
-        let translated = self.untried(&own).and_then(|()| self.without_secrets(|this| this.term(expression)));
+        let is_secret = declared.attribute("sensitive").is_some_and(|flag| flag.as_bool() != Some(false))
+            || self.source.state.sensitive_outputs.iter().any(|output| output == name);
+        let translated = self
+            .check_not_failed_before(&own)
+            .and_then(|()| self.without_secrets(|this| this.term(expression)));
         let translated = translated.and_then(|term| self.withheld.check(&term.code).map(|()| term));
         let value = translated.and_then(|term| match term.ty {
             Ty::Ref(_) if is_secret && term.shows_no_secret() => {
@@ -190,7 +206,8 @@ impl<'a> Translator<'a> {
             _ if term.ty.is_value() => Ok(term),
             _ => Err(Gap::new("it uses a whole resource or module as a value")),
         });
-        let term = match (value, self.source.state.outputs.get(name).filter(|_| !is_secret)) {
+        let stored = if is_secret { None } else { self.source.state.outputs.get(name) };
+        let term = match (value, stored) {
             (Ok(term), _) => term,
             (Err(gap), Some(stored))
                 if self.withheld.allows_all(stored, self.secrecy(Mentions::of(expression), &gap)) =>
@@ -204,7 +221,7 @@ impl<'a> Translator<'a> {
                 Term::of_json(stored)
             }
             (Err(gap), _) => {
-                self.want_lookups(expression.span().as_ref(), Mentions::of(expression));
+                self.record_wanted_lookups(expression.span().as_ref(), Mentions::of(expression));
                 return Some(self.leave_out(None, &format!("the output `{name}`"), &gap));
             }
         };

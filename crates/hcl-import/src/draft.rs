@@ -1,4 +1,7 @@
-//! A translation, and what its evaluation teaches the next one.
+//! The result of one translation ([`Draft`]), and the failures of its evaluation that the next one avoids
+//! ([`Lessons`]).
+//!
+//! A *site* is the argument, loop, local or output that a line was translated from.
 
 use crate::data_sources::LOOKUP_SITE;
 use crate::term::Gap;
@@ -28,7 +31,7 @@ impl Failure {
     }
 }
 
-/// What Terraform says about the value of an expression.
+/// Terraform's answer to a question about the value of an expression.
 pub enum Answer {
     /// The value.
     Value(Json),
@@ -38,7 +41,7 @@ pub enum Answer {
     Unknown(String),
 }
 
-/// What earlier drafts have shown.
+/// The answers and failures from earlier drafts.
 #[derive(Default)]
 pub struct Lessons {
     /// The answers to their questions.
@@ -47,8 +50,8 @@ pub struct Lessons {
     pub(crate) failed: BTreeMap<String, Failure>,
 }
 
-/// What the state says about the instances of one block.
-pub(crate) struct Expected {
+/// The labels and values that the state has for the instances of one block.
+pub(crate) struct ExpectedInstances {
     pub(crate) address: String,
     pub(crate) labels: BTreeSet<String>,
     /// Whether it may have further instances, as a module call without objects has.
@@ -71,7 +74,7 @@ pub struct Draft {
     pub text: String,
     /// The files that it imports, which belong beside it. They are not formatted either.
     pub parts: Vec<Part>,
-    /// What differs from the configuration, each with its file and line.
+    /// The differences from the configuration, each with its file and line.
     pub warnings: Vec<Warning>,
     /// The values that the user must write. The text has a `throw` for each.
     pub refusals: Vec<String>,
@@ -79,13 +82,13 @@ pub struct Draft {
     pub questions: BTreeSet<String>,
     /// The site of each line, by the name of the file.
     pub(crate) sites: BTreeMap<String, Vec<String>>,
-    pub(crate) expected: Vec<Expected>,
+    pub(crate) expected: Vec<ExpectedInstances>,
     /// The state's values of the outputs, by their names.
     pub(crate) outputs: BTreeMap<String, Json>,
 }
 
 impl Lessons {
-    /// Whether a translation has given something else than the state has.
+    /// Whether a translation has given a result that differs from the state.
     pub fn has_mismatch(&self) -> bool {
         self.failed.values().any(|failure| *failure != Failure::Evaluation)
     }
@@ -137,7 +140,7 @@ impl Draft {
     /// Returns whether the next draft will differ.
     pub fn learn_from_values(&self, evaluated: &BTreeMap<String, Json>, lessons: &mut Lessons) -> bool {
         let before = lessons.failed.len();
-        for Expected { address, labels, may_have_more, values } in &self.expected {
+        for ExpectedInstances { address, labels, may_have_more, values } in &self.expected {
             let near = evaluated.range(address.clone()..).map(|(label, _)| label);
             let own =
                 near.take_while(|label| label.starts_with(address)).filter(|label| selects(address, label));
@@ -147,7 +150,7 @@ impl Draft {
                 continue;
             }
             for (label, key, stored) in values {
-                if evaluated.get(label).is_some_and(|own| !agrees(&own[key], stored)) {
+                if evaluated.get(label).is_some_and(|own| !could_be_stored_as(&own[key], stored)) {
                     lessons.failed.insert(format!("{address}/{key}"), Failure::Value);
                 }
             }
@@ -179,26 +182,31 @@ fn is_same_output(own: &Json, stored: &Json) -> bool {
 }
 
 /// Whether a provider could have stored this value for a declared one.
-fn agrees(declared: &Json, stored: &Json) -> bool {
+fn could_be_stored_as(declared: &Json, stored: &Json) -> bool {
     match (declared, stored) {
         (Json::Null, _) => true,
         (Json::Array(items), Json::Null) => items.is_empty(),
         (Json::Object(members), Json::Null) => members.is_empty(),
         (Json::String(text), Json::Null) => text.is_empty(),
         (Json::Array(items), Json::Array(others)) => {
-            items.len() >= others.len() && items.iter().all(|item| others.iter().any(|it| agrees(item, it)))
+            items.len() >= others.len()
+                && items.iter().all(|item| others.iter().any(|other| could_be_stored_as(item, other)))
         }
-        (Json::Object(_), Json::Array(others)) => matches!(&others[..], [only] if agrees(declared, only)),
+        (Json::Object(_), Json::Array(others)) => {
+            matches!(&others[..], [only] if could_be_stored_as(declared, only))
+        }
         // A dynamic value is stored with its type.
         (_, Json::Object(typed))
             if typed.len() == 2 && typed.contains_key("type") && typed.contains_key("value") =>
         {
-            agrees(declared, &stored["value"]) || declared.is_object()
+            could_be_stored_as(declared, &stored["value"]) || declared.is_object()
         }
-        (Json::Object(members), Json::Object(_)) => members.iter().all(|(key, it)| agrees(it, &stored[key])),
+        (Json::Object(members), Json::Object(_)) => {
+            members.iter().all(|(key, member)| could_be_stored_as(member, &stored[key]))
+        }
         (Json::String(text), Json::String(other)) => {
             let document = |text: &str| serde_json::from_str::<Json>(text).ok().filter(Json::is_object);
-            let is_same_document = document(text).is_some_and(|it| Some(it) == document(other));
+            let is_same_document = document(text).is_some_and(|parsed| Some(parsed) == document(other));
             text == other || is_digest(other) || is_same_document
         }
         (Json::Number(number), Json::Number(other)) => number.as_f64() == other.as_f64(),

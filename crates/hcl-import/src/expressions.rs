@@ -1,4 +1,6 @@
 //! Translates expressions: literals, operators and `for`.
+//!
+//! The result is a [`Term`], which is Pkl code with its type, or a [`Gap`], which is the reason why there is none.
 
 use crate::Cause;
 use crate::term::{Form, Gap, Term, Translated, Ty, WORD, frame_of};
@@ -9,9 +11,9 @@ use formwork_hcl::hcl::edit::expr::{
 use serde_json::Value as Json;
 
 /// The deepest nesting of expressions, with the locals that they use.
-const MOST_DEPTH: usize = 60;
+const MAX_DEPTH: usize = 60;
 /// The longest code of one expression, in bytes.
-const MOST_BYTES: usize = 4 << 20;
+const MAX_BYTES: usize = 4 << 20;
 
 /// A `for` generator over a collection.
 pub(crate) struct Generator {
@@ -80,6 +82,7 @@ fn is_whole(expression: &Expression) -> bool {
     }
 }
 
+/// The gap of a calculation that needs a value which is not known during evaluation.
 pub(crate) fn needs_value() -> Gap {
     Gap::because(
         Cause::KnownAfterApply,
@@ -88,16 +91,17 @@ pub(crate) fn needs_value() -> Gap {
 }
 
 impl Translator<'_> {
+    /// Translates an expression, within the limits on depth and size.
     pub(crate) fn term(&mut self, expression: &Expression) -> Translated {
         self.depth += 1;
-        let term = if self.depth > MOST_DEPTH {
+        let term = if self.depth > MAX_DEPTH {
             Err(Gap::new("it is nested too deeply"))
         } else {
-            self.with_references_or_arguments(|this| this.any(expression))
+            self.with_references_or_arguments(|this| this.term_by_kind(expression))
         };
         self.depth -= 1;
         term.and_then(
-            |term| if term.code.len() > MOST_BYTES { Err(Gap::new("it is too large")) } else { Ok(term) },
+            |term| if term.code.len() > MAX_BYTES { Err(Gap::new("it is too large")) } else { Ok(term) },
         )
     }
 
@@ -124,10 +128,10 @@ impl Translator<'_> {
             (Ty::Bool, _) => "tobool",
             _ => return Err(needs_value()),
         };
-        Ok(self.through(helper, &term, ty.clone()))
+        Ok(self.unary_helper(helper, &term, ty.clone()))
     }
 
-    fn any(&mut self, expression: &Expression) -> Translated {
+    fn term_by_kind(&mut self, expression: &Expression) -> Translated {
         match expression {
             Expression::Null(_) | Expression::Bool(_) | Expression::Number(_) => {
                 self.reads.null |= expression.is_null();
@@ -136,7 +140,7 @@ impl Translator<'_> {
             }
             Expression::String(text) => Ok(Term::text(text.value())),
             Expression::Array(items) => {
-                Ok(Term::list(items.iter().map(|it| self.term(it)).collect::<Translated<_>>()?))
+                Ok(Term::list(items.iter().map(|item| self.term(item)).collect::<Translated<_>>()?))
             }
             Expression::Object(object) => self.object(object),
             Expression::StringTemplate(template) => self.quoted(template),
@@ -174,15 +178,15 @@ impl Translator<'_> {
             return self.coerced(term, &Ty::Text);
         }
         let term = match (is_converted(&term.ty.element(), &other.element()), term.ty.list_element()) {
-            (true, Some(_)) => self.through("strings", &term, Ty::List(Ty::Text.into())),
-            (true, None) => self.through("strings", &term, Ty::Map(Ty::Text.into())),
+            (true, Some(_)) => self.unary_helper("strings", &term, Ty::List(Ty::Text.into())),
+            (true, None) => self.unary_helper("strings", &term, Ty::Map(Ty::Text.into())),
             (false, _) => term,
         };
         // A tuple beside a set becomes a set.
         let is_tuple = matches!(&term.form, Form::Items(items) if !items.is_empty()) && term.ty.is_plain();
         Ok(match (&term.ty, other) {
             (Ty::List(element), Ty::Set(_)) if is_tuple => {
-                self.through("toset", &term, Ty::Set(element.clone()))
+                self.unary_helper("toset", &term, Ty::Set(element.clone()))
             }
             _ => term,
         })
@@ -238,7 +242,7 @@ impl Translator<'_> {
             _ => ty == Ty::Number && wholes == [false, false],
         };
         if may_lose_fraction {
-            return Ok(self.through("tonumber", &Term::new(code, Ty::Number), ty));
+            return Ok(self.unary_helper("tonumber", &Term::new(code, Ty::Number), ty));
         }
         Ok(Term::compound(code, ty))
     }
@@ -269,7 +273,8 @@ impl Translator<'_> {
     pub(crate) fn generator(
         &mut self,
         over: &Term,
-        (key, value): (&str, &str),
+        key: &str,
+        value: &str,
         is_ordered: bool,
     ) -> Translated<Generator> {
         let key = self.loop_variable(key);
@@ -296,7 +301,7 @@ impl Translator<'_> {
             }
             (_, Some(element)) => (Ty::Text, element),
             (open, None) if open.is_open() => {
-                code = self.through("entries", over, Ty::Plain).code;
+                code = self.unary_helper("entries", over, Ty::Plain).code;
                 (Ty::Plain, Ty::Plain.or(open))
             }
             _ => return Err(needs_value()),
@@ -322,12 +327,13 @@ impl Translator<'_> {
         result
     }
 
+    /// Translates a `for` expression.
     fn comprehension(&mut self, source: &ForExpr) -> Translated {
         let over = self.term(&source.intro.collection_expr)?;
-        let key = source.intro.key_var.as_ref().map(|it| it.as_str());
+        let key = source.intro.key_var.as_ref().map(|variable| variable.as_str());
         let value = source.intro.value_var.as_str();
         let is_ordered = source.key_expr.is_none() || source.grouping;
-        let generator = self.generator(&over, (key.unwrap_or("item_key"), value), is_ordered)?;
+        let generator = self.generator(&over, key.unwrap_or("item_key"), value, is_ordered)?;
         let (member, result) =
             self.binding(generator.bound(key, value), |this| -> Translated<(String, Term)> {
                 let result = this.term(&source.value_expr)?;
@@ -346,7 +352,7 @@ impl Translator<'_> {
         let list = Ty::List(result.ty.clone().into());
         if source.grouping {
             let pairs = Term::collection(members, list.clone()).framed(result.frame);
-            return Ok(self.through("grouped", &pairs, Ty::Map(list.into())));
+            return Ok(self.unary_helper("grouped", &pairs, Ty::Map(list.into())));
         }
         let ty = if source.key_expr.is_some() { Ty::Map(result.ty.into()) } else { list };
         Ok(Term::collection(members, ty).framed(result.frame))

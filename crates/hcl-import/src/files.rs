@@ -36,7 +36,7 @@ fn spelling(path: &Term) -> String {
 
 impl Translator<'_> {
     /// A call of `templatefile`, or of a function whose name begins with `file`.
-    pub(crate) fn on_files(&mut self, name: &str, arguments: &[&Expression]) -> Translated {
+    pub(crate) fn file_function(&mut self, name: &str, arguments: &[&Expression]) -> Translated {
         if let [path] = arguments
             && let Some(digest) = self.archive_digest(name, path)
         {
@@ -50,7 +50,7 @@ impl Translator<'_> {
             }
             ("filebase64sha256", [path]) => {
                 let file = self.read(path)?;
-                self.through("base64sha256", &file, Ty::Text)
+                self.unary_helper("base64sha256", &file, Ty::Text)
             }
             ("file", [path]) => self.read(path)?.then(".text", Ty::Text),
             ("filebase64" | "filemd5" | "filesha1" | "filesha256", [path]) => {
@@ -81,8 +81,9 @@ impl Translator<'_> {
         for declared in archives {
             let Some(written) = declared.attribute("output_path") else { continue };
             let address = format!("data.archive_file.{}", declared.label(1).unwrap_or_default());
-            let own =
-                self.watching(|this| this.once(&format!("path of {address}"), |this| this.term(written))).0;
+            let own = self
+                .tracking_reads(|this| this.once(&format!("path of {address}"), |this| this.term(written)))
+                .0;
             if own.is_ok_and(|own| spelling(&own) == spelling(&path)) {
                 return Some(self.declared(&address));
             }

@@ -8,7 +8,7 @@ use crate::translator::Translator;
 use serde_json::Value as Json;
 
 /// The longest list that is written on one line, in bytes.
-const SHORT: usize = 60;
+const MAX_INLINE_LIST_BYTES: usize = 60;
 
 /// A value, or the members that amend the property's default.
 pub(crate) enum Fitted {
@@ -56,7 +56,7 @@ pub(crate) enum Secrets {
     Checked,
 }
 
-/// Where a value is written.
+/// Whether the property that receives a value is secret, and how secrets are written there.
 #[derive(Clone, Copy)]
 pub(crate) struct Slot {
     pub(crate) is_secret: bool,
@@ -64,12 +64,13 @@ pub(crate) struct Slot {
 }
 
 impl Slot {
+    /// The slot of the elements of a collection with this shape.
     pub(crate) fn within(self, shape: &Shape) -> Self {
         let is_refused = matches!(shape, Shape::Set(_)) && self.secrets == Secrets::Kept;
         if is_refused { Self { secrets: Secrets::Refused, ..self } } else { self }
     }
 
-    fn hides(self) -> bool {
+    fn must_hide_value(self) -> bool {
         self.is_secret && self.secrets != Secrets::Checked
     }
 }
@@ -83,9 +84,9 @@ fn accepts(shape: &Shape, ty: &Ty) -> bool {
         | (Shape::Number, Ty::Number | Ty::Mixed)
         | (Shape::Bool, Ty::Bool | Ty::Mixed) => true,
         (Shape::List(element) | Shape::Set(element), _) => {
-            ty.list_element().is_some_and(|it| accepts(element, &it))
+            ty.list_element().is_some_and(|own| accepts(element, &own))
         }
-        (Shape::Map(element), _) => ty.map_element().is_some_and(|it| accepts(element, &it)),
+        (Shape::Map(element), _) => ty.map_element().is_some_and(|own| accepts(element, &own)),
         _ => false,
     }
 }
@@ -113,8 +114,8 @@ impl Translator<'_> {
             (Shape::Number, _, Some(Json::String(text))) if parsed(text).is_number() => text.clone(),
             (Shape::Bool, _, Some(Json::String(text))) if parsed(text).is_boolean() => text.clone(),
             (Shape::Text, Ty::Number | Ty::Bool | Ty::Plain, _) => term.then("?.toString()", Ty::Text).code,
-            (Shape::Number, Ty::Text | Ty::Plain, _) => self.through("tonumber", term, Ty::Number).code,
-            (Shape::Bool, Ty::Text | Ty::Plain, _) => self.through("tobool", term, Ty::Bool).code,
+            (Shape::Number, Ty::Text | Ty::Plain, _) => self.unary_helper("tonumber", term, Ty::Number).code,
+            (Shape::Bool, Ty::Text | Ty::Plain, _) => self.unary_helper("tobool", term, Ty::Bool).code,
             _ => return Err(needs_value()),
         })
     }
@@ -127,9 +128,10 @@ impl Translator<'_> {
             Shape::Bool => "booleans",
             _ => "attributes",
         };
-        self.through(helper, term, Ty::Plain).code
+        self.unary_helper(helper, term, Ty::Plain).code
     }
 
+    /// Converts a term to the shape of a property.
     pub(crate) fn fit(&mut self, term: &Term, shape: &Shape, slot: Slot) -> Translated<Fitted> {
         let may_be_null = matches!(term.form, Form::Computed) && (self.reads.null || term.ty.is_open());
         Ok(match self.fit_present(term, shape, slot)? {
@@ -138,9 +140,10 @@ impl Translator<'_> {
         })
     }
 
+    /// Like [`Self::fit`], without a guard for a value that turns out to be null.
     fn fit_present(&mut self, term: &Term, shape: &Shape, slot: Slot) -> Translated<Fitted> {
         let has_parts = matches!(term.form, Form::Items(_) | Form::Entries(_));
-        if slot.hides()
+        if slot.must_hide_value()
             && term.ty != Ty::Null
             && !term.shows_no_secret()
             && !(has_parts && *shape != Shape::Any)
@@ -148,7 +151,7 @@ impl Translator<'_> {
             let is_kept = slot.secrets == Secrets::Kept && *shape == Shape::Text && term.ty.is_plain();
             return if is_kept { Ok(Fitted::Value(self.placeholder())) } else { Err(Gap::secret()) };
         }
-        let is_spelled_out = has_parts && (!term.is_named || slot.hides()) && *shape != Shape::Any;
+        let is_spelled_out = has_parts && (!term.is_named || slot.must_hide_value()) && *shape != Shape::Any;
         let takes_kind = match shape {
             Shape::List(_) | Shape::Set(_) => term.ty.list_element().is_some() || term.ty.is_open(),
             Shape::Map(_) => term.ty.map_element().is_some() || term.ty.is_open(),
@@ -178,7 +181,7 @@ impl Translator<'_> {
                 let fitted = items.iter().map(|item| Ok(self.fit(item, element, inner)?.element()));
                 let members = fitted.collect::<Translated<Vec<_>>>()?;
                 let line = members.join("; ");
-                Ok(if line.len() <= SHORT && !line.contains('\n') {
+                Ok(if line.len() <= MAX_INLINE_LIST_BYTES && !line.contains('\n') {
                     Fitted::Body(line)
                 } else {
                     Fitted::lines(&members)
@@ -188,8 +191,9 @@ impl Translator<'_> {
                 // A provider's map has no null values, but a module's can.
                 let keeps_null = self.current.is_some_and(|declared| declared.kind() == "module");
                 let set = entries.iter().filter(|(_, entry)| keeps_null || !entry.is_null());
-                let fitted = set
-                    .map(|(key, it)| Ok(self.fit(it, element, inner)?.member(&format!("[{}]", string(key)))));
+                let fitted = set.map(|(key, entry)| {
+                    Ok(self.fit(entry, element, inner)?.member(&format!("[{}]", string(key))))
+                });
                 Ok(Fitted::lines(&fitted.collect::<Translated<Vec<_>>>()?))
             }
             _ if takes_kind => self.fit_each(term, shape, inner),
@@ -206,7 +210,7 @@ impl Translator<'_> {
     /// Converts each object of a collection whose parts are not known.
     fn fit_each(&mut self, term: &Term, shape: &Shape, slot: Slot) -> Translated<Fitted> {
         let element = shape.element();
-        let generator = self.generator(term, ("item_key", "item"), false)?;
+        let generator = self.generator(term, "item_key", "item", false)?;
         let item = generator.value.clone();
         let fitted = self
             .binding(vec![(String::new(), item.clone())], |this| this.fit_present(&item, &element, slot))?;

@@ -25,18 +25,20 @@ impl Translator<'_> {
     pub(crate) fn freeze(&mut self, frozen: Frozen<'_>) {
         let Frozen { span, mentions, outcome, gap } = frozen;
         self.warn(gap.cause, span.clone(), &format!("{outcome}: {}", gap.reason));
-        self.want_lookups(span.as_ref(), mentions.clone());
+        self.record_wanted_lookups(span.as_ref(), mentions.clone());
         let dependencies = self.dependencies(mentions.clone());
         self.waits.extend(dependencies);
         let place = self.place(span);
         self.pin(mentions, &place);
     }
 
+    /// Marks the variables behind some mentions as pinned: the forma must reject another value for them.
     fn pin(&mut self, mut mentions: Mentions, place: &str) {
         // The index may choose an element of something that the loop counts.
-        if mentions.0.iter().any(|it| it == "count.index") && mentions.0.iter().any(|it| it != "count.index")
+        if mentions.0.iter().any(|address| address == "count.index")
+            && mentions.0.iter().any(|address| address != "count.index")
         {
-            let count = self.current.and_then(|it| it.attribute("count"));
+            let count = self.current.and_then(|declared| declared.attribute("count"));
             mentions.0.extend(count.map(Mentions::of).unwrap_or_default().0);
         }
         if !mentions.vary() {

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 impl Translator<'_> {
     pub(crate) fn call(&mut self, call: &FuncCall) -> Translated {
-        if let Some(term) = self.of_checkout(call) {
+        if let Some(term) = self.checkout_dependent_call(call) {
             return term;
         }
         let name = call.name.name.as_str();
@@ -21,9 +21,11 @@ impl Translator<'_> {
             ("sensitive" | "ephemeralasnull", _) => return Err(Gap::secret()),
             _ if expands => {}
             ("nonsensitive", [value]) => return self.term(value),
-            ("try", [before @ .., last]) => return self.attempt(before, last),
-            ("can", [calculation]) => return self.succeeds(calculation),
-            _ if name.starts_with("file") || name == "templatefile" => return self.on_files(name, &written),
+            ("try", [before @ .., last]) => return self.try_call(before, last),
+            ("can", [calculation]) => return self.can_call(calculation),
+            _ if name.starts_with("file") || name == "templatefile" => {
+                return self.file_function(name, &written);
+            }
             _ => {}
         }
         let arguments = written.iter().map(|argument| self.term(argument)).collect::<Translated<Vec<_>>>()?;
@@ -31,16 +33,16 @@ impl Translator<'_> {
             return self.helper(name, &arguments, true);
         }
         if name.starts_with("cidr") {
-            return self.on_networks(name, &arguments);
+            return self.network_function(name, &arguments);
         }
         // Pkl has other rules for null.
         if self.reads.null && ["format", "join", "merge", "tolist", "tomap", "toset"].contains(&name) {
             return self.helper(name, &arguments, false);
         }
         let found = self
-            .on_text(name, &arguments)
-            .or_else(|| self.on_maps(name, &arguments))
-            .or_else(|| on_lists(name, &arguments));
+            .string_function(name, &arguments)
+            .or_else(|| self.map_function(name, &arguments))
+            .or_else(|| list_function(name, &arguments));
         self.reads.null |= name == "one";
         match (found, name, &arguments[..]) {
             (None, "lookup", [map, key]) => self.select(map, key),
@@ -58,7 +60,7 @@ impl Translator<'_> {
 
     /// A calculation whose errors are caught. A secret variable that has no value must not count as such an error.
     fn guarded(&mut self, calculation: &Expression) -> Translated {
-        let (term, reads) = self.watching(|this| {
+        let (term, reads) = self.tracking_reads(|this| {
             // The author expects something to be absent.
             this.reads.null = true;
             this.term(calculation)
@@ -75,7 +77,7 @@ impl Translator<'_> {
     }
 
     /// `try`. The last choice is evaluated only if all others fail.
-    fn attempt(&mut self, choices: &[&Expression], last: &Expression) -> Translated {
+    fn try_call(&mut self, choices: &[&Expression], last: &Expression) -> Translated {
         let mut result = self.term(last)?;
         for choice in choices.iter().rev() {
             let choice = self.guarded(choice)?;
@@ -87,7 +89,7 @@ impl Translator<'_> {
     }
 
     /// `can`.
-    fn succeeds(&mut self, calculation: &Expression) -> Translated {
+    fn can_call(&mut self, calculation: &Expression) -> Translated {
         let term = self.guarded(calculation)?;
         if self.may_fail_later(&term) {
             return Err(needs_value());
@@ -95,10 +97,12 @@ impl Translator<'_> {
         Ok(Term::new(format!("{}.can(() -> {})", self.hcl(), term.code), Ty::Bool))
     }
 
+    /// `lookup` with a fallback, if the types allow plain Pkl for it.
     fn lookup(&mut self, map: &Term, key: &Term, fallback: &Term) -> Option<Term> {
         let element = match (&map.ty, key.literal_text()) {
             (Ty::Object(members), Some(name)) => members.get(name).cloned().unwrap_or(Ty::Plain),
-            (other, _) => other.map_element().filter(|_| key.ty == Ty::Text)?,
+            (other, _) if key.ty == Ty::Text => other.map_element()?,
+            _ => return None,
         };
         self.reads.null = true;
         // The fallback gets the type of a typed map's elements.
@@ -119,9 +123,10 @@ impl Translator<'_> {
         Some(Term::compound(code, found.ty).framed(frame))
     }
 
-    fn on_text(&mut self, name: &str, arguments: &[Term]) -> Option<Term> {
-        let is_text = |it: &Term| matches!(it.ty, Ty::Text | Ty::Ref(_));
-        let like = |it: &Term| if it.ty.is_plain() { Ty::Text } else { Ty::Ref(Shape::Text) };
+    /// A function on strings in plain Pkl; `None` if the call needs a helper.
+    fn string_function(&mut self, name: &str, arguments: &[Term]) -> Option<Term> {
+        let is_text = |term: &Term| matches!(term.ty, Ty::Text | Ty::Ref(_));
+        let result_type = |term: &Term| if term.ty.is_plain() { Ty::Text } else { Ty::Ref(Shape::Text) };
         Some(match (name, arguments) {
             ("trimspace", [text]) if text.ty == Ty::Text => text.then(".trim()", Ty::Text),
             ("startswith" | "endswith" | "strcontains", [text, part])
@@ -132,13 +137,13 @@ impl Translator<'_> {
             }
             ("replace", [text, pattern, new]) if is_text(text) && new.ty == Ty::Text => {
                 // Between slashes it is a regular expression.
-                pattern
-                    .literal_text()
-                    .filter(|it| !it.is_empty() && (it.len() == 1 || !it.starts_with('/')))?;
-                text.then(&format!(".replaceAll({}, {})", pattern.code, new.code), like(text))
+                pattern.literal_text().filter(|literal| {
+                    !literal.is_empty() && (literal.len() == 1 || !literal.starts_with('/'))
+                })?;
+                text.then(&format!(".replaceAll({}, {})", pattern.code, new.code), result_type(text))
             }
             ("join", [separator, list]) if separator.ty == Ty::Text => {
-                let joined = list.then(&format!(".join({})", separator.code), like(list));
+                let joined = list.then(&format!(".join({})", separator.code), result_type(list));
                 match (&list.ty, list.ty.list_element()) {
                     (Ty::Ref(_), _) => joined,
                     (_, Some(element)) if element.is_scalar() => joined,
@@ -152,17 +157,19 @@ impl Translator<'_> {
                 text.then(&format!(".{name}"), Ty::Text)
             }
             ("base64encode", [text]) if is_text(text) => {
-                Term::new(format!("{}.base64({})", self.formae(), text.code), like(text))
+                Term::new(format!("{}.base64({})", self.formae(), text.code), result_type(text))
             }
             _ => return None,
         })
     }
 
-    fn on_networks(&mut self, name: &str, arguments: &[Term]) -> Translated {
+    /// A function whose name begins with `cidr`.
+    fn network_function(&mut self, name: &str, arguments: &[Term]) -> Translated {
         let function = name.trim_start_matches("cidr");
-        let ("subnet" | "subnets" | "host" | "netmask", [prefix, rest @ ..]) = (function, arguments) else {
+        if !matches!(function, "subnet" | "subnets" | "host" | "netmask") {
             return Err(no_counterpart(name));
-        };
+        }
+        let [prefix, rest @ ..] = arguments else { return Err(no_counterpart(name)) };
         let mut all = vec![self.coerced(prefix.clone(), &Ty::Text)?];
         for number in rest {
             all.push(self.coerced(number.clone(), &Ty::Number)?);
@@ -177,7 +184,8 @@ impl Translator<'_> {
         Ok(term.framed(frame_of(arguments)))
     }
 
-    fn on_maps(&mut self, name: &str, arguments: &[Term]) -> Option<Term> {
+    /// A function on maps in plain Pkl; `None` if the call needs a helper.
+    fn map_function(&mut self, name: &str, arguments: &[Term]) -> Option<Term> {
         let (first, rest) = arguments.split_first()?;
         let element = first.ty.map_element()?;
         Some(match (name, rest) {
@@ -197,7 +205,7 @@ impl Translator<'_> {
 }
 
 fn codes(terms: &[Term]) -> String {
-    terms.iter().map(|it| it.code.as_str()).collect::<Vec<_>>().join(", ")
+    terms.iter().map(|term| term.code.as_str()).collect::<Vec<_>>().join(", ")
 }
 
 /// The parts of a `format` whose verbs have no flags.
@@ -238,8 +246,9 @@ fn merged(base: &Term, over: &Term) -> Option<Term> {
     Some(Term::compound(format!("({}) {{ {members} }}", base.code), ty))
 }
 
-fn on_lists(name: &str, arguments: &[Term]) -> Option<Term> {
-    let are_numbers = arguments.iter().all(|it| it.ty == Ty::Number);
+/// A function on lists in plain Pkl; `None` if the call needs a helper.
+fn list_function(name: &str, arguments: &[Term]) -> Option<Term> {
+    let are_numbers = arguments.iter().all(|argument| argument.ty == Ty::Number);
     let numbers = || Ty::List(Ty::Number.into());
     match (name, arguments) {
         ("range", [end]) if end.literal().is_some_and(serde_json::Value::is_u64) && !end.is_named => {
@@ -249,7 +258,7 @@ fn on_lists(name: &str, arguments: &[Term]) -> Option<Term> {
             return Some(Term::new(format!("List({}).{name}", codes(arguments)), Ty::Number));
         }
         ("element", [list, index])
-            if matches!(list.ty, Ty::Ref(_)) && index.literal().is_some_and(|it| *it == 0) =>
+            if matches!(list.ty, Ty::Ref(_)) && index.literal().is_some_and(|value| *value == 0) =>
         {
             return Some(list.then(".at(0)", Ty::Ref(Shape::Any)));
         }
@@ -281,12 +290,15 @@ fn on_lists(name: &str, arguments: &[Term]) -> Option<Term> {
             list.then(&format!(".toList().sublist({}, {}).toListing()", start.code, end.code), same)
         }
         ("concat", _) => {
-            let elements = arguments.iter().map(|it| it.ty.list_element()).collect::<Option<Vec<_>>>()?;
-            let members = arguments.iter().map(|it| format!("...{}", it.operand())).collect::<Vec<_>>();
+            let elements =
+                arguments.iter().map(|argument| argument.ty.list_element()).collect::<Option<Vec<_>>>()?;
+            let members =
+                arguments.iter().map(|argument| format!("...{}", argument.operand())).collect::<Vec<_>>();
             Term::collection(members.join("; "), Ty::List(Ty::common(elements.iter()).into()))
         }
         ("flatten", []) => {
-            let inner = element.list_element().filter(|it| it.is_scalar() || it.map_element().is_some())?;
+            let inner =
+                element.list_element().filter(|inner| inner.is_scalar() || inner.map_element().is_some())?;
             list.then(".toList().flatMap((it) -> it.toList()).toListing()", Ty::List(inner.into()))
         }
         _ => return None,

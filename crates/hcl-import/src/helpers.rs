@@ -12,14 +12,14 @@ enum Parameter {
     /// A value without references.
     Known,
     /// A collection whose elements may be references or resources.
-    Holder,
+    Collection,
     /// Such a collection, a reference, or any other value.
     Deferred,
 }
 
 /// The type of a result, if no argument is a reference.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Gives {
+enum ResultType {
     Text,
     Number,
     Bool,
@@ -43,59 +43,66 @@ struct Signature {
     parameters: &'static [Parameter],
     /// Whether the last parameter takes any number of arguments. The helper gets them as one list.
     is_variadic: bool,
-    gives: Gives,
+    result_type: ResultType,
 }
 
 fn signature(name: &str) -> Option<Signature> {
-    use Parameter::{Deferred, Holder, Known};
-    let fixed = |parameters: &'static [Parameter], gives| Signature { parameters, is_variadic: false, gives };
-    let variadic =
-        |parameters: &'static [Parameter], gives| Signature { parameters, is_variadic: true, gives };
+    use Parameter::{Collection, Deferred, Known};
+    let fixed = |parameters: &'static [Parameter], result_type| Signature {
+        parameters,
+        is_variadic: false,
+        result_type,
+    };
+    let variadic = |parameters: &'static [Parameter], result_type| Signature {
+        parameters,
+        is_variadic: true,
+        result_type,
+    };
     Some(match name {
-        "abs" | "ceil" | "floor" | "signum" | "sum" | "tonumber" => fixed(&[Known], Gives::Number),
-        "index" | "log" | "parseint" | "pow" => fixed(&[Known, Known], Gives::Number),
-        "max" | "min" => variadic(&[Known], Gives::Number),
-        "length" => fixed(&[Holder], Gives::Number),
-        "alltrue" | "anytrue" | "tobool" => fixed(&[Known], Gives::Bool),
-        "contains" | "endswith" | "startswith" | "strcontains" => fixed(&[Known, Known], Gives::Bool),
+        "abs" | "ceil" | "floor" | "signum" | "sum" | "tonumber" => fixed(&[Known], ResultType::Number),
+        "index" | "log" | "parseint" | "pow" => fixed(&[Known, Known], ResultType::Number),
+        "max" | "min" => variadic(&[Known], ResultType::Number),
+        "length" => fixed(&[Collection], ResultType::Number),
+        "alltrue" | "anytrue" | "tobool" => fixed(&[Known], ResultType::Bool),
+        "contains" | "endswith" | "startswith" | "strcontains" => fixed(&[Known, Known], ResultType::Bool),
         "base64decode" | "base64sha256" | "basename" | "dirname" | "strrev" | "title" | "yamlencode" => {
-            fixed(&[Known], Gives::Text)
+            fixed(&[Known], ResultType::Text)
         }
         "base64encode" | "chomp" | "jsonencode" | "lower" | "md5" | "sha1" | "sha256" | "tostring"
-        | "trimspace" | "upper" | "urlencode" => fixed(&[Deferred], Gives::Text),
-        "trim" => fixed(&[Known, Known], Gives::Text),
-        "trimprefix" | "trimsuffix" => fixed(&[Deferred, Known], Gives::Text),
-        "indent" => fixed(&[Known, Deferred], Gives::Text),
-        "substr" => fixed(&[Deferred, Known, Known], Gives::Text),
-        "replace" => fixed(&[Deferred, Known, Deferred], Gives::Text),
-        "format" | "join" => variadic(&[Known, Deferred], Gives::Text),
-        "split" => fixed(&[Known, Deferred], Gives::Texts),
-        "sort" => fixed(&[Deferred], Gives::Texts),
-        "compact" => fixed(&[Known], Gives::Texts),
-        "keys" => fixed(&[Holder], Gives::Texts),
-        "range" => variadic(&[Known], Gives::Numbers),
-        "jsondecode" => fixed(&[Deferred], Gives::Anything),
-        "transpose" | "yamldecode" => fixed(&[Known], Gives::Anything),
-        "regex" => fixed(&[Known, Deferred], Gives::Anything),
-        "csvdecode" => fixed(&[Known], Gives::Rows),
-        "regexall" => fixed(&[Known, Known], Gives::Rows),
-        "one" => fixed(&[Deferred], Gives::Element),
-        "element" => fixed(&[Deferred, Known], Gives::Element),
-        "reverse" | "values" => fixed(&[Holder], Gives::Elements),
-        "slice" => fixed(&[Deferred, Known, Known], Gives::Elements),
-        "matchkeys" => fixed(&[Holder, Known, Known], Gives::Elements),
-        "distinct" => fixed(&[Known], Gives::Unified),
-        "tolist" => fixed(&[Deferred], Gives::Unified),
-        "toset" => fixed(&[Known], Gives::Special),
-        "flatten" | "tomap" => fixed(&[Deferred], Gives::Special),
-        "chunklist" => fixed(&[Holder, Known], Gives::Special),
-        "setsubtract" => fixed(&[Known, Known], Gives::Special),
-        "zipmap" => fixed(&[Known, Holder], Gives::Special),
-        "lookup" => fixed(&[Deferred, Known, Deferred], Gives::Special),
-        "setintersection" | "setunion" => variadic(&[Known], Gives::Special),
-        "coalescelist" | "merge" | "setproduct" => variadic(&[Holder], Gives::Special),
-        "coalesce" | "concat" => variadic(&[Deferred], Gives::Special),
-        "formatlist" => variadic(&[Known, Deferred], Gives::Special),
+        | "trimspace" | "upper" | "urlencode" => fixed(&[Deferred], ResultType::Text),
+        "trim" => fixed(&[Known, Known], ResultType::Text),
+        "trimprefix" | "trimsuffix" => fixed(&[Deferred, Known], ResultType::Text),
+        "indent" => fixed(&[Known, Deferred], ResultType::Text),
+        "substr" => fixed(&[Deferred, Known, Known], ResultType::Text),
+        "replace" => fixed(&[Deferred, Known, Deferred], ResultType::Text),
+        "format" | "join" => variadic(&[Known, Deferred], ResultType::Text),
+        "split" => fixed(&[Known, Deferred], ResultType::Texts),
+        "sort" => fixed(&[Deferred], ResultType::Texts),
+        "compact" => fixed(&[Known], ResultType::Texts),
+        "keys" => fixed(&[Collection], ResultType::Texts),
+        "range" => variadic(&[Known], ResultType::Numbers),
+        "jsondecode" => fixed(&[Deferred], ResultType::Anything),
+        "transpose" | "yamldecode" => fixed(&[Known], ResultType::Anything),
+        "regex" => fixed(&[Known, Deferred], ResultType::Anything),
+        "csvdecode" => fixed(&[Known], ResultType::Rows),
+        "regexall" => fixed(&[Known, Known], ResultType::Rows),
+        "one" => fixed(&[Deferred], ResultType::Element),
+        "element" => fixed(&[Deferred, Known], ResultType::Element),
+        "reverse" | "values" => fixed(&[Collection], ResultType::Elements),
+        "slice" => fixed(&[Deferred, Known, Known], ResultType::Elements),
+        "matchkeys" => fixed(&[Collection, Known, Known], ResultType::Elements),
+        "distinct" => fixed(&[Known], ResultType::Unified),
+        "tolist" => fixed(&[Deferred], ResultType::Unified),
+        "toset" => fixed(&[Known], ResultType::Special),
+        "flatten" | "tomap" => fixed(&[Deferred], ResultType::Special),
+        "chunklist" => fixed(&[Collection, Known], ResultType::Special),
+        "setsubtract" => fixed(&[Known, Known], ResultType::Special),
+        "zipmap" => fixed(&[Known, Collection], ResultType::Special),
+        "lookup" => fixed(&[Deferred, Known, Deferred], ResultType::Special),
+        "setintersection" | "setunion" => variadic(&[Known], ResultType::Special),
+        "coalescelist" | "merge" | "setproduct" => variadic(&[Collection], ResultType::Special),
+        "coalesce" | "concat" => variadic(&[Deferred], ResultType::Special),
+        "formatlist" => variadic(&[Known, Deferred], ResultType::Special),
         _ => return None,
     })
 }
@@ -117,14 +124,14 @@ impl Translator<'_> {
         self.import("@formae/ext/hcl.pkl", &["hcl", "hcl_functions"])
     }
 
-    /// A helper of one argument, whose result reveals as much as that does.
-    pub(crate) fn through(&mut self, helper: &str, term: &Term, ty: Ty) -> Term {
+    /// A call of a helper with one argument. The result reveals as much text as the argument does.
+    pub(crate) fn unary_helper(&mut self, helper: &str, term: &Term, ty: Ty) -> Term {
         Term::new(format!("{}.{helper}({})", self.hcl(), term.code), ty).framed(&term.frame)
     }
 
     /// A call of a helper. With `expands`, the last argument is a list of further arguments.
     pub(crate) fn helper(&mut self, name: &str, arguments: &[Term], expands: bool) -> Translated {
-        let Signature { parameters, is_variadic, gives } =
+        let Signature { parameters, is_variadic, result_type } =
             signature(name).ok_or_else(|| no_counterpart(name))?;
         let single = parameters.len() - usize::from(is_variadic);
         let has_count = if is_variadic {
@@ -143,18 +150,21 @@ impl Translator<'_> {
             *last = last.element();
         }
         for (position, ty) in types.iter().enumerate() {
-            check(parameters[position.min(parameters.len() - 1)], ty)?;
+            check_argument(parameters[position.min(parameters.len() - 1)], ty)?;
         }
-        let ty = result(name, gives, &types)?;
-        if gives == Gives::Text && !types.iter().all(Ty::is_value) {
+        let ty = result(name, result_type, &types)?;
+        if result_type == ResultType::Text && !types.iter().all(Ty::is_value) {
             return Err(Gap::new("it uses a whole resource or module as a value"));
         }
         let mut codes: Vec<String> =
             arguments[..single].iter().map(|argument| argument.code.clone()).collect();
-        codes.extend(is_variadic.then(|| packed(&arguments[single..], expands)));
+        if is_variadic {
+            codes.push(packed(&arguments[single..], expands));
+        }
         let helper = if name == "flatten" && matches!(ty, Ty::Ref(_)) { "flattenReferences" } else { name };
-        let gives_null = matches!(gives, Gives::Anything | Gives::Element) || name == "lookup";
-        self.reads.null |= gives_null || gives == Gives::Rows;
+        let gives_null =
+            matches!(result_type, ResultType::Anything | ResultType::Element) || name == "lookup";
+        self.reads.null |= gives_null || result_type == ResultType::Rows;
         let frame = match name {
             // A position or a width is no part of the result.
             "element" | "one" | "values" => arguments[0].element_frame(),
@@ -180,43 +190,45 @@ fn packed(arguments: &[Term], expands: bool) -> String {
     }
 }
 
-fn check(parameter: Parameter, ty: &Ty) -> Translated<()> {
+fn check_argument(parameter: Parameter, ty: &Ty) -> Translated<()> {
     let is_taken = match (parameter, ty) {
         (_, Ty::Unusable | Ty::Declared(_)) => {
             return Err(Gap::new("it uses a whole resource or module as a value"));
         }
         (Parameter::Known, _) => ty.is_plain(),
-        (Parameter::Holder, _) => !matches!(ty, Ty::Ref(_)),
+        (Parameter::Collection, _) => !matches!(ty, Ty::Ref(_)),
         (Parameter::Deferred, _) => true,
     };
     if is_taken { Ok(()) } else { Err(needs_value()) }
 }
 
 /// The type of a call's result.
-fn result(name: &str, gives: Gives, types: &[Ty]) -> Translated<Ty> {
+fn result(name: &str, result_type: ResultType, types: &[Ty]) -> Translated<Ty> {
     let list = |element: Ty| Ty::List(element.into());
     let is_plain = types.iter().all(Ty::is_plain);
     let first = types.first().cloned().unwrap_or(Ty::Null);
-    Ok(match gives {
-        Gives::Number => Ty::Number,
-        Gives::Bool => Ty::Bool,
-        Gives::Numbers => list(Ty::Number),
-        Gives::Rows => list(Ty::Plain),
-        Gives::Text if is_plain => Ty::Text,
-        Gives::Texts if is_plain || name == "keys" => list(Ty::Text),
-        Gives::Anything if is_plain => Ty::Plain,
+    Ok(match result_type {
+        ResultType::Number => Ty::Number,
+        ResultType::Bool => Ty::Bool,
+        ResultType::Numbers => list(Ty::Number),
+        ResultType::Rows => list(Ty::Plain),
+        ResultType::Text if is_plain => Ty::Text,
+        ResultType::Texts if is_plain || name == "keys" => list(Ty::Text),
+        ResultType::Anything if is_plain => Ty::Plain,
         // The helper gives a plain value or a reference, as the argument turns out to be.
-        Gives::Text | Gives::Texts | Gives::Anything if !types.iter().any(has_reference) => Ty::Mixed,
-        Gives::Text => Ty::Ref(Shape::Text),
-        Gives::Texts => Ty::Ref(Shape::List(Shape::Text.into())),
-        Gives::Anything => Ty::Ref(Shape::Any),
-        Gives::Element => first.element(),
-        Gives::Elements | Gives::Unified => match &first {
+        ResultType::Text | ResultType::Texts | ResultType::Anything if !types.iter().any(has_reference) => {
+            Ty::Mixed
+        }
+        ResultType::Text => Ty::Ref(Shape::Text),
+        ResultType::Texts => Ty::Ref(Shape::List(Shape::Text.into())),
+        ResultType::Anything => Ty::Ref(Shape::Any),
+        ResultType::Element => first.element(),
+        ResultType::Elements | ResultType::Unified => match &first {
             Ty::Mixed => Ty::Mixed,
             Ty::Ref(shape) => Ty::Ref(Shape::List(shape.element().into())),
             _ => list(first.element()),
         },
-        Gives::Special => return special(name, types),
+        ResultType::Special => return special_result(name, types),
     })
 }
 
@@ -225,7 +237,8 @@ fn has_reference(ty: &Ty) -> bool {
     ty.any(|part| matches!(part, Ty::Ref(_)))
 }
 
-fn special(name: &str, types: &[Ty]) -> Translated<Ty> {
+/// The result type of a function that has its own rule.
+fn special_result(name: &str, types: &[Ty]) -> Translated<Ty> {
     let list = |element: Ty| Ty::List(element.into());
     let element = Ty::common(types.iter().map(Ty::element).collect::<Vec<_>>().iter());
     let has_top_reference = types.iter().any(|ty| matches!(ty, Ty::Ref(_)));

@@ -20,12 +20,12 @@ const NEXT_FILE: &str = "\u{5}";
 
 /// The members that one file gives the forma.
 #[derive(Default)]
-pub(crate) struct Members {
+pub(crate) struct FileMembers {
     pub(crate) resources: Vec<String>,
     pub(crate) outputs: Vec<String>,
 }
 
-/// The name of the Pkl file for each file of the configuration. None is that of a file which exists.
+/// The name of the Pkl file for each file of the configuration. The names avoid those of existing files.
 pub(crate) fn file_names(source: &Source<'_>) -> BTreeMap<String, String> {
     let mut taken: BTreeSet<String> = source.taken_files.iter().map(|name| name.to_lowercase()).collect();
     taken.insert(MAIN.to_owned());
@@ -107,12 +107,15 @@ impl Translator<'_> {
     }
 
     /// Puts the definition of a symbol into the file for a block.
-    pub(crate) fn house(&mut self, symbol: &str, declared: &Declared) {
+    pub(crate) fn assign_file(&mut self, symbol: &str, declared: &Declared) {
         self.homes.insert(symbol.to_owned(), self.file_of(declared));
     }
 
     /// The files, with the definitions that they use. The forma is the first.
-    pub(crate) fn assemble(&mut self, members: &BTreeMap<String, Members>) -> Result<Vec<Part>, Vec<String>> {
+    pub(crate) fn assemble(
+        &mut self,
+        members: &BTreeMap<String, FileMembers>,
+    ) -> Result<Vec<Part>, Vec<String>> {
         let formae = self.formae();
         // A resource does not name its target if there is only one.
         let always = self
@@ -125,7 +128,7 @@ impl Translator<'_> {
         let guards = self.guards(&self.used_by(roots.clone(), |_| true)).concat();
         roots.push(&guards);
         let used: BTreeSet<String> = self.used_by(roots, |_| true).into_iter().map(str::to_owned).collect();
-        self.demand_values(&used)?;
+        self.check_variables_have_values(&used)?;
         self.comment_variables();
         let mut layout = self.layout(&used, members, &guards);
         let mut bodies = BTreeMap::new();
@@ -139,11 +142,12 @@ impl Translator<'_> {
         let mut parts: Vec<Part> = Vec::new();
         for (file, body) in &bodies {
             let linked = layout.linked(file, body, &shared);
-            let text = format!("{}{}", self.heading(file), framed(&layout, file, &linked));
+            let text = format!("{}{}", self.heading(file), with_imports(&layout, file, &linked));
             parts.insert(if file == MAIN { 0 } else { parts.len() }, Part { name: file.clone(), text });
         }
         let properties =
             if self.names.has_property("properties") { "module.properties" } else { "properties" };
+        // The files are resolved as one text, so that a symbol has the same name in each.
         let whole = parts.iter().map(|part| part.text.as_str()).collect::<Vec<_>>().join(NEXT_FILE);
         let whole = self.names.resolve(&whole).replace(PROPERTIES, properties);
         for (part, text) in parts.iter_mut().zip(whole.split(NEXT_FILE)) {
@@ -170,7 +174,7 @@ impl Translator<'_> {
     }
 
     /// Fails for the variables among the `used` symbols that have no value.
-    fn demand_values(&self, used: &BTreeSet<String>) -> Result<(), Vec<String>> {
+    fn check_variables_have_values(&self, used: &BTreeSet<String>) -> Result<(), Vec<String>> {
         let is_used =
             |name: &str| self.names.find(&format!("var.{name}")).is_some_and(|symbol| used.contains(&symbol));
         let names = self.variables.iter().map(|variable| variable.name.as_str());
@@ -198,7 +202,7 @@ impl Translator<'_> {
     fn layout(
         &mut self,
         used: &BTreeSet<String>,
-        members: &BTreeMap<String, Members>,
+        members: &BTreeMap<String, FileMembers>,
         guards: &str,
     ) -> Layout {
         let first_variable = self.source.configuration.of_kind("variable").next();
@@ -253,7 +257,7 @@ impl Translator<'_> {
     fn forma_body(
         &mut self,
         layout: &mut Layout,
-        members: &BTreeMap<String, Members>,
+        members: &BTreeMap<String, FileMembers>,
         guards: &str,
     ) -> String {
         let mut text = classes(layout, MAIN);
@@ -277,12 +281,13 @@ impl Translator<'_> {
                 outputs.extend(own.into_iter().flat_map(|own| own.outputs.clone()));
             } else if layout.amended.contains(file) {
                 let _ = writeln!(text, "hidden {handle} = (import({})) {{ {main} = module }}", string(file));
-                let has = |test: fn(&Members) -> bool| own.is_some_and(test);
-                resources
-                    .extend(has(|own| !own.resources.is_empty()).then(|| format!("...{handle}.resources")));
-                outputs.extend(
-                    has(|own| !own.outputs.is_empty()).then(|| format!("{}\n...{handle}.outputs", site(""))),
-                );
+                let has = |test: fn(&FileMembers) -> bool| own.is_some_and(test);
+                if has(|own| !own.resources.is_empty()) {
+                    resources.push(format!("...{handle}.resources"));
+                }
+                if has(|own| !own.outputs.is_empty()) {
+                    outputs.push(format!("{}\n...{handle}.outputs", site("")));
+                }
             }
         }
         let outputs = if outputs.is_empty() {
@@ -306,7 +311,9 @@ impl Translator<'_> {
             return String::new();
         };
         let mut lines: Vec<String> = Vec::new();
-        lines.extend((file != MAIN).then(|| comment(&format!("Translated from {}.", first.file))));
+        if file != MAIN {
+            lines.push(comment(&format!("Translated from {}.", first.file)));
+        }
         if first.kind() == "terraform" {
             lines.extend(self.comment_lines(&Comments::around(&first.block)));
         }
@@ -335,10 +342,10 @@ fn definitions(layout: &Layout, file: &str) -> String {
     )
 }
 
-/// Another file than the forma, without its imports.
-fn part_body(layout: &Layout, file: &str, members: Option<&Members>) -> String {
+/// The text of a file other than the forma, without its imports.
+fn part_body(layout: &Layout, file: &str, members: Option<&FileMembers>) -> String {
     let mut text = classes(layout, file) + &definitions(layout, file);
-    if let Some(Members { resources, outputs }) = members {
+    if let Some(FileMembers { resources, outputs }) = members {
         if !resources.is_empty() {
             let _ = writeln!(text, "resources = new Listing {{\n{}\n}}\n", resources.join("\n"));
         }
@@ -350,7 +357,7 @@ fn part_body(layout: &Layout, file: &str, members: Option<&Members>) -> String {
 }
 
 /// A file's text with its imports, and with the members through which it reaches the other files.
-fn framed(layout: &Layout, file: &str, body: &str) -> String {
+fn with_imports(layout: &Layout, file: &str, body: &str) -> String {
     let imports = layout.imports(body);
     if file == MAIN {
         return format!("extends \"@formae/forma.pkl\"\n\n{imports}\n\n{body}");

@@ -1,8 +1,9 @@
 //! Translates a Terraform configuration into the Pkl that declares the objects of its state. It does no I/O.
 //!
-//! [`translate`] makes a [`Draft`]. The caller evaluates it, and what goes wrong becomes [`Lessons`] for the next draft.
-//! An expression without a translation gets a [`Warning`], and takes its value from the state. A state has no inputs of modules and no settings of
-//! providers, so for those the draft has [questions](Draft::questions) that Terraform answers.
+//! [`translate`] makes a [`Draft`]. The caller evaluates it, and its failures become [`Lessons`] for the next draft.
+//! An expression without a translation gets a [`Warning`], and takes its value from the state. A state has no inputs
+//! of modules and no settings of providers, so for those the draft has [questions](Draft::questions) that Terraform
+//! answers.
 //!
 //! **Architecture invariant:** this crate evaluates no HCL, and writes no value that a schema or the state marks as secret.
 
@@ -57,7 +58,7 @@ use formwork_plugin_terraform::state_file::StateFile;
 use serde_json::{Map, Value as Json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A root module, its state, and what Formwork has for its types, providers and modules.
+/// A root module, its state, and Formwork's counterparts of its types, providers and modules.
 pub struct Source<'a> {
     /// The root module.
     pub configuration: &'a Configuration,

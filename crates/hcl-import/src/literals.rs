@@ -11,10 +11,10 @@ use serde_json::Value as Json;
 use std::collections::BTreeSet;
 
 /// The deepest nesting of expressions and locals that is followed.
-const MOST_DEPTH: usize = 10;
+const MAX_DEPTH: usize = 10;
 /// The functions whose result is, or is a spelling of, one of their arguments.
 #[rustfmt::skip]
-const PASSING: &[&str] = &[
+const PASS_THROUGH_FUNCTIONS: &[&str] = &[
     "base64encode", "coalesce", "concat", "merge", "sensitive", "tolist", "tomap", "toset", "tostring", "trimspace", "try",
 ];
 
@@ -60,7 +60,8 @@ fn start_of(expression: &Expression) -> Option<(&str, &str, Steps<'_>)> {
 
 /// The name of the variable that an expression is.
 pub(crate) fn variable_of(expression: &Expression) -> Option<&str> {
-    start_of(expression).filter(|(root, _, steps)| *root == "var" && steps.is_empty()).map(|it| it.1)
+    let (root, name, steps) = start_of(expression)?;
+    (root == "var" && steps.is_empty()).then_some(name)
 }
 
 /// Follows variables, locals and loops to their values.
@@ -77,16 +78,16 @@ impl<'a> Literals<'a> {
         Self { configuration, variables, loops: Vec::new() }
     }
 
-    /// The same inside a loop, if there is one.
+    /// A copy in which `name` is bound to the elements of `over`.
     pub(crate) fn within(&self, name: &str, over: Option<&Expression>) -> Self {
-        let collections = over.map(|it| self.possible(it)).unwrap_or_default();
+        let collections = over.map(|collection| self.possible(collection)).unwrap_or_default();
         let mut inner = self.clone();
         inner.loops.push((name.to_owned(), collections.iter().flat_map(elements).cloned().collect()));
         inner
     }
 
     fn local(&self, name: &str) -> Option<&'a Expression> {
-        self.configuration.of_kind("locals").find_map(|it| it.attribute(name))
+        self.configuration.of_kind("locals").find_map(|declared| declared.attribute(name))
     }
 
     /// The value of a literal, or of a reference to one.
@@ -98,7 +99,7 @@ impl<'a> Literals<'a> {
         let Some((root, name, steps)) = start_of(expression) else { return literal(expression) };
         let whole = match root {
             "var" => self.variables.get(name)?.clone(),
-            "local" if depth < MOST_DEPTH => self.exact_at(self.local(name)?, depth + 1)?,
+            "local" if depth < MAX_DEPTH => self.exact_at(self.local(name)?, depth + 1)?,
             _ => return None,
         };
         steps.iter().try_fold(&whole, |value, step| child(value, &key_of(step.value())?)).cloned()
@@ -110,19 +111,20 @@ impl<'a> Literals<'a> {
     }
 
     fn possible_at(&self, expression: &Expression, depth: usize) -> Vec<Json> {
-        let inner = |it: &Expression| self.possible_at(it, depth + 1);
-        let any = |it: &Expression| inner(it).pop().unwrap_or_default();
+        let inner = |part: &Expression| self.possible_at(part, depth + 1);
+        let any = |part: &Expression| inner(part).pop().unwrap_or_default();
         match expression {
-            _ if depth > MOST_DEPTH => Vec::new(),
+            _ if depth > MAX_DEPTH => Vec::new(),
             Expression::Parenthesis(own) => inner(own.inner()),
             Expression::Conditional(choice) => [inner(&choice.true_expr), inner(&choice.false_expr)].concat(),
-            Expression::FuncCall(call) if PASSING.contains(&call.name.name.as_str()) => {
+            Expression::FuncCall(call) if PASS_THROUGH_FUNCTIONS.contains(&call.name.name.as_str()) => {
                 call.args.iter().flat_map(inner).collect()
             }
             Expression::Array(items) => vec![items.iter().map(any).collect()],
             Expression::Object(object) => {
-                let members =
-                    object.iter().map(|(key, it)| (static_key(key).unwrap_or_default(), any(it.expr())));
+                let members = object
+                    .iter()
+                    .map(|(key, value)| (static_key(key).unwrap_or_default(), any(value.expr())));
                 vec![Json::Object(members.collect())]
             }
             _ => {
@@ -138,7 +140,7 @@ impl<'a> Literals<'a> {
                 let mut values: Vec<&Json> = wholes.iter().collect();
                 for step in steps {
                     values = match key_of(step.value()) {
-                        Some(key) => values.into_iter().filter_map(|it| child(it, &key)).collect(),
+                        Some(key) => values.into_iter().filter_map(|value| child(value, &key)).collect(),
                         None => values.into_iter().flat_map(elements).collect(),
                     };
                 }
@@ -148,6 +150,7 @@ impl<'a> Literals<'a> {
     }
 }
 
+/// Collects the literal strings and numbers that are not inside a call of `sensitive`.
 #[derive(Default)]
 struct Texts(BTreeSet<String>);
 
@@ -182,7 +185,7 @@ pub(crate) fn has_text(expression: &Expression) -> bool {
 pub(crate) fn texts(configuration: &Configuration, variables: &Json) -> (BTreeSet<String>, BTreeSet<String>) {
     let mut open = Texts::default();
     let mut sensitive = BTreeSet::new();
-    for declared in configuration.blocks.iter().filter(|it| it.kind() != "variable") {
+    for declared in configuration.blocks.iter().filter(|declared| declared.kind() != "variable") {
         open.visit_body(&declared.block.body);
     }
     for variable in configuration.variables().unwrap_or_default() {
@@ -195,11 +198,15 @@ pub(crate) fn texts(configuration: &Configuration, variables: &Json) -> (BTreeSe
 /// The words that a configuration has in the clear, and that no value of a sensitive variable has.
 pub fn public_words(configuration: &Configuration, variables: &Json) -> BTreeSet<String> {
     let (open, sensitive) = texts(configuration, variables);
-    let hidden: BTreeSet<&str> = sensitive.iter().flat_map(|it| words(it)).collect();
-    open.iter().flat_map(|it| words(it)).filter(|it| !hidden.contains(it)).map(str::to_owned).collect()
+    let hidden: BTreeSet<&str> = sensitive.iter().flat_map(|text| words(text)).collect();
+    open.iter()
+        .flat_map(|text| words(text))
+        .filter(|word| !hidden.contains(word))
+        .map(str::to_owned)
+        .collect()
 }
 
-/// Those of some words that occur in the strings of a value.
+/// The `known` words that occur in the strings of a value.
 pub fn words_among<'v>(value: &'v Json, known: &BTreeSet<String>) -> BTreeSet<&'v str> {
-    strings(value).into_iter().flat_map(words).filter(|it| known.contains(*it)).collect()
+    strings(value).into_iter().flat_map(words).filter(|word| known.contains(*word)).collect()
 }

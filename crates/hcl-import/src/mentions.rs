@@ -32,7 +32,7 @@ impl Mentions {
 
     /// Whether the value differs between the instances of its block.
     pub(crate) fn vary(&self) -> bool {
-        self.0.iter().any(|it| it.starts_with("each.") || it == "count.index")
+        self.0.iter().any(|address| address.starts_with("each.") || address == "count.index")
     }
 }
 
@@ -41,9 +41,15 @@ impl Translator<'_> {
     pub(crate) fn reached(&self, mut open: Mentions) -> BTreeSet<String> {
         let mut seen = BTreeSet::new();
         while let Some(address) = open.0.pop() {
-            let local = address.strip_prefix("local.").and_then(|name| self.locals.get(name)).map(|it| it.1);
-            let over =
-                self.current.filter(|_| address == "each.value").and_then(|it| it.attribute("for_each"));
+            let local = address
+                .strip_prefix("local.")
+                .and_then(|name| self.locals.get(name))
+                .map(|(_, value)| *value);
+            let over = if address == "each.value" {
+                self.current.and_then(|declared| declared.attribute("for_each"))
+            } else {
+                None
+            };
             match (local.or(over), self.blocks.get(&address)) {
                 _ if seen.contains(&address) => {}
                 (Some(expression), _) => open.visit_expr(expression),

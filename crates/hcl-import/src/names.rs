@@ -17,6 +17,7 @@ const RESERVED: &[&str] = &[
     "protect", "replaceOrder", "resources", "retain", "target", "targets",
 ];
 
+/// The symbols that have been handed out, and the property names that they must avoid.
 #[derive(Default)]
 pub(crate) struct Names {
     /// For each symbol, its names in the order of preference.
@@ -26,7 +27,7 @@ pub(crate) struct Names {
 }
 
 impl Names {
-    /// The symbol of a key. The last wish must begin with a letter.
+    /// The symbol of a key. `wishes` are its names in order of preference; the last must begin with a letter.
     pub(crate) fn symbol(&mut self, key: &str, wishes: &[&str]) -> String {
         let next = self.wishes.len();
         let number = *self.by_key.entry(key.to_owned()).or_insert(next);

@@ -1,7 +1,7 @@
 //! Translates the arguments that Terraform itself gives a block: its loop, `depends_on` and `lifecycle`.
 
 use crate::Cause;
-use crate::declarations::{Kind, Repeat, key_of};
+use crate::declarations::{DeclarationKind, Repeat, key_of};
 use crate::expressions::{Generator, needs_value};
 use crate::freeze::Frozen;
 use crate::mentions::Mentions;
@@ -38,7 +38,8 @@ pub(crate) fn path_text(expression: &Expression) -> Option<String> {
         TraversalOperator::LegacyIndex(index) => Some(format!("[{}]", index.value())),
         _ => None,
     };
-    let steps = traversal.operators.iter().map(|it| step(it.value())).collect::<Option<String>>()?;
+    let steps =
+        traversal.operators.iter().map(|operator| step(operator.value())).collect::<Option<String>>()?;
     Some(format!("{}{steps}", traversal.expr.as_variable()?.as_str()))
 }
 
@@ -49,19 +50,21 @@ impl Translator<'_> {
         let declared = declaration.declared;
         let repeat = declaration.repeat;
         let address = declaration.address.clone();
-        let is_call = matches!(declaration.kind, Kind::Call(_));
-        let keys: Vec<Json> = declaration.instances.iter().map(|it| key_of(it).clone()).collect();
+        let is_call = matches!(declaration.kind, DeclarationKind::Call(_));
+        let keys: Vec<Json> = declaration.instances.iter().map(|instance| key_of(instance).clone()).collect();
         let is_count = repeat != Repeat::ForEach;
         let argument = if is_count { "count" } else { "for_each" };
         let expression = declared.attribute(argument)?;
-        let (over, reads) = self.watching(|this| this.untried(&address).and_then(|()| this.term(expression)));
+        let (over, reads) = self.tracking_reads(|this| {
+            this.check_not_failed_before(&address).and_then(|()| this.term(expression))
+        });
         let translated = over.and_then(|over| {
             // The keys of a secret map are not secret, and no state has the inputs of a call.
             if reads.secret && !(is_call && over.ty.map_element().is_some()) {
                 return Err(Gap::secret());
             }
             self.withheld.check(&over.code)?;
-            self.over(&over, repeat)
+            self.loop_generator(&over, repeat)
         });
         let reads = if translated.is_ok() { reads } else { Reads::default() };
         let dependencies = self.dependencies(Mentions::of(expression));
@@ -70,7 +73,8 @@ impl Translator<'_> {
         let (generator, has_value, note) = match translated {
             Ok(generator) => (generator, true, None),
             Err(gap) if is_call => {
-                let answered = self.answer(expression, &gap).and_then(|over| self.over(&over, repeat));
+                let answered =
+                    self.answer(expression, &gap).and_then(|over| self.loop_generator(&over, repeat));
                 let generator = answered.unwrap_or_else(|gap| {
                     let stand_in = self.refuse(expression.span(), &subject, &gap);
                     Generator::of_keys(
@@ -93,7 +97,7 @@ impl Translator<'_> {
                 keys.sort_by_key(Json::as_u64);
                 let over = format!(
                     "List({})",
-                    keys.iter().map(|it| Term::of_json(it).code).collect::<Vec<_>>().join(", ")
+                    keys.iter().map(|key| Term::of_json(key).code).collect::<Vec<_>>().join(", ")
                 );
                 let (name, ty) = if is_count { ("index", Ty::Number) } else { ("key", Ty::Text) };
                 let note = format!("The state's keys, in place of the expression at {place}.");
@@ -101,7 +105,9 @@ impl Translator<'_> {
             }
         };
         let mut entries = vec![(if is_count { "index" } else { "key" }.to_owned(), generator.key.clone())];
-        entries.extend((has_value && !is_count).then(|| ("value".to_owned(), generator.value.clone())));
+        if has_value && !is_count {
+            entries.push(("value".to_owned(), generator.value.clone()));
+        }
         let (name, in_hcl) = if is_count {
             (
                 "count",
@@ -126,11 +132,12 @@ impl Translator<'_> {
         })
     }
 
-    fn over(&mut self, over: &Term, repeat: Repeat) -> Translated<Generator> {
+    /// The generator for the value of a `count` or `for_each`.
+    fn loop_generator(&mut self, over: &Term, repeat: Repeat) -> Translated<Generator> {
         match (repeat, &over.ty) {
             (Repeat::Count, Ty::Number) => {
-                let last = over.literal().filter(|_| !over.is_named).and_then(Json::as_i64);
-                let last = last.map_or_else(
+                let literal_count = if over.is_named { None } else { over.literal().and_then(Json::as_i64) };
+                let last = literal_count.map_or_else(
                     || format!("{} - 1", over.operand()),
                     |count| count.saturating_sub(1).to_string(),
                 );
@@ -143,7 +150,7 @@ impl Translator<'_> {
             (Repeat::ForEach, Ty::List(_) | Ty::Set(_)) => {
                 Ok(Generator::of_keys(&self.loop_variable("key"), over.code.clone(), Ty::Text))
             }
-            (Repeat::ForEach, _) => self.generator(over, ("key", "value"), false),
+            (Repeat::ForEach, _) => self.generator(over, "key", "value", false),
             _ => Err(needs_value()),
         }
     }
@@ -154,7 +161,9 @@ impl Translator<'_> {
         let address = escaped(&declaration.address);
         let Some(Loop { key, .. }) = &self.own_loop else { return format!("\"{address}\"") };
         match declaration.repeat {
-            Repeat::ForEach if declaration.instances.iter().any(|it| it.address.contains('\\')) => {
+            Repeat::ForEach
+                if declaration.instances.iter().any(|instance| instance.address.contains('\\')) =>
+            {
                 format!("\"{address}[\\(new JsonRenderer {{}}.renderValue({key}))]\"")
             }
             Repeat::ForEach => format!("\"{address}[\\\"\\({key})\\\"]\""),
@@ -206,9 +215,10 @@ impl Translator<'_> {
     pub(crate) fn lifecycle(&mut self, position: usize, ignored: &mut Vec<String>) -> Vec<String> {
         let declaration = &self.declarations[position];
         let body = &declaration.declared.block.body;
-        let is_object = matches!(declaration.kind, Kind::Object(_)) && !declaration.is_data();
-        let has_flag =
-            |flag: &str| is_object && declaration.instances.iter().any(|it| it.json.expose()[flag] == true);
+        let is_object = matches!(declaration.kind, DeclarationKind::Object(_)) && !declaration.is_data();
+        let has_flag = |flag: &str| {
+            is_object && declaration.instances.iter().any(|instance| instance.json.expose()[flag] == true)
+        };
         let mut creates_first = has_flag("create_before_destroy");
         let mut retains = has_flag("skip_destroy");
         let mut protects = false;
@@ -217,17 +227,21 @@ impl Translator<'_> {
             let gap = Gap::because(Cause::Provisioner, "Formwork has none");
             lines.push(self.leave_out(provisioner.span(), "a provisioner", &gap));
         }
-        for part in body.get_blocks("lifecycle").flat_map(|it| it.body.iter()) {
+        for part in body.get_blocks("lifecycle").flat_map(|block| block.body.iter()) {
             let (key, expression) = match part {
                 Structure::Attribute(attribute) => (attribute.key.as_str(), Some(&attribute.value)),
                 Structure::Block(block) => (block.ident.as_str(), None),
             };
             let value = expression.and_then(formwork_hcl::literal);
             let is = |flag: bool| {
-                value.as_ref().and_then(|it| it.as_bool().or_else(|| it.as_str()?.parse().ok())) == Some(flag)
+                value.as_ref().and_then(|json| json.as_bool().or_else(|| json.as_str()?.parse().ok()))
+                    == Some(flag)
             };
             let is_flag = ["create_before_destroy", "destroy", "prevent_destroy"].contains(&key);
-            if let Some(expression) = expression.filter(|_| is_flag && value.is_none()) {
+            if is_flag
+                && value.is_none()
+                && let Some(expression) = expression
+            {
                 self.freeze(Frozen {
                     span: part.span(),
                     mentions: Mentions::of(expression),
@@ -242,7 +256,7 @@ impl Translator<'_> {
                 ("create_before_destroy", _) => creates_first |= is(true),
                 ("ignore_changes", Some(paths)) => {
                     let paths: Vec<&Expression> =
-                        paths.as_array().map_or_else(|| vec![paths], |it| it.iter().collect());
+                        paths.as_array().map_or_else(|| vec![paths], |array| array.iter().collect());
                     for path in paths {
                         match path_text(path) {
                             Some(path) => ignored.push(path),
@@ -261,13 +275,23 @@ impl Translator<'_> {
                 }
             }
         }
-        lines.extend(creates_first.then(|| "replaceOrder = \"createFirst\"".to_owned()));
-        let flags = [(protects, "protect = true"), (retains, "retain = true")];
-        let flags: Vec<&str> =
-            flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).collect();
-        lines.extend((!flags.is_empty()).then(|| format!("formwork {{ {} }}", flags.join("; "))));
-        let paths: Vec<String> = ignored.iter().map(|it| string(it)).collect();
-        lines.extend((!paths.is_empty()).then(|| format!("ignoreChanges {{ {} }}", paths.join("; "))));
+        if creates_first {
+            lines.push("replaceOrder = \"createFirst\"".to_owned());
+        }
+        let mut flags: Vec<&str> = Vec::new();
+        if protects {
+            flags.push("protect = true");
+        }
+        if retains {
+            flags.push("retain = true");
+        }
+        if !flags.is_empty() {
+            lines.push(format!("formwork {{ {} }}", flags.join("; ")));
+        }
+        let paths: Vec<String> = ignored.iter().map(|path| string(path)).collect();
+        if !paths.is_empty() {
+            lines.push(format!("ignoreChanges {{ {} }}", paths.join("; ")));
+        }
         lines
     }
 }

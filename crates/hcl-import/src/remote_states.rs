@@ -8,7 +8,7 @@ use crate::mentions::Mentions;
 use crate::names::string;
 use crate::scope::{Steps, attribute};
 use crate::secrets::Secrecy;
-use crate::stored::{is_within, marks};
+use crate::stored::{is_within, sensitive_pointers};
 use crate::term::{Gap, Term, Translated};
 use crate::translator::{Section, Translator, site, warning};
 use crate::{Cause, Source};
@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The fewest hexadecimal digits that count as a generated id.
 const SHORTEST_ID: usize = 8;
 /// The attributes that hold outputs. The later ones have more of them.
-const HOLDERS: [&str; 3] = ["nonsensitive_values", "values", "outputs"];
+const OUTPUT_ATTRIBUTES: [&str; 3] = ["nonsensitive_values", "values", "outputs"];
 /// The endings of the names of outputs that count as secret. Terraform drops the marks of another state's outputs.
 #[rustfmt::skip]
 const SECRET_ENDINGS: &[&str] = &[
@@ -105,7 +105,7 @@ fn outputs_in<'i>(instance: &'i Instance, holder: &str) -> Option<&'i Map<String
 }
 
 fn all_outputs(instance: &Instance) -> Map<String, Json> {
-    HOLDERS
+    OUTPUT_ATTRIBUTES
         .iter()
         .filter_map(|holder| outputs_in(instance, holder))
         .flatten()
@@ -119,7 +119,7 @@ fn is_marked(instance: &Instance, name: &str) -> bool {
         return outputs_in(instance, "nonsensitive_values").is_none_or(|public| !public.contains_key(name));
     }
     let own = format!("/outputs/{name}");
-    marks(instance).iter().any(|mark| is_within(mark, &own) || is_within(&own, mark))
+    sensitive_pointers(instance).iter().any(|mark| is_within(mark, &own) || is_within(&own, mark))
 }
 
 /// Whether a value with a name has a text, at any depth, that is named like a secret or is a URL with a password.
@@ -193,9 +193,9 @@ fn written_key(steps: Steps<'_>) -> Option<(Json, Steps<'_>)> {
 }
 
 /// The names of attributes that expressions select, and other texts.
-struct Names(BTreeSet<String>);
+struct SelectedNames(BTreeSet<String>);
 
-impl Visit for Names {
+impl Visit for SelectedNames {
     fn visit_traversal_operator(&mut self, node: &TraversalOperator) {
         if let TraversalOperator::GetAttr(name) = node {
             self.0.insert(name.as_str().to_owned());
@@ -204,8 +204,8 @@ impl Visit for Names {
     }
 }
 
-/// Whether more than equal values speaks for a stack: its name, or a generated id that no other environment would have.
-fn is_certain(stack: &str, outputs: &Map<String, Json>, remote: Remote<'_>) -> bool {
+/// Whether a stack matches by more than equal values: by its name, or by a generated id that no other environment has.
+fn is_certain_match(stack: &str, outputs: &Map<String, Json>, remote: RemoteState<'_>) -> bool {
     let is_id = |word: &str| {
         word.len() >= SHORTEST_ID
             && word.chars().all(|letter| letter.is_ascii_hexdigit())
@@ -227,7 +227,7 @@ fn names_of<'b>(declared: &'b Declared, instance: &'b Instance) -> [Option<&'b s
 
 /// One instance of a data source that reads another state.
 #[derive(Clone, Copy)]
-struct Remote<'a> {
+struct RemoteState<'a> {
     declared: &'a Declared,
     instance: &'a Instance,
 }
@@ -243,7 +243,8 @@ impl<'a> Translator<'a> {
         let source = self.source;
         let (declared, _) = *self.blocks.get(address).ok_or_else(missing)?;
         let instances = source.state.data.iter().filter(|instance| instance.resource == address);
-        let remotes: Vec<Remote<'a>> = instances.map(|instance| Remote { declared, instance }).collect();
+        let remotes: Vec<RemoteState<'a>> =
+            instances.map(|instance| RemoteState { declared, instance }).collect();
         if declared.attribute("count").or_else(|| declared.attribute("for_each")).is_none() {
             return self.within_remote(*remotes.first().ok_or_else(missing)?, steps);
         }
@@ -266,7 +267,11 @@ impl<'a> Translator<'a> {
         Ok((all, steps))
     }
 
-    fn within_remote<'s>(&mut self, remote: Remote<'a>, steps: Steps<'s>) -> Translated<(Term, Steps<'s>)> {
+    fn within_remote<'s>(
+        &mut self,
+        remote: RemoteState<'a>,
+        steps: Steps<'s>,
+    ) -> Translated<(Term, Steps<'s>)> {
         let Some((holder, rest)) = attribute(steps) else {
             let holder = if remote.instance.provider_type == "tfe_outputs" {
                 "nonsensitive_values"
@@ -286,14 +291,14 @@ impl<'a> Translator<'a> {
         Ok((self.remote_outputs(remote, holder)?, rest))
     }
 
-    fn remote_outputs(&mut self, remote: Remote<'a>, holder: &str) -> Translated {
+    fn remote_outputs(&mut self, remote: RemoteState<'a>, holder: &str) -> Translated {
         let outputs = outputs_in(remote.instance, holder).ok_or_else(|| {
             let reason = format!("`{holder}` of `{}` has no outputs", remote.instance.address);
             Gap::because(Cause::RemoteState, reason)
         })?;
         let source = self.source;
         let public = stack_of(source, remote.declared, remote.instance).map(|stack| &source.stacks[stack]);
-        let mut named = Names(texts(source.configuration, source.variables).0);
+        let mut named = SelectedNames(texts(source.configuration, source.variables).0);
         for declared in &source.configuration.blocks {
             named.visit_body(&declared.block.body);
         }
@@ -315,8 +320,9 @@ impl<'a> Translator<'a> {
         Ok(Term::object(entries))
     }
 
-    fn remote_output(&mut self, remote: Remote<'a>, name: &str, value: &Json) -> Translated {
-        let Remote { declared, instance } = remote;
+    /// One output of another state: a lookup if a stack publishes it, or else a new variable.
+    fn remote_output(&mut self, remote: RemoteState<'a>, name: &str, value: &Json) -> Translated {
+        let RemoteState { declared, instance } = remote;
         let address = &instance.address;
         self.once(&format!("{address}.{name}"), |this| {
             let source = this.source;
@@ -329,7 +335,7 @@ impl<'a> Translator<'a> {
             let is_secret = !value.is_null() && is_hidden || !this.withheld.allows_all(value, Secrecy::Open);
             if let Some(stack) = stack && !is_hidden && !is_secret {
                 this.note_fixed_choice(declared, format!("`{address}` always reads the stack `{stack}`"));
-                if !is_certain(stack, &source.stacks[stack], remote) {
+                if !is_certain_match(stack, &source.stacks[stack], remote) {
                     let message = format!(
                         "`{address}` reads the stack `{stack}`, chosen only because its outputs are equal. If it is another \
                          environment's, correct its name in the code"
@@ -370,7 +376,7 @@ impl<'a> Translator<'a> {
         self.current = outer;
     }
 
-    fn stack_lookup(&mut self, remote: Remote<'a>, stack: &str, name: &str, value: &Json) -> Term {
+    fn stack_lookup(&mut self, remote: RemoteState<'a>, stack: &str, name: &str, value: &Json) -> Term {
         let address = &remote.instance.address;
         let label = remote.declared.label(1).unwrap_or_default();
         let symbol = self.names.symbol(address, &[label, &format!("stack_{label}")]);
@@ -382,7 +388,7 @@ impl<'a> Translator<'a> {
             string(stack)
         );
         self.define(&symbol, Section::Local, text);
-        self.house(&symbol, remote.declared);
+        self.assign_file(&symbol, remote.declared);
         let name = if name == "default" { "default_" } else { name };
         let mut code = format!("{symbol}.{}", pkl_data::identifier::in_source(name));
         if value.is_array() || value.is_object() {

@@ -1,7 +1,7 @@
 //! Translates names, and the attributes, elements and splats that follow them.
 
 use crate::data_sources::looked_up;
-use crate::declarations::Kind;
+use crate::declarations::DeclarationKind;
 use crate::expressions::needs_value;
 use crate::names::string;
 use crate::shape::Shape;
@@ -37,14 +37,19 @@ impl Translator<'_> {
         };
         let term = self.follow(term, rest)?;
         match &term.ty {
-            Ty::Ref(shape) if shape.has_one() => Err(Gap::new("it uses a whole block of another resource")),
+            Ty::Ref(shape) if shape.has_single_block() => {
+                Err(Gap::new("it uses a whole block of another resource"))
+            }
             _ => Ok(term),
         }
     }
 
+    /// Translates the start of a traversal, such as `var.name` or `aws_vpc.main`, and returns the remaining steps.
     fn root<'s>(&mut self, name: &str, steps: Steps<'s>) -> Translated<(Term, Steps<'s>)> {
         if let Some((_, bound)) = self.scope.iter().rev().find(|(own, _)| own == name) {
-            if let Some(own_loop) = self.own_loop.as_ref().filter(|_| name == "each") {
+            if name == "each"
+                && let Some(own_loop) = &self.own_loop
+            {
                 let has_only_key = matches!(&bound.form, Form::Entries(entries) if entries.len() == 1);
                 if has_only_key && attribute(steps).is_some_and(|(key, _)| key == "value") {
                     return Err(Gap::new("its loop has only the state's keys"));
@@ -89,7 +94,7 @@ impl Translator<'_> {
         let key = format!("local.{name}");
         let (declared, expression) = *self.locals.get(name).ok_or_else(|| unknown(&key))?;
         self.once(&key, |this| {
-            this.untried(&key)?;
+            this.check_not_failed_before(&key)?;
             let outer = this.current.replace(declared);
             let term = this.term(expression);
             this.current = outer;
@@ -99,7 +104,7 @@ impl Translator<'_> {
             let comments = this.local_comments(declared, name);
             let text = format!("{}\n{comments}local {symbol} = {}", site(&key), term.value());
             this.define(&symbol, Section::Local, text);
-            this.house(&symbol, declared);
+            this.assign_file(&symbol, declared);
             Ok(term.named(symbol))
         })
     }
@@ -135,18 +140,18 @@ impl Translator<'_> {
 
     fn splat(&mut self, list: &Term, steps: Steps<'_>) -> Translated {
         let list = match &list.ty {
-            Ty::List(_) | Ty::Set(_) if self.reads.null => self.through("splat", list, list.ty.clone()),
+            Ty::List(_) | Ty::Set(_) if self.reads.null => self.unary_helper("splat", list, list.ty.clone()),
             Ty::List(_) | Ty::Set(_) => list.clone(),
             Ty::Ref(_) | Ty::Unusable => return Err(needs_value()),
             // A single value counts as a list of itself, and null as an empty one.
-            open if open.is_open() => self.through("splat", list, Ty::List(Ty::Plain.or(open).into())),
-            single => self.through("splat", list, Ty::List(single.clone().into())),
+            open if open.is_open() => self.unary_helper("splat", list, Ty::List(Ty::Plain.or(open).into())),
+            single => self.unary_helper("splat", list, Ty::List(single.clone().into())),
         };
         let element = list.ty.element();
         let item = Term::new(self.loop_variable("item"), element).framed(list.element_frame());
         let each =
             self.binding(vec![(String::new(), item.clone())], |this| this.follow(item.clone(), steps))?;
-        if matches!(&each.ty, Ty::Ref(shape) if shape.has_one()) {
+        if matches!(&each.ty, Ty::Ref(shape) if shape.has_single_block()) {
             return Err(needs_value());
         }
         let members = format!("for ({} in {}) {{ {} }}", item.code, list.code, each.code);
@@ -158,7 +163,7 @@ impl Translator<'_> {
         let name = key.literal_text();
         let part = match &from.form {
             Form::Entries(entries) => {
-                entries.iter().find(|(own, _)| Some(own.as_str()) == name).map(|(_, it)| it)
+                entries.iter().find(|(own, _)| Some(own.as_str()) == name).map(|(_, entry)| entry)
             }
             Form::Items(items) => {
                 key.literal().and_then(Json::as_u64).and_then(|at| items.get(usize::try_from(at).ok()?))
@@ -199,9 +204,10 @@ impl Translator<'_> {
     /// A reference to an attribute of a resource, or to an output of a module.
     pub(crate) fn output(&self, of: &Term, position: usize, key: &str) -> Translated {
         let declaration = &self.declarations[position];
-        let field = declaration.outputs.get(key).filter(|it| !it.is_write_only);
+        let field = declaration.outputs.get(key).filter(|field| !field.is_write_only);
         let field = field.ok_or_else(|| {
-            let noun = if matches!(declaration.kind, Kind::Call(_)) { "output" } else { "attribute" };
+            let noun =
+                if matches!(declaration.kind, DeclarationKind::Call(_)) { "output" } else { "attribute" };
             Gap::new(format!("`{}` has no {noun} `{key}`", declaration.address))
         })?;
         if declaration.lookup.is_some() {
@@ -209,20 +215,24 @@ impl Translator<'_> {
         }
         let mut access = format!(".res.{}", pkl_data::identifier::in_source(&field.name));
         // An output that is made from a secret is one too, even if its module does not say so. Only the state shows that.
-        if self.is_in_sensitive_argument && !field.is_secret && matches!(declaration.kind, Kind::Call(_)) {
+        if self.is_in_sensitive_argument
+            && !field.is_secret
+            && matches!(declaration.kind, DeclarationKind::Call(_))
+        {
             access.push_str(".opaque");
         }
         Ok(of.then(&access, Ty::Ref(field.shape.clone())).framed(HOLE))
     }
 }
 
+/// A reference to a part of another reference.
 fn inside_reference(from: &Term, shape: &Shape, key: &Term) -> Translated {
     let shape = match (shape, key.literal()) {
         (Shape::One(fields), Some(index)) if *index == 0 => {
             return Ok(Term { ty: Ty::Ref(Shape::Object(fields.clone())), ..from.clone() });
         }
         (Shape::Object(fields), Some(Json::String(name))) => {
-            let field = fields.get(name).filter(|it| !it.is_secret).ok_or_else(Gap::secret)?;
+            let field = fields.get(name).filter(|field| !field.is_secret).ok_or_else(Gap::secret)?;
             return Ok(from
                 .then(&format!(".at({})", string(name)), Ty::Ref(field.shape.clone()))
                 .framed(&from.frame));

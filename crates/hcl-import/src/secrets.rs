@@ -4,12 +4,12 @@
 //! other uses.
 
 use crate::bodies::{content, members};
-use crate::declarations::Kind;
+use crate::declarations::DeclarationKind;
 use crate::literals::{Literals, strings, texts, variable_of};
 use crate::mentions::Mentions;
 use crate::names::{escaped, escaped_lines, string};
 use crate::shape::{Fields, Shape, fields};
-use crate::stored::{is_within, marks};
+use crate::stored::{is_within, sensitive_pointers};
 use crate::term::{Gap, Term, Translated, WORD};
 use crate::translator::{Translator, warning};
 use crate::{Cause, provider_of};
@@ -23,9 +23,9 @@ use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The shortest secret that is looked for inside other strings, in bytes.
-const DISTINCT: usize = 8;
+const MIN_DISTINCTIVE_BYTES: usize = 8;
 /// The attributes that name an object. Some providers mark any value as sensitive, such as a parameter with a region.
-const NAMING: [&str; 6] = ["arn", "filename", "id", "name", "region", "tags"];
+const NAMING_ATTRIBUTES: [&str; 6] = ["arn", "filename", "id", "name", "region", "tags"];
 
 /// How much of a value is known to be public.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,20 +37,24 @@ pub(crate) enum Secrecy {
     Secret,
 }
 
+/// The secret values, which must not appear in the generated code.
 #[derive(Default)]
-pub(crate) struct Withheld {
+pub(crate) struct WithheldSecrets {
     values: BTreeSet<String>,
     /// Their spellings in Pkl.
     spellings: BTreeSet<String>,
     /// The texts that the configuration has in the clear.
     written: BTreeSet<String>,
     /// The variables that are secret although the configuration does not say so.
-    holders: BTreeSet<String>,
+    implicit_secret_variables: BTreeSet<String>,
 }
 
-impl Withheld {
-    fn is_in(&self, text: &str) -> bool {
-        self.values.iter().any(|it| if it.len() < DISTINCT { text == it } else { text.contains(it) })
+impl WithheldSecrets {
+    /// Whether a string is a short secret, or contains a longer one.
+    fn is_revealed_by(&self, text: &str) -> bool {
+        self.values.iter().any(|secret| {
+            if secret.len() < MIN_DISTINCTIVE_BYTES { text == secret } else { text.contains(secret) }
+        })
     }
 
     /// Whether a free text has a secret, however short.
@@ -60,7 +64,7 @@ impl Withheld {
 
     /// Whether a string from the state or from Terraform can be written.
     pub(crate) fn allows(&self, text: &str, secrecy: Secrecy) -> bool {
-        !self.is_in(text) && (secrecy != Secrecy::Doubtful || self.written.contains(text))
+        !self.is_revealed_by(text) && (secrecy != Secrecy::Doubtful || self.written.contains(text))
     }
 
     pub(crate) fn allows_all(&self, value: &Json, secrecy: Secrecy) -> bool {
@@ -69,15 +73,19 @@ impl Withheld {
 
     /// Fails if some code has a secret.
     pub(crate) fn check(&self, code: &str) -> Translated<()> {
-        if self.spellings.iter().any(|it| code.contains(it)) { Err(Gap::secret()) } else { Ok(()) }
+        if self.spellings.iter().any(|spelling| code.contains(spelling)) {
+            Err(Gap::secret())
+        } else {
+            Ok(())
+        }
     }
 
     /// Fails if a string with interpolations gives a secret, and its own text may be a part of that.
     pub(crate) fn check_template(&self, template: &Term) -> Translated<()> {
         let parts: Vec<String> = template.frame.split([HOLE, WORD]).map(str::to_owned).collect();
-        let is_telling =
-            parts.iter().map(String::len).sum::<usize>() >= DISTINCT && !template.shows_no_secret();
-        let gives_secret = is_telling && self.values.iter().any(|it| matches_parts(&parts, it));
+        let is_telling = parts.iter().map(String::len).sum::<usize>() >= MIN_DISTINCTIVE_BYTES
+            && !template.shows_no_secret();
+        let gives_secret = is_telling && self.values.iter().any(|secret| matches_parts(&parts, secret));
         if gives_secret { Err(Gap::secret()) } else { Ok(()) }
     }
 }
@@ -115,13 +123,13 @@ fn visit_stored<'v>(value: &'v Json, shape: &Shape, is_secret: bool, visit: &mut
 
 /// The arguments that are sensitive, whether or not the state has their values.
 #[derive(Default)]
-struct Arguments {
+struct SensitiveArguments {
     values: Vec<Json>,
     /// The variables that are such an argument.
     variables: BTreeSet<String>,
 }
 
-impl Arguments {
+impl SensitiveArguments {
     fn add(&mut self, expression: &Expression, literals: &Literals<'_>) {
         self.values.extend(literals.possible(expression));
         self.variables.extend(variable_of(expression).map(str::to_owned));
@@ -130,15 +138,20 @@ impl Arguments {
     fn add_body(&mut self, body: &Body, fields: &Fields, literals: &Literals<'_>) {
         for member in members(&[body]) {
             let Some(field) = fields.get(member.key) else { continue };
-            if let Some(expression) = member.expression().filter(|_| field.is_secret) {
+            if field.is_secret
+                && let Some(expression) = member.expression()
+            {
                 self.add(expression, literals);
             }
-            let Some(inner) = field.shape.fields().filter(|_| field.shape.has_secret()) else { continue };
-            for block in member.parts.iter().filter_map(|it| it.as_block()) {
-                let argument = |name: &str| block.body.get_attribute(name).map(|it| &it.value);
+            let Some(inner) = field.shape.fields() else { continue };
+            if !field.shape.has_secret() {
+                continue;
+            }
+            for block in member.parts.iter().filter_map(|part| part.as_block()) {
+                let argument = |name: &str| block.body.get_attribute(name).map(|attribute| &attribute.value);
                 let iterator = argument("iterator").and_then(Expression::as_variable);
                 let literals =
-                    literals.within(iterator.map_or(member.key, |it| it.as_str()), argument("for_each"));
+                    literals.within(iterator.map_or(member.key, |name| name.as_str()), argument("for_each"));
                 if let Some(content) = content(block) {
                     self.add_body(content, inner, &literals);
                 }
@@ -149,19 +162,20 @@ impl Arguments {
 
 impl<'a> Translator<'a> {
     /// Finds the secrets, and makes the variables that hold one sensitive.
-    pub(crate) fn withhold(&mut self) {
+    pub(crate) fn find_secrets(&mut self) {
         let source = self.source;
         let (of_objects, passed) = self.sensitive_arguments();
         let (mut values, public) = self.stored_strings();
         values.extend(of_objects.values.iter().chain(&passed.values).flat_map(strings));
+        // A value is not withheld if it is part of an object's name, or is short and part of any public string.
         values.retain(|value| {
-            let is_short = value.len() < DISTINCT;
+            let is_short = value.len() < MIN_DISTINCTIVE_BYTES;
             !value.is_empty()
                 && !public.iter().any(|(text, names)| (is_short || *names) && text.contains(value))
         });
         let withheld = &mut self.withheld;
         for value in values {
-            let is_short = value.len() < DISTINCT;
+            let is_short = value.len() < MIN_DISTINCTIVE_BYTES;
             withheld.spellings.extend(if is_short {
                 vec![string(value)]
             } else {
@@ -170,37 +184,40 @@ impl<'a> Translator<'a> {
             withheld.values.insert(value.to_owned());
         }
         withheld.written = texts(source.configuration, source.variables).0;
-        for variable in self.variables.iter_mut().filter(|it| !it.sensitive && !it.ephemeral) {
+        for variable in
+            self.variables.iter_mut().filter(|variable| !variable.sensitive && !variable.ephemeral)
+        {
             let name = variable.name.as_str();
             if passed.variables.contains(name) || !withheld.allows_all(&source.variables[name], Secrecy::Open)
             {
-                let declared = source.configuration.of_kind("variable").find(|it| it.label(0) == Some(name));
+                let declared =
+                    source.configuration.of_kind("variable").find(|block| block.label(0) == Some(name));
                 let message = format!(
                     "the variable `{name}` counts as sensitive, since a sensitive argument has its value"
                 );
                 self.warnings
                     .extend(declared.map(|declared| warning(Cause::Secret, declared, None, &message)));
-                withheld.holders.insert(name.to_owned());
+                withheld.implicit_secret_variables.insert(name.to_owned());
                 variable.sensitive = true;
             }
         }
     }
 
     /// The sensitive arguments of resources and data sources, and those of calls and providers.
-    fn sensitive_arguments(&self) -> (Arguments, Arguments) {
+    fn sensitive_arguments(&self) -> (SensitiveArguments, SensitiveArguments) {
         let source = self.source;
         let literals = Literals::new(source.configuration, source.variables);
-        let mut of_objects = Arguments::default();
-        let mut passed = Arguments::default();
+        let mut of_objects = SensitiveArguments::default();
+        let mut passed = SensitiveArguments::default();
         for declaration in &self.declarations {
             let declared = declaration.declared;
             let literals = literals.within("each", declared.attribute("for_each"));
-            let Kind::Call(module) = declaration.kind else {
+            let DeclarationKind::Call(module) = declaration.kind else {
                 of_objects.add_body(&declared.block.body, &declaration.outputs, &literals);
                 continue;
             };
-            let secret = module.variables.iter().filter(|it| it.sensitive || it.ephemeral);
-            for expression in secret.filter_map(|it| declared.attribute(&it.name)) {
+            let secret = module.variables.iter().filter(|variable| variable.sensitive || variable.ephemeral);
+            for expression in secret.filter_map(|variable| declared.attribute(&variable.name)) {
                 passed.add(expression, &literals);
             }
         }
@@ -223,15 +240,15 @@ impl<'a> Translator<'a> {
             let own: &Fields = by_type
                 .entry(&instance.provider_type)
                 .or_insert_with(|| fields(&class.block, Level::Resource));
-            let marks = marks(instance);
+            let sensitive_pointers = sensitive_pointers(instance);
             for (key, field) in own {
-                let is_marked = marks.iter().any(|mark| is_within(mark, &format!("/{key}")));
+                let is_marked = sensitive_pointers.iter().any(|mark| is_within(mark, &format!("/{key}")));
                 let value = &instance.json.expose()["attributes"][key];
                 visit_stored(value, &field.shape, field.is_secret, &mut |text, is_secret| {
                     if is_secret {
                         secret.insert(text);
                     } else if !is_marked {
-                        public.insert((text, NAMING.contains(&key.as_str())));
+                        public.insert((text, NAMING_ATTRIBUTES.contains(&key.as_str())));
                     }
                 });
             }
@@ -242,8 +259,8 @@ impl<'a> Translator<'a> {
     /// The secret variables behind some mentions.
     pub(crate) fn secret_variables(&self, mentions: Mentions) -> Vec<&Variable> {
         let reached = self.reached(mentions);
-        let secret = self.variables.iter().filter(|it| it.sensitive || it.ephemeral);
-        secret.filter(|it| reached.contains(&format!("var.{}", it.name))).collect()
+        let secret = self.variables.iter().filter(|variable| variable.sensitive || variable.ephemeral);
+        secret.filter(|variable| reached.contains(&format!("var.{}", variable.name))).collect()
     }
 
     /// Whether a data source with a secret is behind some mentions.
@@ -266,7 +283,7 @@ impl<'a> Translator<'a> {
     /// The secrecy of the value that replaces an expression without a translation.
     pub(crate) fn secrecy(&self, mentions: Mentions, gap: &Gap) -> Secrecy {
         let used = self.secret_variables(mentions.clone());
-        if used.iter().any(|it| self.withheld.holders.contains(&it.name))
+        if used.iter().any(|variable| self.withheld.implicit_secret_variables.contains(&variable.name))
             || used.is_empty() && (gap.is_secret || self.reads_secret(mentions))
         {
             Secrecy::Doubtful

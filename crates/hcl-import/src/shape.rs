@@ -8,6 +8,7 @@ use std::rc::Rc;
 /// The members of a class, by their names in Terraform.
 pub(crate) type Fields = BTreeMap<String, Field>;
 
+/// The type of a Pkl property.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Shape {
     Text,
@@ -22,7 +23,7 @@ pub(crate) enum Shape {
     One(Rc<Fields>),
 }
 
-/// Who sets a member.
+/// Whether the configuration must set a member, may set it, or leaves it to the provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Setter {
     Required,
@@ -30,6 +31,7 @@ pub(crate) enum Setter {
     Provider,
 }
 
+/// A member of a generated class.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Field {
     /// Its name in Pkl.
@@ -46,6 +48,7 @@ impl Field {
     }
 }
 
+/// The members of the class that is generated for a block of a provider's schema.
 pub(crate) fn fields(block: &Block, level: Level) -> Fields {
     let keys = block.attributes.keys().chain(block.blocks.keys()).map(String::as_str);
     let inner =
@@ -108,16 +111,16 @@ impl Shape {
     }
 
     pub(crate) fn of_variable(kind: &formwork_hcl::Type) -> Self {
-        use formwork_hcl::Type as Kind;
+        use formwork_hcl::Type as HclType;
         match kind {
-            Kind::Any => Self::Any,
-            Kind::String => Self::Text,
-            Kind::Number => Self::Number,
-            Kind::Bool => Self::Bool,
-            Kind::List(element) | Kind::Set(element) => Self::List(Self::of_variable(element).into()),
-            Kind::Map(element) => Self::Map(Self::of_variable(element).into()),
-            Kind::Tuple(_) => Self::List(Self::Any.into()),
-            Kind::Object(members) => {
+            HclType::Any => Self::Any,
+            HclType::String => Self::Text,
+            HclType::Number => Self::Number,
+            HclType::Bool => Self::Bool,
+            HclType::List(element) | HclType::Set(element) => Self::List(Self::of_variable(element).into()),
+            HclType::Map(element) => Self::Map(Self::of_variable(element).into()),
+            HclType::Tuple(_) => Self::List(Self::Any.into()),
+            HclType::Object(members) => {
                 let names = member_names(members);
                 let field = |member: &formwork_hcl::Member| {
                     let field =
@@ -162,7 +165,7 @@ impl Shape {
     }
 
     /// Whether a value has another form in Pkl than in Terraform.
-    pub(crate) fn has_one(&self) -> bool {
+    pub(crate) fn has_single_block(&self) -> bool {
         self.any(|shape| matches!(shape, Self::One(_)), |_| false)
     }
 

@@ -1,12 +1,15 @@
 //! Writes an argument with the value that the state has for it.
+//!
+//! This is the fallback for an expression without a translation. A value that a dependency generated, such as its id,
+//! is written as a reference, and a secret as a placeholder that keeps the stored value.
 
 use crate::bodies::{Member, members};
-use crate::declarations::{Kind, Repeat, key_of};
+use crate::declarations::{DeclarationKind, Repeat, key_of};
 use crate::draft::is_digest;
 use crate::fit::{Secrets, Slot};
 use crate::freeze::Frozen;
 use crate::names::{comment, string};
-use crate::secrets::{Secrecy, Withheld};
+use crate::secrets::{Secrecy, WithheldSecrets};
 use crate::shape::{Field, Setter, Shape};
 use crate::term::{Gap, Piece, Term, Translated, Ty};
 use crate::translator::Translator;
@@ -17,10 +20,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 /// The shortest generated value that becomes a reference, in bytes.
-const DISTINCT: usize = 8;
+const MIN_REFERENCE_BYTES: usize = 8;
 
 /// The JSON pointers to the attributes that an instance marks as sensitive. One that leads into a set ends there.
-pub(crate) fn marks(instance: &Instance) -> Vec<String> {
+pub(crate) fn sensitive_pointers(instance: &Instance) -> Vec<String> {
     let pointer = |steps: &Json| {
         let steps = steps.as_array().into_iter().flatten().map_while(|step| {
             let selector = if step["type"] == "index" { &step["value"]["value"] } else { &step["value"] };
@@ -45,25 +48,25 @@ pub(crate) fn is_within(pointer: &str, outer: &str) -> bool {
 }
 
 /// A value that a provider generated, and the reference to it.
-struct Link<'a> {
+struct GeneratedValue<'a> {
     value: &'a str,
     reference: Term,
     is_secret: bool,
 }
 
 /// Converts the stored value of one argument of one instance.
-struct Reader<'r> {
-    links: &'r [Link<'r>],
-    withheld: &'r Withheld,
+struct StoredValueReader<'r> {
+    links: &'r [GeneratedValue<'r>],
+    withheld: &'r WithheldSecrets,
     secrecy: Secrecy,
-    marks: Vec<String>,
+    sensitive_pointers: Vec<String>,
     formae: &'r str,
     placeholder: &'r str,
 }
 
 /// A part of that value.
 #[derive(Clone)]
-struct Part<'p> {
+struct ValuePart<'p> {
     pointer: String,
     /// The blocks that configured it. Only their arguments are written.
     bodies: Vec<&'p Body>,
@@ -71,15 +74,15 @@ struct Part<'p> {
     is_in_set: bool,
 }
 
-impl Reader<'_> {
-    fn term(&self, value: &Json, shape: &Shape, part: &Part<'_>) -> Translated {
+impl StoredValueReader<'_> {
+    fn term(&self, value: &Json, shape: &Shape, part: &ValuePart<'_>) -> Translated {
         let is_marked = |mark: &String| {
             is_within(&part.pointer, mark)
                 || matches!(shape, Shape::Set(_) | Shape::Any) && is_within(mark, &part.pointer)
         };
-        let is_secret = part.is_secret || self.marks.iter().any(is_marked);
+        let is_secret = part.is_secret || self.sensitive_pointers.iter().any(is_marked);
         let is_in_set = part.is_in_set || matches!(shape, Shape::Set(_));
-        let below = |step: String| Part {
+        let below = |step: String| ValuePart {
             pointer: format!("{}{step}", part.pointer),
             is_secret,
             is_in_set,
@@ -90,7 +93,9 @@ impl Reader<'_> {
             (Json::String(text), _) => self.text(text, is_secret, part.is_in_set),
             (_, Shape::Any) if !self.withheld.allows_all(value, self.secrecy) => Err(Gap::secret()),
             (_, Shape::Any) if !is_secret => {
-                let is_typed = value.as_object().is_some_and(|it| it.len() == 2 && it.contains_key("type"));
+                let is_typed = value
+                    .as_object()
+                    .is_some_and(|members| members.len() == 2 && members.contains_key("type"));
                 Ok(Term::of_json(if is_typed { &value["value"] } else { value }))
             }
             (Json::Array(items), Shape::List(_) | Shape::Set(_) | Shape::One(_)) => {
@@ -102,27 +107,30 @@ impl Reader<'_> {
                 let items = items
                     .iter()
                     .enumerate()
-                    .map(|(at, it)| self.term(it, &element, &below(format!("/{at}"))));
+                    .map(|(at, item)| self.term(item, &element, &below(format!("/{at}"))));
                 Ok(Term::list(items.collect::<Translated<_>>()?))
             }
             (Json::Object(entries), Shape::Map(element)) => {
                 let entries = entries
                     .iter()
-                    .map(|(key, it)| Ok((key.clone(), self.term(it, element, &below(step_to(key)))?)));
+                    .map(|(key, entry)| Ok((key.clone(), self.term(entry, element, &below(step_to(key)))?)));
                 Ok(Term::object(entries.collect::<Translated<_>>()?))
             }
             (Json::Object(_), Shape::Object(fields)) => {
                 let configured = members(&part.bodies);
                 let mut entries = Vec::new();
-                for (key, field) in fields.iter().filter(|(_, it)| it.setter != Setter::Provider) {
-                    let member = configured.iter().find(|it| it.key == key);
+                for (key, field) in fields.iter().filter(|(_, field)| field.setter != Setter::Provider) {
+                    let member = configured.iter().find(|member| member.key == key);
                     let is_empty = value[key] == "" || value[key].as_array().is_some_and(Vec::is_empty);
                     if field.setter == Setter::Required
                         || !is_empty && (member.is_some() || part.bodies.is_empty())
                     {
                         let bodies = member.map(Member::bodies).unwrap_or_default();
-                        let inner =
-                            Part { bodies, is_secret: is_secret || field.is_secret, ..below(step_to(key)) };
+                        let inner = ValuePart {
+                            bodies,
+                            is_secret: is_secret || field.is_secret,
+                            ..below(step_to(key))
+                        };
                         entries.push((key.clone(), self.term(&value[key], &field.shape, &inner)?));
                     }
                 }
@@ -134,10 +142,10 @@ impl Reader<'_> {
     }
 
     fn text(&self, text: &str, is_secret: bool, is_in_set: bool) -> Translated {
-        if let Some(link) = self.links.iter().find(|it| it.value == text) {
+        if let Some(link) = self.links.iter().find(|link| link.value == text) {
             return Ok(link.reference.clone());
         }
-        let has_secret = self.links.iter().any(|it| it.is_secret && text.contains(it.value));
+        let has_secret = self.links.iter().any(|link| link.is_secret && text.contains(link.value));
         if is_secret || has_secret || !self.withheld.allows(text, self.secrecy) {
             return if is_in_set {
                 Err(Gap::secret())
@@ -145,15 +153,19 @@ impl Reader<'_> {
                 Ok(Term::new(self.placeholder, Ty::Ref(Shape::Text)))
             };
         }
+        // Each generated value that occurs as a whole word becomes an interpolated reference.
         let mut pieces = Vec::new();
         let mut done = 0;
-        for (start, _) in text.char_indices().filter(|_| !self.links.is_empty()) {
+        for (start, _) in text.char_indices() {
+            if self.links.is_empty() {
+                break;
+            }
             if start < done || text[..start].ends_with(char::is_alphanumeric) {
                 continue;
             }
-            let is_word = |it: &&Link<'_>| {
+            let is_word = |link: &&GeneratedValue<'_>| {
                 text[start..]
-                    .strip_prefix(it.value)
+                    .strip_prefix(link.value)
                     .is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
             };
             if let Some(link) = self.links.iter().find(is_word) {
@@ -169,12 +181,14 @@ impl Reader<'_> {
 
 impl<'a> Translator<'a> {
     /// The generated values of some declarations, longest first.
-    fn links(&self, dependencies: &BTreeSet<usize>) -> Vec<Link<'a>> {
+    fn links(&self, dependencies: &BTreeSet<usize>) -> Vec<GeneratedValue<'a>> {
         let mut links = Vec::new();
         for (position, declaration) in
             dependencies.iter().map(|position| (*position, &self.declarations[*position]))
         {
-            let (Kind::Object(_), None) = (declaration.kind, &declaration.lookup) else { continue };
+            if !matches!(declaration.kind, DeclarationKind::Object(_)) || declaration.lookup.is_some() {
+                continue;
+            }
             for instance in declaration.instances.iter().copied() {
                 let key = Term::of_json(key_of(instance)).code;
                 let subscript =
@@ -183,28 +197,30 @@ impl<'a> Translator<'a> {
                 let generated = declaration
                     .outputs
                     .iter()
-                    .filter(|(key, it)| it.setter == Setter::Provider || *key == "id");
+                    .filter(|(key, field)| field.setter == Setter::Provider || *key == "id");
                 for (key, field) in generated {
                     let value = instance.json.expose()["attributes"][key].as_str().unwrap_or_default();
                     // Words such as `available` are shared by many objects.
                     let is_distinct = field.is_secret || !value.chars().all(char::is_alphabetic);
-                    if let (true, Ok(reference)) =
-                        (value.len() >= DISTINCT && is_distinct, self.output(&object, position, key))
+                    if value.len() >= MIN_REFERENCE_BYTES
+                        && is_distinct
+                        && let Ok(reference) = self.output(&object, position, key)
                     {
-                        links.push(Link { value, reference, is_secret: field.is_secret });
+                        links.push(GeneratedValue { value, reference, is_secret: field.is_secret });
                     }
                 }
             }
         }
-        links.sort_by_key(|it| Reverse(it.value.len()));
+        links.sort_by_key(|link| Reverse(link.value.len()));
         links
     }
 
     /// Whether the state seems to have a digest of an argument in place of its value.
     pub(crate) fn is_stored_as_digest(&self, position: usize, member: &Member<'_>, field: &Field) -> bool {
         let written = member.expression().map(ToString::to_string).unwrap_or_default();
-        let stored =
-            |it: &&Instance| it.json.expose()["attributes"][member.key].as_str().is_some_and(is_digest);
+        let stored = |instance: &&Instance| {
+            instance.json.expose()["attributes"][member.key].as_str().is_some_and(is_digest)
+        };
         field.setter == Setter::Optional
             && !field.is_secret
             && !["sha1", "sha256", "hash", "digest"]
@@ -217,7 +233,8 @@ impl<'a> Translator<'a> {
     pub(crate) fn stored_member(
         &mut self,
         position: usize,
-        (member, field): (&Member<'_>, &Field),
+        member: &Member<'_>,
+        field: &Field,
         pointer: &str,
         gap: &Gap,
     ) -> Option<Vec<String>> {
@@ -243,27 +260,32 @@ impl<'a> Translator<'a> {
         let placeholder = self.placeholder();
         let mut variants = Vec::new();
         for instance in &instances {
-            let marks = marks(instance);
+            let sensitive_pointers = sensitive_pointers(instance);
             // Old states have no marks, and `nonsensitive` removes them.
-            let is_unmarked = !marks.iter().any(|mark| is_within(mark, pointer) || is_within(pointer, mark));
+            let is_unmarked =
+                !sensitive_pointers.iter().any(|mark| is_within(mark, pointer) || is_within(pointer, mark));
             let is_secret =
                 field.is_secret || secrecy == Secrecy::Secret && is_unmarked && !field.shape.has_secret();
-            let reader = Reader {
+            let reader = StoredValueReader {
                 links: &links,
                 withheld: &self.withheld,
                 secrecy,
-                marks,
+                sensitive_pointers,
                 formae: &formae,
                 placeholder: &placeholder,
             };
-            let part =
-                Part { pointer: pointer.to_owned(), bodies: member.bodies(), is_secret, is_in_set: false };
+            let part = ValuePart {
+                pointer: pointer.to_owned(),
+                bodies: member.bodies(),
+                is_secret,
+                is_in_set: false,
+            };
             let value = instance.json.expose()["attributes"].pointer(pointer).unwrap_or(&Json::Null);
             let term = reader.term(value, &field.shape, &part).ok()?;
             let slot = Slot { is_secret: false, secrets: Secrets::Checked };
             variants.push(self.fit(&term, &field.shape, slot).ok()?.member(&name));
         }
-        let note = comment(&if variants.iter().any(|it| it.contains(&placeholder)) {
+        let note = comment(&if variants.iter().any(|line| line.contains(&placeholder)) {
             "A secret: the resource keeps its current value.".to_owned()
         } else {
             format!("The state's value, in place of the expression at {place}.")
@@ -272,12 +294,15 @@ impl<'a> Translator<'a> {
             format!("{name} = throw({})", string(&format!("Translate `{}` from {place}.", member.key)));
         let Some(first) = variants.first().cloned() else { return Some(vec![missing]) };
         // A placeholder is the value of its own instance.
-        let is_shared = variants.iter().all(|it| *it == first)
+        let is_shared = variants.iter().all(|line| *line == first)
             && (!member.mentions().vary() || first.contains(&placeholder));
-        let Some(own_loop) = self.own_loop.as_ref().filter(|_| !is_shared) else {
-            return Some(vec![note, first]);
+        let own_loop = match &self.own_loop {
+            Some(own_loop) if !is_shared => own_loop,
+            _ => return Some(vec![note, first]),
         };
-        let keys: Vec<String> = instances.iter().map(|it| Term::of_json(key_of(it)).code).collect();
+        // Each instance gets its own stored value, and any other key fails.
+        let keys: Vec<String> =
+            instances.iter().map(|instance| Term::of_json(key_of(instance)).code).collect();
         let each = keys
             .iter()
             .zip(variants)

@@ -25,7 +25,7 @@ enum Tag<'t> {
 }
 
 /// Appends the tokens of a template. `indent` is the number of spaces that the parser has removed from its lines.
-fn spread<'t>(template: &'t Template, tokens: &mut Vec<Token<'t>>, indent: usize) {
+fn push_tokens<'t>(template: &'t Template, tokens: &mut Vec<Token<'t>>, indent: usize) {
     for element in template {
         match element {
             Element::Literal(text) => {
@@ -38,16 +38,16 @@ fn spread<'t>(template: &'t Template, tokens: &mut Vec<Token<'t>>, indent: usize
             Element::Directive(directive) => match &**directive {
                 Directive::If(choice) => {
                     tokens.push(Token::Tag(Tag::If(&choice.if_expr.cond_expr), choice.if_expr.strip));
-                    spread(&choice.if_expr.template, tokens, 0);
+                    push_tokens(&choice.if_expr.template, tokens, 0);
                     if let Some(other) = &choice.else_expr {
                         tokens.push(Token::Tag(Tag::Else, other.strip));
-                        spread(&other.template, tokens, 0);
+                        push_tokens(&other.template, tokens, 0);
                     }
                     tokens.push(Token::Tag(Tag::End, choice.endif_expr.strip));
                 }
                 Directive::For(repeated) => {
                     tokens.push(Token::Tag(Tag::For(&repeated.for_expr), repeated.for_expr.strip));
-                    spread(&repeated.for_expr.template, tokens, 0);
+                    push_tokens(&repeated.for_expr.template, tokens, 0);
                     tokens.push(Token::Tag(Tag::End, repeated.endfor_expr.strip));
                 }
             },
@@ -85,7 +85,7 @@ fn indented(text: &str, indent: usize, begins_line: bool) -> String {
 /// applied each `~`, so the parser's work is undone first.
 fn heredoc_tokens(heredoc: &HeredocTemplate) -> Vec<Token<'_>> {
     let mut whole = Vec::new();
-    spread(&heredoc.template, &mut whole, heredoc.indent().unwrap_or(0));
+    push_tokens(&heredoc.template, &mut whole, heredoc.indent().unwrap_or(0));
     if let Some(Token::Text(last)) = whole.last_mut() {
         last.truncate(last.trim_end_matches(' ').len());
     }
@@ -135,7 +135,7 @@ impl Translator<'_> {
             return self.term(&only.expr);
         }
         let mut tokens = Vec::new();
-        spread(template, &mut tokens, 0);
+        push_tokens(template, &mut tokens, 0);
         strip(&mut tokens);
         Ok(self.block(&mut tokens.iter())?.0)
     }
@@ -156,7 +156,8 @@ impl Translator<'_> {
                 Some(Token::Tag(Tag::If(condition), _)) => self.if_directive(condition, tokens)?,
                 Some(Token::Tag(Tag::For(head), _)) => self.for_directive(head, tokens)?,
             };
-            match (term.literal_text().filter(|_| !term.is_named), pieces.last_mut()) {
+            let literal = if term.is_named { None } else { term.literal_text() };
+            match (literal, pieces.last_mut()) {
                 (Some(text), Some(Piece::Text(before))) => before.push_str(text),
                 (Some(text), _) => pieces.push(Piece::Text(text.to_owned())),
                 (None, _) => pieces.push(Piece::Term(term.clone())),
@@ -173,7 +174,7 @@ impl Translator<'_> {
         let term = self.term(expression)?;
         if term.ty.is_open() {
             let ty = if term.ty.is_plain() { Ty::Text } else { Ty::Mixed };
-            return Ok(self.through("piece", &term, ty));
+            return Ok(self.unary_helper("piece", &term, ty));
         }
         let may_be_null = self.reads.null && term.ty.is_scalar() && matches!(term.form, Form::Computed);
         Ok(if may_be_null { term.then("!!", term.ty.clone()).framed(&term.frame) } else { term })
@@ -191,7 +192,7 @@ impl Translator<'_> {
         let over = self.term(&head.collection_expr)?;
         let key = head.key_var.as_ref().map(|name| name.as_str());
         let value = head.value_var.as_str();
-        let generator = self.generator(&over, (key.unwrap_or("item_key"), value), true)?;
+        let generator = self.generator(&over, key.unwrap_or("item_key"), value, true)?;
         let (body, _) = self.binding(generator.bound(key, value), |this| this.block(tokens))?;
         let parts = format!("new Listing {{ {} {{ {} }} }}", generator.head(&body.code), body.code);
         // Pkl's `join` would print a reference as an object.

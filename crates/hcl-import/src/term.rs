@@ -1,4 +1,6 @@
-//! A translated expression: its Pkl code, and what is known of its value.
+//! A translated expression ([`Term`]), or the reason why an expression has no translation ([`Gap`]).
+//!
+//! A term's *frame* is the literal text that its code reveals. It decides whether the term may be written as a secret.
 //!
 //! Every list is a `Listing` and every map or object a `Mapping`. The code is on one line, so that a string can interpolate it.
 
@@ -24,6 +26,7 @@ pub(crate) struct Gap {
     pub(crate) was_asked: bool,
 }
 
+/// A translation, or the reason why there is none.
 pub(crate) type Translated<T = Term> = Result<T, Gap>;
 
 impl Gap {
@@ -66,6 +69,7 @@ pub(crate) enum Ty {
 }
 
 impl Ty {
+    /// Whether the type, or a part of it at any depth, passes a test.
     pub(crate) fn any(&self, test: fn(&Self) -> bool) -> bool {
         test(self)
             || match self {
@@ -77,12 +81,12 @@ impl Ty {
 
     /// Whether Pkl sees the whole value.
     pub(crate) fn is_plain(&self) -> bool {
-        !self.any(|it| matches!(it, Self::Mixed | Self::Ref(_) | Self::Declared(_) | Self::Unusable))
+        !self.any(|part| matches!(part, Self::Mixed | Self::Ref(_) | Self::Declared(_) | Self::Unusable))
     }
 
     /// Whether it is data, with or without references.
     pub(crate) fn is_value(&self) -> bool {
-        !self.any(|it| matches!(it, Self::Declared(_) | Self::Unusable))
+        !self.any(|part| matches!(part, Self::Declared(_) | Self::Unusable))
     }
 
     pub(crate) fn is_scalar(&self) -> bool {
@@ -173,6 +177,7 @@ pub(crate) enum Form {
     Body(String),
 }
 
+/// The Pkl code of an expression, with the known facts about its value.
 #[derive(Clone, Debug)]
 pub(crate) struct Term {
     pub(crate) code: String,
@@ -215,7 +220,7 @@ impl Term {
     /// The frame of any of its elements.
     pub(crate) fn element_frame(&self) -> String {
         match &self.form {
-            Form::Entries(entries) => frame_of(entries.iter().map(|(_, it)| it)),
+            Form::Entries(entries) => frame_of(entries.iter().map(|(_, entry)| entry)),
             _ => self.frame.clone(),
         }
     }
@@ -229,7 +234,7 @@ impl Term {
         Self { is_compound: true, ..Self::new(code, ty) }
     }
 
-    /// The same value by another expression.
+    /// The same value, reached through `code`, such as the name of a local.
     pub(crate) fn named(self, code: String) -> Self {
         Self { code, is_compound: false, is_named: true, in_lines: None, ..self }
     }
@@ -253,7 +258,7 @@ impl Term {
             Json::Array(items) => return Self::list(items.iter().map(Self::of_json).collect()),
             Json::Object(members) => {
                 return Self::object(
-                    members.iter().map(|(key, it)| (key.clone(), Self::of_json(it))).collect(),
+                    members.iter().map(|(key, entry)| (key.clone(), Self::of_json(entry))).collect(),
                 );
             }
         };
@@ -275,22 +280,31 @@ impl Term {
     }
 
     pub(crate) fn list(items: Vec<Self>) -> Self {
-        let ty = Ty::List(Ty::common(items.iter().map(|it| &it.ty)).into());
-        let members = items.iter().map(|it| it.code.as_str()).collect::<Vec<_>>().join("; ");
+        let ty = Ty::List(Ty::common(items.iter().map(|item| &item.ty)).into());
+        let members = items.iter().map(|item| item.code.as_str()).collect::<Vec<_>>().join("; ");
         let frame = frame_of(&items);
         Self { form: Form::Items(items.into()), frame, ..Self::collection(members, ty) }
     }
 
     pub(crate) fn object(entries: Vec<(String, Self)>) -> Self {
-        let ty = Ty::Object(Rc::new(entries.iter().map(|(key, it)| (key.clone(), it.ty.clone())).collect()));
+        let ty =
+            Ty::Object(Rc::new(entries.iter().map(|(key, entry)| (key.clone(), entry.ty.clone())).collect()));
         let members = entries_code(&entries);
-        let line = |(key, it): &(String, Self)| {
+        let line = |(key, entry): &(String, Self)| {
             let key = key.replace(|letter: char| !letter.is_alphanumeric(), "_");
-            let is_collection = it.ty.list_element().is_some() || it.ty.map_element().is_some();
-            if is_collection { format!("{key}={{{}}}", it.frame) } else { format!("{key}={}", it.frame) }
+            let is_collection = entry.ty.list_element().is_some() || entry.ty.map_element().is_some();
+            if is_collection {
+                format!("{key}={{{}}}", entry.frame)
+            } else {
+                format!("{key}={}", entry.frame)
+            }
         };
-        let frame =
-            entries.iter().filter(|(_, it)| !it.frame.is_empty()).map(line).collect::<Vec<_>>().join("\n");
+        let frame = entries
+            .iter()
+            .filter(|(_, entry)| !entry.frame.is_empty())
+            .map(line)
+            .collect::<Vec<_>>()
+            .join("\n");
         Self { form: Form::Entries(entries.into()), frame, ..Self::collection(members, ty) }
     }
 
@@ -368,7 +382,7 @@ impl Term {
         match &self.form {
             Form::Literal(_) => true,
             Form::Items(items) => items.iter().all(Self::is_literal),
-            Form::Entries(entries) => entries.iter().all(|(_, it)| it.is_literal()),
+            Form::Entries(entries) => entries.iter().all(|(_, entry)| entry.is_literal()),
             Form::Computed | Form::Present | Form::Body(_) => false,
         }
     }
@@ -377,11 +391,15 @@ impl Term {
 /// The frame of a value that is, or is made of, some others.
 pub(crate) fn frame_of<'t>(terms: impl IntoIterator<Item = &'t Term>) -> String {
     let mut frames: Vec<&str> =
-        terms.into_iter().map(|it| it.frame.as_str()).filter(|it| !it.is_empty()).collect();
+        terms.into_iter().map(|term| term.frame.as_str()).filter(|frame| !frame.is_empty()).collect();
     frames.dedup();
     frames.join("\n")
 }
 
 pub(crate) fn entries_code(entries: &[(String, Term)]) -> String {
-    entries.iter().map(|(key, it)| format!("[{}] = {}", string(key), it.code)).collect::<Vec<_>>().join("; ")
+    entries
+        .iter()
+        .map(|(key, entry)| format!("[{}] = {}", string(key), entry.code))
+        .collect::<Vec<_>>()
+        .join("; ")
 }

@@ -13,8 +13,10 @@ fn class() -> Class {
         ("password", Attribute { sensitive: true, ..text() }),
         ("token_wo", Attribute { write_only: true, ..text() }),
     ];
-    let block =
-        Block { attributes: attributes.map(|(name, it)| (name.to_owned(), it)).into(), ..Block::default() };
+    let block = Block {
+        attributes: attributes.map(|(name, attribute)| (name.to_owned(), attribute)).into(),
+        ..Block::default()
+    };
     Class { import: "@tfx/box/box.pkl".to_owned(), name: "Box".to_owned(), block }
 }
 
@@ -176,7 +178,8 @@ fn an_object_that_the_configuration_lacks_stops_the_import() {
         draft("resource \"x_box\" \"a\" {}\n", &boxes, &Lessons::default()).err().expect("an error");
     assert_eq!(
         problems,
-        ["x_box.a[0]", "x_box.b"].map(|it| format!("`{it}` is in the state, but not in the configuration"))
+        ["x_box.a[0]", "x_box.b"]
+            .map(|address| format!("`{address}` is in the state, but not in the configuration"))
     );
 }
 

@@ -1,11 +1,14 @@
-//! The state of one translation.
+//! The [`Translator`], which holds the state of one translation. The other modules add its methods.
+//!
+//! A *symbol* stands in the text for a name that is chosen at the end. A *site* is the argument, loop, local or output
+//! that some lines were translated from.
 
 use crate::arguments::DirectReads;
-use crate::data_sources::{Choices, Findings};
+use crate::data_sources::{DataSourceChoices, DataSourceFindings};
 use crate::declarations::Declaration;
-use crate::draft::Expected;
+use crate::draft::ExpectedInstances;
 use crate::names::{Names, comment, string};
-use crate::secrets::Withheld;
+use crate::secrets::WithheldSecrets;
 use crate::term::{Gap, Term, Translated};
 use crate::{Cause, Lessons, Source, Warning};
 use formwork_hcl::hcl::edit::expr::Expression;
@@ -36,7 +39,7 @@ pub(crate) struct Definition {
     pub(crate) text: String,
 }
 
-/// What an expression has read.
+/// The kinds of value that an expression has read.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Reads {
     /// A secret variable.
@@ -62,15 +65,16 @@ pub(crate) struct Loop {
     pub(crate) key: String,
     /// The start of an HCL `for` expression that maps each key to a value; the value and `}` follow.
     pub(crate) in_hcl: String,
-    /// What its collection has read.
+    /// The kinds of value that its collection has read.
     pub(crate) reads: Reads,
 }
 
+/// One attempt to translate a configuration.
 pub(crate) struct Translator<'a> {
     pub(crate) source: &'a Source<'a>,
     pub(crate) lessons: &'a Lessons,
-    pub(crate) choices: &'a Choices,
-    pub(crate) findings: Findings,
+    pub(crate) choices: &'a DataSourceChoices,
+    pub(crate) findings: DataSourceFindings,
     pub(crate) variables: Vec<Variable>,
     pub(crate) locals: BTreeMap<&'a str, (&'a Declared, &'a Expression)>,
     pub(crate) declarations: Vec<Declaration<'a>>,
@@ -96,13 +100,13 @@ pub(crate) struct Translator<'a> {
     pub(crate) own_loop: Option<Loop>,
     /// The declarations that it must wait for, because a value has replaced a reference.
     pub(crate) waits: BTreeSet<usize>,
-    pub(crate) withheld: Withheld,
+    pub(crate) withheld: WithheldSecrets,
     /// The variables on which a value from the import depends, each with the place of the first such expression.
     pub(crate) pins: BTreeMap<String, String>,
     pub(crate) warnings: Vec<Warning>,
     pub(crate) refusals: Vec<String>,
     pub(crate) questions: BTreeSet<String>,
-    pub(crate) expected: Vec<Expected>,
+    pub(crate) expected: Vec<ExpectedInstances>,
 }
 
 /// The file and line of a part of a block.
@@ -152,12 +156,13 @@ impl Translator<'_> {
     }
 
     /// Fails if an earlier draft has failed at a site.
-    pub(crate) fn untried(&self, site: &str) -> Translated<()> {
+    pub(crate) fn check_not_failed_before(&self, site: &str) -> Translated<()> {
         self.lessons.failed.get(site).map_or(Ok(()), |failure| Err(failure.gap()))
     }
 
+    /// Adds the definition of a symbol, unless it has one.
     pub(crate) fn define(&mut self, symbol: &str, section: Section, text: String) {
-        if self.definitions.iter().all(|it| it.symbol != symbol) {
+        if self.definitions.iter().all(|definition| definition.symbol != symbol) {
             self.definitions.push(Definition { symbol: symbol.to_owned(), section, text });
         }
     }
@@ -169,12 +174,13 @@ impl Translator<'_> {
         symbol
     }
 
+    /// The symbol of the module `formae.pkl`.
     pub(crate) fn formae(&mut self) -> String {
         self.import("@formae/formae.pkl", &["formae"])
     }
 
-    /// Translates something, and returns what it has read too.
-    pub(crate) fn watching<T>(&mut self, translate: impl FnOnce(&mut Self) -> T) -> (T, Reads) {
+    /// Runs `translate`, and returns its reads without adding them to those of the enclosing expression.
+    pub(crate) fn tracking_reads<T>(&mut self, translate: impl FnOnce(&mut Self) -> T) -> (T, Reads) {
         let outer = std::mem::take(&mut self.reads);
         let result = translate(self);
         (result, std::mem::replace(&mut self.reads, outer))
@@ -185,7 +191,7 @@ impl Translator<'_> {
         &mut self,
         translate: impl FnOnce(&mut Self) -> Translated<T>,
     ) -> Translated<T> {
-        match self.watching(translate) {
+        match self.tracking_reads(translate) {
             (_, Reads { secret: true, .. }) => Err(Gap::secret()),
             (result, _) => result,
         }
@@ -197,7 +203,7 @@ impl Translator<'_> {
             self.known.insert(key.to_owned(), (Err(Gap::new("it refers to itself")), Reads::default()));
             let scope = std::mem::take(&mut self.scope);
             let was_sensitive = std::mem::take(&mut self.is_in_sensitive_argument);
-            let translated = self.watching(translate);
+            let translated = self.tracking_reads(translate);
             self.is_in_sensitive_argument = was_sensitive;
             self.scope = scope;
             self.known.insert(key.to_owned(), translated);

@@ -30,7 +30,7 @@ impl Translator<'_> {
         let Some(declared) = block else { return String::new() };
         let mut constraints = Vec::new();
         for validation in declared.block.body.get_blocks("validation") {
-            match self.watching(|this| this.constraint(variable, validation, is_secret)).0 {
+            match self.tracking_reads(|this| this.constraint(variable, validation, is_secret)).0 {
                 Ok(constraint) => constraints.push(constraint),
                 Err(gap) => {
                     let message = format!("a validation of `{}` is left out: {}", variable.name, gap.reason);
@@ -42,7 +42,7 @@ impl Translator<'_> {
     }
 
     fn constraint(&mut self, variable: &Variable, validation: &Block, is_secret: bool) -> Translated<String> {
-        self.untried(VALIDATION_SITE)?;
+        self.check_not_failed_before(VALIDATION_SITE)?;
         let argument = |name: &str| validation.body.get_attribute(name).map(|attribute| &attribute.value);
         let condition = argument("condition").ok_or_else(|| Gap::new("it has no condition"))?;
         // Formwork finds the uses of a secret by trying other values of its length and form, which must be valid too.

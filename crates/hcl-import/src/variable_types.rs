@@ -24,7 +24,7 @@ pub(crate) fn needs_conversion(kind: &Type) -> bool {
     any_part(kind, |part| matches!(part, Type::Object(_) | Type::Set(_)))
 }
 
-/// The type of a variable's term. Where the variable has no type, its value tells.
+/// The type of a variable's term. Where the variable has no type, its value decides.
 pub(crate) fn term_type(kind: &Type, value: Option<&Json>) -> Ty {
     let found = value.map_or(Ty::Null, |value| Term::of_json(value).ty);
     let known = |ty: Ty| if ty == Ty::Null { Ty::Plain } else { ty };
@@ -125,7 +125,9 @@ impl Translator<'_> {
 
     fn part_name(&mut self, kind: &Type, path: &str, values: &[&Json]) -> String {
         let mut name = self.type_name(kind, path, values);
-        name.extend((name != "Any" && values.iter().any(|value| value.is_null())).then_some('?'));
+        if name != "Any" && values.iter().any(|value| value.is_null()) {
+            name.push('?');
+        }
         name
     }
 
@@ -136,7 +138,9 @@ impl Translator<'_> {
             let default = default_of(member);
             let mut values: Vec<&Json> =
                 objects.iter().filter_map(|object| object.get(&member.name)).collect();
-            values.extend(member.is_optional.then_some(&default));
+            if member.is_optional {
+                values.push(&default);
+            }
             let inner = format!("{path}.{}", member.name);
             let kind = self.part_name(&member.kind, &inner, &values);
             let name = in_source(&member.name);

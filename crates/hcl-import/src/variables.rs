@@ -32,7 +32,7 @@ pub fn assigned_values(
             Type::Any | Type::String | Type::Number | Type::Bool => Ok(Json::String(text)),
             _ => parser::parse_expr(text.trim())
                 .ok()
-                .and_then(|it| formwork_hcl::literal(&it))
+                .and_then(|expression| formwork_hcl::literal(&expression))
                 .ok_or_else(|| format!("`TF_VAR_{name}` is not a valid value")),
         });
         values.extend(given.transpose()?.or_else(|| default.clone()).map(|value| (name.clone(), value)));
@@ -104,10 +104,10 @@ pub(crate) fn conformed(value: Json, kind: &Type) -> Json {
             serde_json::from_str(&text).unwrap_or(Json::String(text))
         }
         (Type::List(element), Json::Array(items)) => {
-            items.into_iter().map(|it| conformed(it, element)).collect()
+            items.into_iter().map(|item| conformed(item, element)).collect()
         }
         (Type::Set(element), Json::Array(items)) => {
-            let mut items: Vec<Json> = items.into_iter().map(|it| conformed(it, element)).collect();
+            let mut items: Vec<Json> = items.into_iter().map(|item| conformed(item, element)).collect();
             items.sort_by(|one, other| {
                 let number = |item: &Json| item.as_f64().unwrap_or(f64::INFINITY);
                 let text = |item: &Json| {
@@ -119,14 +119,14 @@ pub(crate) fn conformed(value: Json, kind: &Type) -> Json {
             items.into()
         }
         (Type::Map(element), Json::Object(members)) => {
-            Json::Object(members.into_iter().map(|(key, it)| (key, conformed(it, element))).collect())
+            Json::Object(members.into_iter().map(|(key, entry)| (key, conformed(entry, element))).collect())
         }
         (Type::Object(members), Json::Object(given)) => {
-            let member = |it: &formwork_hcl::Member| {
-                let own = given.get(&it.name).filter(|own| !own.is_null()).or(it.default.as_ref());
-                (it.name.clone(), conformed(own.cloned().unwrap_or_default(), &it.kind))
+            let conformed_member = |member: &formwork_hcl::Member| {
+                let own = given.get(&member.name).filter(|own| !own.is_null()).or(member.default.as_ref());
+                (member.name.clone(), conformed(own.cloned().unwrap_or_default(), &member.kind))
             };
-            Json::Object(members.iter().map(member).collect())
+            Json::Object(members.iter().map(conformed_member).collect())
         }
         (_, value) => value,
     }
@@ -156,7 +156,7 @@ fn has_null(value: &Json) -> bool {
 
 impl Translator<'_> {
     pub(crate) fn variable(&mut self, name: &str) -> Translated {
-        let variable = self.variables.iter().find(|it| it.name == name).cloned();
+        let variable = self.variables.iter().find(|variable| variable.name == name).cloned();
         let variable = variable.ok_or_else(|| Gap::new(format!("there is no variable `{name}`")))?;
         let value = self.source.variables.get(name);
         let is_secret = variable.sensitive || variable.ephemeral;
@@ -169,8 +169,7 @@ impl Translator<'_> {
     /// Declares a property of the forma. A secret one has no default.
     pub(crate) fn property(&mut self, variable: &Variable, value: Option<&Json>, is_secret: bool) -> Term {
         let is_nullable = is_nullable(variable, value);
-        let has_optional =
-            |kind: &Type| matches!(kind, Type::Object(members) if members.iter().any(|it| it.is_optional));
+        let has_optional = |kind: &Type| matches!(kind, Type::Object(members) if members.iter().any(|member| member.is_optional));
         self.reads.null |=
             is_nullable || value.is_some_and(has_null) || any_part(&variable.kind, has_optional);
         self.reads.secret |= is_secret;
@@ -180,13 +179,18 @@ impl Translator<'_> {
             self.names.property(&variable.name);
         }
         let mut kind = self.declared_type(variable, value);
-        kind.extend(is_nullable.then_some('?'));
+        if is_nullable {
+            kind.push('?');
+        }
         let constraints = self.constraints(variable, is_secret);
         let name = pkl_data::identifier::in_source(&variable.name).into_owned();
         let mut lines = vec![site(if constraints.is_empty() { "" } else { VALIDATION_SITE })];
         lines.extend(variable.description.trim().lines().map(|line| format!("/{}", comment(line))));
-        lines.extend(is_secret.then(|| format!("@{}.Sensitive", self.formae())));
-        lines.push(match value.filter(|_| !is_secret) {
+        if is_secret {
+            lines.push(format!("@{}.Sensitive", self.formae()));
+        }
+        let public_value = if is_secret { None } else { value };
+        lines.push(match public_value {
             Some(value) => format!(
                 "{name}: {kind}{constraints} = {}",
                 self.written(value, &variable.kind, &variable.name)
@@ -203,8 +207,7 @@ impl Translator<'_> {
             code = self.names.symbol(&format!("converted {key}"), &[&variable.name, &key]);
             self.define(&code, Section::Local, format!("{}\nlocal {code} = {converted}", site("")));
         }
-        let frame =
-            value.filter(|_| !is_secret).map_or_else(|| HOLE.to_string(), |it| Term::of_json(it).frame);
+        let frame = public_value.map_or_else(|| HOLE.to_string(), |value| Term::of_json(value).frame);
         Term { is_named: true, ..Term::new(code, term_type(&variable.kind, value)).framed(frame) }
     }
 }

@@ -15,7 +15,7 @@ pub enum Cause {
     KnownAfterApply,
     /// A translation does not evaluate.
     EvaluationFailed,
-    /// A translation gives something else than the state has.
+    /// A translation gives a result that differs from the state.
     DiffersFromState,
     /// A data source cannot be declared.
     DataSource,

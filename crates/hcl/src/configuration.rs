@@ -1,6 +1,6 @@
 //! The blocks of the configuration files in one directory.
 
-use crate::tokens::{self, MOST_TOKENS, TOO_MANY_TOKENS};
+use crate::tokens::{self, MAX_TOKENS, TOO_MANY_TOKENS};
 use crate::{HclError, json, parse_file};
 use hcl::edit::expr::Expression;
 use hcl::edit::structure::{Block, BlockLabel, Body};
@@ -10,10 +10,10 @@ use std::fs;
 use std::path::Path;
 
 /// The largest file, in bytes.
-const MOST_BYTES: u64 = 8 << 20;
+const MAX_BYTES: u64 = 8 << 20;
 const TOO_LARGE: &str = "it is larger than 8 MiB";
 /// The most configuration files in a directory.
-const MOST_FILES: usize = 1_000;
+const MAX_FILES: usize = 1_000;
 /// The endings of configuration files. OpenTofu skips a `.tf` file if a `.tofu` file has the same name.
 const ENDINGS: [(&str, Option<&str>); 4] =
     [(".tf", Some(".tofu")), (".tf.json", Some(".tofu.json")), (".tofu", None), (".tofu.json", None)];
@@ -41,7 +41,7 @@ pub struct Configuration {
     pub blocks: Vec<Declared>,
 }
 
-/// A top-level block and its place.
+/// A top-level block, with its file and line.
 #[derive(Clone, Debug)]
 pub struct Declared {
     /// The name of its file.
@@ -88,10 +88,13 @@ impl Declared {
     }
 
     fn is_overridden_by(&self, other: &Self) -> bool {
-        let identity = |it: &Self| {
-            let alias =
-                it.attribute("alias").filter(|_| it.kind() == "provider").and_then(Expression::as_str);
-            [Some(it.kind()), it.label(0), it.label(1), alias].map(|part| part.map(str::to_owned))
+        let identity = |block: &Self| {
+            let alias = if block.kind() == "provider" {
+                block.attribute("alias").and_then(Expression::as_str)
+            } else {
+                None
+            };
+            [Some(block.kind()), block.label(0), block.label(1), alias].map(|part| part.map(str::to_owned))
         };
         !self.block.labels.is_empty() && identity(self) == identity(other)
     }
@@ -121,10 +124,10 @@ impl Configuration {
                 continue;
             }
             let found = fs::metadata(entry.path()).map_err(|error| failed(&name, error.to_string()))?;
-            if found.len() > MOST_BYTES {
+            if found.len() > MAX_BYTES {
                 return Err(failed(&name, TOO_LARGE.to_owned()));
-            } else if files.len() == MOST_FILES {
-                return Err(unlisted(format!("it has more than {MOST_FILES} configuration files")));
+            } else if files.len() == MAX_FILES {
+                return Err(unlisted(format!("it has more than {MAX_FILES} configuration files")));
             } else if found.is_file() {
                 let text =
                     fs::read_to_string(entry.path()).map_err(|error| failed(&name, error.to_string()))?;
@@ -153,7 +156,7 @@ impl Configuration {
                 continue;
             }
             token_count += tokens::count(text);
-            if token_count > MOST_TOKENS {
+            if token_count > MAX_TOKENS {
                 let reason = format!(
                     "{TOO_MANY_TOKENS}, counting the files before it. Move large data to a file that `jsondecode(file(…))` reads"
                 );
@@ -174,6 +177,7 @@ impl Configuration {
         self.blocks.iter().filter(move |declared| declared.kind() == kind)
     }
 
+    /// Merges a block of an override file into the block that it overrides, or else adds it.
     fn apply_override(&mut self, over: Declared) {
         if let Some(base) = self.blocks.iter_mut().find(|base| base.is_overridden_by(&over)) {
             merge(&mut base.block.body, &over.block.body);
@@ -192,8 +196,10 @@ impl Configuration {
 
 /// A configuration file's name without its ending, and the ending of a file that would take its place.
 fn split(name: &str) -> Option<(&str, Option<&'static str>)> {
-    let found = ENDINGS.iter().find_map(|(ending, preferred)| Some((name.strip_suffix(ending)?, *preferred)));
-    found.filter(|_| !name.starts_with('.'))
+    if name.starts_with('.') {
+        return None;
+    }
+    ENDINGS.iter().find_map(|(ending, preferred)| Some((name.strip_suffix(ending)?, *preferred)))
 }
 
 /// Arguments replace those of the same name, and blocks all of the same kind. Only `lifecycle` is merged in turn.
@@ -205,12 +211,12 @@ fn merge(base: &mut Body, over: &Body) {
     let mut added = Vec::new();
     for block in over.blocks() {
         let replaced = base.remove_blocks(block.ident.as_str()).pop();
-        added.push(match replaced.filter(|_| block.has_ident("lifecycle")) {
-            Some(mut lifecycle) => {
+        added.push(match replaced {
+            Some(mut lifecycle) if block.has_ident("lifecycle") => {
                 merge(&mut lifecycle.body, &block.body);
                 lifecycle
             }
-            None => block.clone(),
+            _ => block.clone(),
         });
     }
     for block in added {
@@ -218,9 +224,10 @@ fn merge(base: &mut Body, over: &Body) {
     }
 }
 
+/// Parses the top-level blocks of one file.
 fn blocks(file: &str, text: &str) -> Result<Vec<Declared>, HclError> {
     let failed = |line, reason: String| HclError { file: file.to_owned(), line, reason };
-    if text.len() as u64 > MOST_BYTES {
+    if text.len() as u64 > MAX_BYTES {
         return Err(failed(None, TOO_LARGE.to_owned()));
     }
     let source = text.trim_start_matches('\u{feff}');
@@ -231,7 +238,7 @@ fn blocks(file: &str, text: &str) -> Result<Vec<Declared>, HclError> {
         let line_ends = own.match_indices('\n').map(|(offset, _)| span.start + offset).collect();
         Declared { file: file.to_owned(), line, block, line_ends }
     };
-    if Path::new(file).extension().is_some_and(|it| it == "json") {
+    if Path::new(file).extension().is_some_and(|extension| extension == "json") {
         let blocks = json::blocks(&text).map_err(|reason| failed(None, reason))?;
         return Ok(blocks.into_iter().map(|block| declared(0, block)).collect());
     }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub type Inputs = BTreeMap<String, Option<Value>>;
 
 /// The most levels of expressions, with those of the locals that they name. It also ends a cycle.
-const MOST_DEPTH: usize = 64;
+const MAX_DEPTH: usize = 64;
 /// The budget of one evaluation, in bytes of values. Locals that each repeat the next would otherwise grow without bound.
 const BUDGET: usize = 1 << 20;
 /// The part of the budget that each expression uses.
@@ -28,6 +28,7 @@ pub(crate) fn constant(
     Evaluation { configuration, inputs, is_json: false, depth: 0, budget: BUDGET }.argument(block, name)
 }
 
+/// The evaluation of one argument. Each method returns `None` for an expression that is not a constant.
 struct Evaluation<'a> {
     configuration: &'a Configuration,
     inputs: Option<&'a Inputs>,
@@ -48,7 +49,7 @@ impl Evaluation<'_> {
 
     fn value(&mut self, expression: &Expression) -> Option<Value> {
         self.budget = self.budget.checked_sub(STEP_COST)?;
-        if self.depth == MOST_DEPTH {
+        if self.depth == MAX_DEPTH {
             return None;
         }
         self.depth += 1;

@@ -83,7 +83,7 @@ impl Configuration {
     /// # Errors
     /// A block is malformed, or two have the same name.
     pub fn variables(&self) -> Result<Vec<Variable>, HclError> {
-        self.named("variable", |name, block| {
+        self.read_named_blocks("variable", |name, block| {
             let invalid = || block.error(format!("the type of the variable `{name}` is not valid"));
             let kind = block.attribute("type").map_or(Some(Type::Any), Type::of).ok_or_else(invalid)?;
             Ok(Variable {
@@ -105,7 +105,7 @@ impl Configuration {
     /// # Errors
     /// A block is malformed, or two have the same name.
     pub fn outputs(&self) -> Result<Vec<Output>, HclError> {
-        self.named("output", |name, block| {
+        self.read_named_blocks("output", |name, block| {
             Ok(Output {
                 name: name.to_owned(),
                 description: text(block, "description").unwrap_or_default(),
@@ -132,7 +132,7 @@ impl Configuration {
     }
 
     fn evaluated_calls(&self, given: Option<&Inputs>) -> Result<Vec<Call>, HclError> {
-        self.named("module", |name, block| {
+        self.read_named_blocks("module", |name, block| {
             let mut inputs = Inputs::new();
             for argument in block.block.body.attributes() {
                 let key = argument.key.as_str();
@@ -192,10 +192,14 @@ impl Configuration {
                 }
             }
         }
-        Ok(found.into_values().filter(|it| it.source != "terraform.io/builtin/terraform").collect())
+        Ok(found
+            .into_values()
+            .filter(|required| required.source != "terraform.io/builtin/terraform")
+            .collect())
     }
 
-    fn named<T>(
+    /// Reads each block of one kind. Fails if a name is missing, invalid or repeated.
+    fn read_named_blocks<T>(
         &self,
         kind: &str,
         read: impl Fn(&str, &Declared) -> Result<T, HclError>,
@@ -218,10 +222,11 @@ fn text(block: &Declared, key: &str) -> Option<String> {
     literal(block.attribute(key)?)?.as_str().map(|text| text.replace("\r\n", "\n"))
 }
 
-/// A value that cannot be read is an error, since `sensitive` must never be missed.
+/// A boolean argument. A value that cannot be read is an error, since `sensitive` must never be missed.
 fn flag(block: &Declared, key: &str) -> Result<Option<bool>, HclError> {
     let Some(expression) = block.attribute(key) else { return Ok(None) };
-    let value = literal(expression).and_then(|it| it.as_bool().or_else(|| it.as_str()?.parse().ok()));
+    let value =
+        literal(expression).and_then(|value| value.as_bool().or_else(|| value.as_str()?.parse().ok()));
     value.map(Some).ok_or_else(|| block.error(format!("`{key}` must be `true` or `false`")))
 }
 

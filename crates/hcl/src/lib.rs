@@ -34,6 +34,6 @@ pub struct HclError {
     pub file: String,
     /// The line, counted from 1.
     pub line: Option<usize>,
-    /// What is wrong.
+    /// The description of the problem.
     pub reason: String,
 }

@@ -63,9 +63,8 @@ pub(crate) fn convert(expression: &Expression) -> Result<Value, &'static str> {
 /// The result of a calculation with numbers, such as `24 * 60`, if it is finite and a whole one is exact.
 fn calculated(operation: &BinaryOp) -> Option<Value> {
     const LARGEST_EXACT: f64 = 9_007_199_254_740_991.0;
-    let [left, right] = [&operation.lhs_expr, &operation.rhs_expr].map(|it| convert(it).ok()?.as_f64());
-    let left = left?;
-    let right = right?;
+    let left = convert(&operation.lhs_expr).ok()?.as_f64()?;
+    let right = convert(&operation.rhs_expr).ok()?.as_f64()?;
     let result = match operation.operator {
         BinaryOperator::Plus => left + right,
         BinaryOperator::Minus => left - right,
@@ -73,7 +72,7 @@ fn calculated(operation: &BinaryOp) -> Option<Value> {
         BinaryOperator::Div => left / right,
         _ => return None,
     };
-    let is_exact = [left, right, result].iter().all(|it| it.abs() <= LARGEST_EXACT);
+    let is_exact = [left, right, result].iter().all(|number| number.abs() <= LARGEST_EXACT);
     // A whole number is written without a fraction, and so is read as an integer.
     is_exact.then(|| result.to_string().parse().ok()).flatten()
 }

@@ -9,9 +9,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 /// The most files and directories of a package.
-const MOST_ENTRIES: usize = 20_000;
+const MAX_ENTRIES: usize = 20_000;
 /// The most bytes of a package.
-const MOST_BYTES: u64 = 256 << 20;
+const MAX_BYTES: u64 = 256 << 20;
 /// The names that tools leave in a module's directory.
 const LEFTOVERS: [&str; 8] = [
     ".git",
@@ -67,7 +67,8 @@ impl Package {
             let listed = chain.last().unwrap_or(&top);
             for entry in fs::read_dir(listed).map_err(|error| failed(listed, &error))? {
                 let entry = entry.map_err(|error| failed(listed, &error))?;
-                let name = entry.file_name().into_string().ok().filter(|it| !it.contains(char::is_control));
+                let name =
+                    entry.file_name().into_string().ok().filter(|name| !name.contains(char::is_control));
                 let name = name.ok_or_else(|| failed(&entry.path(), "its name is not plain text"))?;
                 if is_leftover(&name) {
                     continue;
@@ -83,7 +84,7 @@ impl Package {
                 let found = fs::metadata(&path).map_err(|error| failed(&path, &error))?;
                 entries += 1;
                 bytes = bytes.saturating_add(if found.is_file() { found.len() } else { 0 });
-                if entries > MOST_ENTRIES || bytes > MOST_BYTES {
+                if entries > MAX_ENTRIES || bytes > MAX_BYTES {
                     return Err(failed(directory, "it has more than 20,000 files or 256 MiB"));
                 } else if found.is_file() {
                     let content = fs::read(&path).map_err(|error| failed(&path, &error))?;

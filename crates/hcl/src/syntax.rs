@@ -74,7 +74,7 @@ fn respelled(text: &str) -> String {
 /// The items of an open body or object.
 #[derive(Default)]
 struct Items {
-    /// Whether they belong to a body, in which a repeated name is a mistake.
+    /// Whether they belong to a body, in which a repeated name is an error.
     is_body: bool,
     /// The offset of the current item.
     start: Option<usize>,

@@ -2,9 +2,9 @@
 
 /// The most values, names and signs that are parsed together. The parser's tree takes about 200 bytes for each value,
 /// however short that is written, so a limit on bytes alone does not bound its memory.
-pub(crate) const MOST_TOKENS: usize = 2_000_000;
+pub(crate) const MAX_TOKENS: usize = 2_000_000;
 
-/// The reason for refusing more than the most tokens.
+/// The error message for a text that is over the limit on tokens.
 pub const TOO_MANY_TOKENS: &str = "it has more than 2,000,000 values, names and signs";
 
 /// The number of values, names and signs in a text. The content of a string, spaces and comments do not count.
@@ -21,7 +21,7 @@ pub(crate) fn count(text: &str) -> usize {
 
 /// Whether a text has too many tokens to be parsed.
 pub fn has_too_many_tokens(text: &str) -> bool {
-    text.len() > MOST_TOKENS && count(text) > MOST_TOKENS
+    text.len() > MAX_TOKENS && count(text) > MAX_TOKENS
 }
 
 /// The kind of text that is open.
@@ -112,7 +112,7 @@ fn number(text: &str) -> usize {
     text.len() - rest.len()
 }
 
-/// The same in a string or a heredoc.
+/// The next token of a string or a heredoc, and its length; `None` for a character without an effect.
 fn in_text<'a>(rest: &str, within: Within<'_>) -> Option<(Step<'a>, usize)> {
     Some(match (rest.as_bytes(), within) {
         ([b'$', b'$', b'{', ..] | [b'%', b'%', b'{', ..], _) => (Step::Other, 3),
@@ -142,8 +142,10 @@ fn begins_loop(mut text: &str) -> bool {
     while let Some(length) = gap(text.trim_start()) {
         text = &text.trim_start()[length..];
     }
-    let after = text.trim_start().strip_prefix("for").filter(|it| it.starts_with(char::is_whitespace));
-    after.is_some_and(|it| it.trim_start().starts_with(|first: char| first.is_alphabetic() || first == '_'))
+    let after = text.trim_start().strip_prefix("for").filter(|rest| rest.starts_with(char::is_whitespace));
+    after.is_some_and(|rest| {
+        rest.trim_start().starts_with(|first: char| first.is_alphabetic() || first == '_')
+    })
 }
 
 fn line(text: &str) -> &str {

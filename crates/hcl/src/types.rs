@@ -67,7 +67,10 @@ impl Type {
     }
 
     fn constructed(call: &FuncCall) -> Option<Self> {
-        let argument = call.args.get(0).filter(|_| call.args.len() == 1)?;
+        if call.args.len() != 1 {
+            return None;
+        }
+        let argument = call.args.get(0)?;
         let element = || Self::read(argument).map(Box::new);
         match call.name.name.as_str() {
             "list" => element().map(Self::List),

@@ -1,4 +1,6 @@
-//! Gathers a module and every module that it calls.
+//! Gathers a Terraform module and every module that it calls into a [`Bundle`], which can be run without downloads.
+//!
+//! A *pin* is the exact version or commit that a source resolved to.
 
 use crate::fetch::Fetched;
 use crate::source::{is_relative, join};
@@ -14,13 +16,13 @@ use std::path::Path;
 
 /// The directory of the module's own package. Those of the modules that it calls are numbered.
 const MAIN: &str = "main";
-const PREVENT: &str = "prevent_destroy";
+const PREVENT_DESTROY: &str = "prevent_destroy";
 /// The most calls at any depth.
-const MOST_CALLS: usize = 5_000;
+const MAX_CALLS: usize = 5_000;
 /// The most levels of calls.
-const MOST_DEPTH: usize = 32;
+const MAX_DEPTH: usize = 32;
 /// The most remote packages.
-const MOST_PACKAGES: usize = 100;
+const MAX_PACKAGES: usize = 100;
 
 /// A module with all that is needed to run it.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +47,7 @@ pub struct Bundle {
 
 /// The place of a called module in its bundle.
 #[derive(Clone)]
-struct Called {
+struct CalledModule {
     directory: String,
     /// Its version in a registry.
     version: Option<String>,
@@ -53,11 +55,11 @@ struct Called {
 }
 
 /// The remote modules that a bundle has, by the keys of their pins.
-type Remote = BTreeMap<String, Called>;
+type RemoteModules = BTreeMap<String, CalledModule>;
 
 /// A module whose calls are still to be followed.
 #[derive(Clone)]
-struct Visit {
+struct PendingModule {
     /// The names of the calls that lead to it.
     key: Vec<String>,
     /// Its source, for messages.
@@ -80,7 +82,8 @@ pub fn terraform_constraint(text: &str) -> Result<Constraint, InstallError> {
             part.starts_with(|first: char| first.is_ascii_digit()) && part.split('.').count() < 3;
         if is_partial { format!("= {part}") } else { part.to_owned() }
     };
-    let parts: Vec<String> = text.split(',').map(str::trim).filter(|it| !it.is_empty()).map(exact).collect();
+    let parts: Vec<String> =
+        text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(exact).collect();
     if parts.is_empty() { Ok(Constraint::default()) } else { parts.join(", ").parse() }
 }
 
@@ -158,11 +161,14 @@ impl Bundle {
         })
     }
 
-    fn require(&mut self, required: &Requirement, visit: &Visit) -> Result<(), ModuleError> {
+    /// Records a provider that a module needs, with its version constraint. Fails if the module configures it itself.
+    fn add_provider(&mut self, required: &Requirement, visit: &PendingModule) -> Result<(), ModuleError> {
         let is_root = visit.key.is_empty();
         let is_passed = |alias: &Option<String>| {
             let name = &required.name;
-            visit.passed.contains(&alias.as_ref().map_or_else(|| name.clone(), |it| format!("{name}.{it}")))
+            visit
+                .passed
+                .contains(&alias.as_ref().map_or_else(|| name.clone(), |alias| format!("{name}.{alias}")))
         };
         // Formwork passes the root's. Any other would use the machine's credentials instead of the target's.
         if required.is_configured || !is_root && !required.placeholders.iter().all(is_passed) {
@@ -176,7 +182,9 @@ impl Bundle {
         let constraint =
             terraform_constraint(required.version.as_deref().unwrap_or_default()).map_err(unusable)?;
         let constraints = self.constraints.entry(address.short().to_string()).or_default();
-        constraints.extend((!constraint.is_any()).then(|| constraint.to_string()));
+        if !constraint.is_any() {
+            constraints.insert(constraint.to_string());
+        }
         let providers = &mut self.manifest.providers;
         let source = address.to_string();
         let is_same =
@@ -188,11 +196,13 @@ impl Bundle {
             return Ok(());
         }
         let mut name = required.name.clone();
-        while providers.iter().any(|it| it.name == name) {
+        while providers.iter().any(|provider| provider.name == name) {
             name.push('2');
         }
-        let aliases = required.aliases.iter().chain(required.placeholders.iter().flatten());
-        let aliases: BTreeSet<&String> = aliases.filter(|_| is_root).collect();
+        let mut aliases: BTreeSet<&String> = BTreeSet::new();
+        if is_root {
+            aliases.extend(required.aliases.iter().chain(required.placeholders.iter().flatten()));
+        }
         providers.push(manifest::RequiredProvider {
             name,
             source,
@@ -227,7 +237,7 @@ impl Fetcher {
     ) -> BoxFuture<'a, Result<Bundle, ModuleError>> {
         Box::pin(async move {
             let mut bundle = Bundle::default();
-            let (fetched, local) = self.main(project, source, version).await?;
+            let (fetched, local) = self.fetch_root(project, source, version).await?;
             let is_on_this_machine = fetched.is_on_this_machine;
             bundle.local = local;
             bundle.manifest.format = manifest::FORMAT;
@@ -235,7 +245,7 @@ impl Fetcher {
             bundle.manifest.version = fetched.version.clone().or_else(|| version.map(str::to_owned));
             let directory = bundle.add(MAIN, pin_key(source, version), fetched);
             bundle.manifest.directory.clone_from(&directory);
-            let root = Visit {
+            let root = PendingModule {
                 key: Vec::new(),
                 shown: source.to_owned(),
                 directory,
@@ -244,10 +254,10 @@ impl Fetcher {
                 inputs: Inputs::new(),
                 dialect: Dialect::OpenTofu,
             };
-            let mut remote = Remote::new();
+            let mut remote = RemoteModules::new();
             self.follow(&mut bundle, root.clone(), &mut remote).await?;
             if bundle.has_tofu_files() {
-                let root = Visit { dialect: Dialect::Terraform, ..root };
+                let root = PendingModule { dialect: Dialect::Terraform, ..root };
                 bundle.manifest.terraform = Some(self.follow_in_terraform(&mut bundle, root, remote).await?);
             }
             bundle.read_interface()?;
@@ -255,7 +265,8 @@ impl Fetcher {
         })
     }
 
-    async fn main(
+    /// Fetches or reads the package of the module itself.
+    async fn fetch_root(
         &self,
         project: &Path,
         text: &str,
@@ -297,8 +308,8 @@ impl Fetcher {
     async fn follow_in_terraform(
         &self,
         bundle: &mut Bundle,
-        root: Visit,
-        mut remote: Remote,
+        root: PendingModule,
+        mut remote: RemoteModules,
     ) -> Result<InTerraform, ModuleError> {
         let mut other = Bundle { constraints: BTreeMap::new(), ..bundle.clone() };
         other.manifest.calls.clear();
@@ -308,7 +319,9 @@ impl Fetcher {
         let outputs = match followed.and_then(|()| other.interface(Dialect::Terraform)) {
             Ok((_, outputs)) => outputs,
             // Without a locked package, the module would seem to have changed.
-            Err(error) if error.is_of_download() && !self.checksums.is_empty() && !self.is_locked(bundle) => {
+            Err(error)
+                if error.is_download_failure() && !self.checksums.is_empty() && !self.is_locked(bundle) =>
+            {
                 return Err(error);
             }
             Err(error) => return Ok(InTerraform::Unusable(error.to_string())),
@@ -339,13 +352,18 @@ impl Fetcher {
     }
 
     /// Adds the modules that `root` calls at any depth, and the providers of all.
-    async fn follow(&self, bundle: &mut Bundle, root: Visit, remote: &mut Remote) -> Result<(), ModuleError> {
+    async fn follow(
+        &self,
+        bundle: &mut Bundle,
+        root: PendingModule,
+        remote: &mut RemoteModules,
+    ) -> Result<(), ModuleError> {
         let mut open = VecDeque::from([root]);
         let mut known: BTreeMap<String, Configuration> = BTreeMap::new();
         while let Some(visit) = open.pop_front() {
-            if visit.key.len() > MOST_DEPTH
-                || bundle.manifest.calls.len() > MOST_CALLS
-                || remote.len() > MOST_PACKAGES
+            if visit.key.len() > MAX_DEPTH
+                || bundle.manifest.calls.len() > MAX_CALLS
+                || remote.len() > MAX_PACKAGES
             {
                 let reason = "it calls itself, or too many other modules";
                 return Err(ModuleError::unusable(&bundle.manifest.source, reason));
@@ -362,21 +380,21 @@ impl Fetcher {
             let addresses = protected(configuration).into_iter().map(|address| format!("{prefix}{address}"));
             bundle.manifest.protected.extend(addresses);
             for required in &providers {
-                bundle.require(required, &visit)?;
+                bundle.add_provider(required, &visit)?;
             }
             for call in calls {
                 let called = if is_relative(&call.source) {
-                    let outside = || refused(&visit, &call, "is outside its package");
+                    let outside = || invalid_call(&visit, &call, "is outside its package");
                     let directory = join(&visit.directory, &call.source).ok_or_else(outside)?;
-                    Called { directory, version: None, is_on_this_machine: visit.is_on_this_machine }
+                    CalledModule { directory, version: None, is_on_this_machine: visit.is_on_this_machine }
                 } else {
                     let key = pin_key(&call.source, call.version.as_deref());
                     if !remote.contains_key(&key) {
-                        let fetched = self.called(&visit, &call, &key).await?;
+                        let fetched = self.fetch_called(&visit, &call, &key).await?;
                         let version = fetched.version.clone();
                         let is_on_this_machine = fetched.is_on_this_machine;
                         let directory = bundle.add(&(remote.len() + 1).to_string(), key.clone(), fetched);
-                        remote.insert(key.clone(), Called { directory, version, is_on_this_machine });
+                        remote.insert(key.clone(), CalledModule { directory, version, is_on_this_machine });
                     }
                     remote[&key].clone()
                 };
@@ -387,7 +405,7 @@ impl Fetcher {
                     version: called.version,
                     directory: called.directory.clone(),
                 });
-                open.push_back(Visit {
+                open.push_back(PendingModule {
                     key,
                     shown: call.source,
                     directory: called.directory,
@@ -401,14 +419,20 @@ impl Fetcher {
         Ok(())
     }
 
-    async fn called(&self, visit: &Visit, call: &Call, key: &str) -> Result<Fetched, ModuleError> {
+    /// Fetches the package of a call whose source is not relative.
+    async fn fetch_called(
+        &self,
+        visit: &PendingModule,
+        call: &Call,
+        key: &str,
+    ) -> Result<Fetched, ModuleError> {
         let source: Source = call.source.parse().map_err(|error: ModuleError| {
             ModuleError::unusable(&visit.shown, format!("in its call `{}`, {error}", call.name))
         })?;
         if matches!(source.origin, Origin::Local(_))
             || source.is_on_this_machine() && !visit.is_on_this_machine
         {
-            return Err(refused(visit, call, "is an absolute path on this machine"));
+            return Err(invalid_call(visit, call, "is an absolute path on this machine"));
         }
         let constraint = module_constraint(call.version.as_deref().unwrap_or_default())?;
         self.fetch(&call.source, &source, &constraint, key).await
@@ -451,17 +475,17 @@ fn protected(configuration: &Configuration) -> Vec<String> {
     let is_protected = |resource: &&Declared| {
         let blocks = resource.block.body.get_blocks("lifecycle");
         let mut values: Vec<_> =
-            blocks.filter_map(|it| literal(&it.body.get_attribute(PREVENT)?.value)).collect();
+            blocks.filter_map(|block| literal(&block.body.get_attribute(PREVENT_DESTROY)?.value)).collect();
         // In a JSON file the block is an object, or a list of one.
         let written = resource.attribute("lifecycle").and_then(literal).unwrap_or_default();
-        values.extend([&written[PREVENT], &written[0][PREVENT]].map(Clone::clone));
-        values.iter().any(|it| *it == true || *it == "true")
+        values.extend([&written[PREVENT_DESTROY], &written[0][PREVENT_DESTROY]].map(Clone::clone));
+        values.iter().any(|value| *value == true || *value == "true")
     };
     let resources = configuration.of_kind("resource").filter(is_protected);
-    resources.filter_map(|it| Some(format!("{}.{}", it.label(0)?, it.label(1)?))).collect()
+    resources.filter_map(|resource| Some(format!("{}.{}", resource.label(0)?, resource.label(1)?))).collect()
 }
 
-fn refused(visit: &Visit, call: &Call, why: &str) -> ModuleError {
+fn invalid_call(visit: &PendingModule, call: &Call, why: &str) -> ModuleError {
     ModuleError::unusable(
         &visit.shown,
         format!("its call `{}` names `{}`, which {why}", call.name, call.source),

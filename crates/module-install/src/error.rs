@@ -45,7 +45,7 @@ pub enum ModuleError {
 
 impl ModuleError {
     /// Whether a package could not be fetched, rather than not be used.
-    pub(crate) fn is_of_download(&self) -> bool {
+    pub(crate) fn is_download_failure(&self) -> bool {
         matches!(
             self,
             Self::NotFound { .. }

@@ -1,4 +1,7 @@
-//! Fetches one package from a registry, a repository or a web server.
+//! Fetches one module package from a registry, a repository or a web server.
+//!
+//! A *pin* is the exact version or commit that a source resolved to. A *pointer* is a response that names another
+//! source.
 
 use crate::source::join;
 use crate::{ModuleError, Origin, Source, git};
@@ -10,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The most times that a server may name another source for a module.
-const MOST_POINTERS: usize = 10;
+const MAX_POINTERS: usize = 10;
 
 /// The version or commit that each source resolved to, by `SOURCE` or `SOURCE@VERSION`.
 pub type Pins = BTreeMap<String, String>;
@@ -46,7 +49,7 @@ pub(crate) struct Fetched {
 }
 
 /// The next place to ask for a package.
-enum Next {
+enum NextLocation {
     Source(Source),
     /// An archive that a registry hosts.
     Hosted(Download),
@@ -71,6 +74,8 @@ impl Fetcher {
         }
     }
 
+    /// Fetches a source. For a registry it first chooses the version: the pinned one, or else the highest acceptable
+    /// one.
     async fn resolve(
         &self,
         text: &str,
@@ -79,12 +84,14 @@ impl Fetcher {
         pin: Option<&str>,
     ) -> Result<Fetched, ModuleError> {
         let Origin::Registry { host, module } = &source.origin else {
-            return self.download(text, Next::Source(source.clone()), pin).await;
+            return self.download(text, NextLocation::Source(source.clone()), pin).await;
         };
         let registry = self.registry.clone().or_else(|| parse_url(&format!("https://{host}")));
         let registry = registry.ok_or_else(|| ModuleError::unusable(text, "its host is not valid"))?;
-        let pinned =
-            pin.map(|it| Version::parse(it).map_err(|_| InstallError::Constraint { text: it.to_owned() }));
+        let pinned = pin.map(|pinned_version| {
+            Version::parse(pinned_version)
+                .map_err(|_| InstallError::Constraint { text: pinned_version.to_owned() })
+        });
         let wanted = pinned.transpose()?.as_ref().map_or_else(|| constraint.clone(), Constraint::exactly);
         let releases = modules::releases(&self.web, &registry, module).await?;
         let Some(release) = releases.iter().rfind(|release| wanted.accepts(&release.version)) else {
@@ -95,8 +102,8 @@ impl Fetcher {
             });
         };
         let located = match release.location(&self.web).await? {
-            Location::Source(address) => Next::Source(Source::of_pointer(text, &address)?),
-            Location::Hosted(download) => Next::Hosted(download),
+            Location::Source(address) => NextLocation::Source(Source::of_pointer(text, &address)?),
+            Location::Hosted(download) => NextLocation::Hosted(download),
         };
         let fetched = self.download(text, located, None).await?;
         let version = Some(release.version.to_string());
@@ -105,19 +112,24 @@ impl Fetcher {
     }
 
     /// Fetches a package, and follows the pages that name another source for it.
-    async fn download(&self, text: &str, mut next: Next, pin: Option<&str>) -> Result<Fetched, ModuleError> {
+    async fn download(
+        &self,
+        text: &str,
+        mut next: NextLocation,
+        pin: Option<&str>,
+    ) -> Result<Fetched, ModuleError> {
         let scratch = tempfile::tempdir().map_err(ModuleError::io("write to", &std::env::temp_dir()))?;
-        let is_on_this_machine = matches!(&next, Next::Source(source) if source.is_on_this_machine());
+        let is_on_this_machine = matches!(&next, NextLocation::Source(source) if source.is_on_this_machine());
         // The subdirectory of a source is below that of the source that its page names.
         let mut subdirectory = String::new();
         let mut commit = None;
         for pointers in 0.. {
-            if pointers > MOST_POINTERS {
+            if pointers > MAX_POINTERS {
                 return Err(ModuleError::unusable(text, "its server names another source too many times"));
             }
             let download = match next {
-                Next::Hosted(download) => download,
-                Next::Source(source) => {
+                NextLocation::Hosted(download) => download,
+                NextLocation::Source(source) => {
                     let joined = format!("{}/{subdirectory}", source.subdirectory);
                     joined.trim_matches('/').clone_into(&mut subdirectory);
                     match &source.origin {
@@ -136,7 +148,9 @@ impl Fetcher {
             };
             match self.unpack(&download, scratch.path()).await? {
                 Downloaded::Files => break,
-                Downloaded::Pointer(address) => next = Next::Source(Source::of_pointer(text, &address)?),
+                Downloaded::Pointer(address) => {
+                    next = NextLocation::Source(Source::of_pointer(text, &address)?)
+                }
             }
         }
         let package = Package::read(scratch.path(), Links::Inside).map_err(ModuleError::invalid(text))?;

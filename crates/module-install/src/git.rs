@@ -8,7 +8,7 @@ use std::process::Stdio;
 use tokio::process::Command;
 
 /// The variables with which a hook's `git` would work on the user's own repository.
-const OF_ANOTHER_REPOSITORY: [&str; 5] =
+const REPOSITORY_VARIABLES: [&str; 5] =
     ["GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR"];
 /// The beginnings of the names that a clone has for the branches of its origin.
 const ORIGIN_PREFIXES: [&str; 3] = ["origin/", "remotes/origin/", "refs/remotes/origin/"];
@@ -24,6 +24,7 @@ const SETTINGS: [&str; 8] = [
     "advice.detachedHead=false",
 ];
 
+/// A directory in which `git` runs, and the repository that it fetches from.
 struct Checkout<'a> {
     url: &'a str,
     directory: &'a Path,
@@ -96,7 +97,7 @@ impl Checkout<'_> {
 
     async fn run(&self, arguments: &[&str]) -> Result<String, ModuleError> {
         let mut command = Command::new("git");
-        for name in OF_ANOTHER_REPOSITORY {
+        for name in REPOSITORY_VARIABLES {
             command.env_remove(name);
         }
         command.args(SETTINGS.iter().flat_map(|setting| ["-c", *setting])).args(arguments);
@@ -106,8 +107,8 @@ impl Checkout<'_> {
         if ran.status.success() {
             return Ok(String::from_utf8_lossy(&ran.stdout).trim().to_owned());
         }
-        let said = without_logins(&String::from_utf8_lossy(&ran.stderr));
-        let output = said.split_whitespace().take(100).collect::<Vec<_>>().join(" ");
+        let error_text = without_logins(&String::from_utf8_lossy(&ran.stderr));
+        let output = error_text.split_whitespace().take(100).collect::<Vec<_>>().join(" ");
         Err(ModuleError::Git { url: without_logins(self.url), output })
     }
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 /// The most calls with relative paths, at any depth.
-const MOST_CALLS: usize = 5_000;
+const MAX_CALLS: usize = 5_000;
 
 /// The files that a local module was copied from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,14 +35,16 @@ pub(crate) fn read(
     let project = real(project)?;
     let top = real(&project.join(path))?;
     let start = lexical(&top.join(subdirectory));
-    let Reach { mut reached, mut passed } = reach(&project, &start, Dialect::OpenTofu)?;
+    let NeededDirectories { mut reached, mut passed } =
+        needed_directories(&project, &start, Dialect::OpenTofu)?;
     // A module that Terraform cannot read can still be run by OpenTofu.
-    if let Ok(other) = reach(&project, &start, Dialect::Terraform) {
+    if let Ok(other) = needed_directories(&project, &start, Dialect::Terraform) {
         reached.extend(other.reached);
         passed.extend(other.passed);
     }
     reached.insert(top.clone());
-    let is_outermost = |it: &&PathBuf| !it.ancestors().skip(1).any(|above| reached.contains(above));
+    let is_outermost =
+        |directory: &&PathBuf| !directory.ancestors().skip(1).any(|above| reached.contains(above));
     let directories: Vec<&PathBuf> = reached.iter().filter(is_outermost).collect();
     if directories.iter().any(|directory| project.starts_with(directory)) {
         return Err(ModuleError::unusable(path, "the project is inside it; give it a directory of its own"));
@@ -69,14 +71,19 @@ pub(crate) fn read(
 }
 
 /// The directories that a module needs.
-struct Reach {
+struct NeededDirectories {
     /// Its own, and those that it calls by relative paths at any depth.
     reached: BTreeSet<PathBuf>,
     /// Those that these paths lead through.
     passed: BTreeSet<PathBuf>,
 }
 
-fn reach(project: &Path, start: &Path, dialect: Dialect) -> Result<Reach, ModuleError> {
+/// Follows the calls with relative sources from a module's directory.
+fn needed_directories(
+    project: &Path,
+    start: &Path,
+    dialect: Dialect,
+) -> Result<NeededDirectories, ModuleError> {
     let mut passed = BTreeSet::new();
     let mut configurations = BTreeMap::new();
     // The inputs can decide which modules are called.
@@ -87,7 +94,7 @@ fn reach(project: &Path, start: &Path, dialect: Dialect) -> Result<Reach, Module
         if !directory.is_dir() || !seen.insert((directory.clone(), serde_json::json!(inputs).to_string())) {
             continue;
         }
-        if seen.len() > MOST_CALLS {
+        if seen.len() > MAX_CALLS {
             let reason = "it calls itself, or too many other modules";
             return Err(ModuleError::unusable(&relative(project, start), reason));
         }
@@ -103,7 +110,7 @@ fn reach(project: &Path, start: &Path, dialect: Dialect) -> Result<Reach, Module
             }
         }
     }
-    Ok(Reach { reached: configurations.into_keys().collect(), passed })
+    Ok(NeededDirectories { reached: configurations.into_keys().collect(), passed })
 }
 
 fn real(path: &Path) -> Result<PathBuf, ModuleError> {

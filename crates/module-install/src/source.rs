@@ -87,10 +87,11 @@ impl Source {
             Origin::Archive(url) => url.path(),
         };
         let last =
-            path.rsplit(['/', ':']).find_map(|part| part.split('.').next().filter(|it| !it.is_empty()));
+            path.rsplit(['/', ':']).find_map(|part| part.split('.').next().filter(|stem| !stem.is_empty()));
         let last = last.unwrap_or_default().to_ascii_lowercase();
         // Repositories of modules are called `terraform-PROVIDER-NAME`.
-        let short = last.strip_prefix("terraform-").and_then(|rest| rest.split_once('-')).map(|it| it.1);
+        let short =
+            last.strip_prefix("terraform-").and_then(|rest| rest.split_once('-')).map(|(_, name)| name);
         let words = short.unwrap_or(&last).split(|letter: char| !letter.is_ascii_alphanumeric());
         let mut name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("_");
         name.truncate(LONGEST_NAME);
@@ -136,7 +137,7 @@ fn may_hold_credentials(text: &str) -> bool {
             None => rest
                 .split('/')
                 .next()
-                .and_then(|it| it.split_once(':'))
+                .and_then(|authority| authority.split_once(':'))
                 .is_some_and(|(host, port)| !host.starts_with('[') && port.parse::<u16>().is_err()),
         },
         None => {
@@ -163,7 +164,7 @@ pub(crate) fn without_logins(text: &str) -> String {
     for part in parts {
         let authority = part.split(|letter: char| letter == '/' || letter.is_whitespace()).next();
         shown.push_str("://");
-        shown.push_str(&part[authority.and_then(|it| it.rfind('@')).map_or(0, |at| at + 1)..]);
+        shown.push_str(&part[authority.and_then(|authority| authority.rfind('@')).map_or(0, |at| at + 1)..]);
     }
     shown
 }
@@ -181,11 +182,13 @@ impl Source {
         Ok(source)
     }
 
+    /// Parses a source without checking it for credentials.
     fn of_download(text: &str) -> Result<Self, ModuleError> {
-        let (address, query) = text.split_once('?').filter(|_| !is_path(text)).unwrap_or((text, ""));
-        let parameters: Vec<&str> = query.split('&').filter(|it| !it.is_empty()).collect();
+        let (address, query) =
+            if is_path(text) { (text, "") } else { text.split_once('?').unwrap_or((text, "")) };
+        let parameters: Vec<&str> = query.split('&').filter(|pair| !pair.is_empty()).collect();
         let parameter =
-            |name: &str| parameters.iter().find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
+            |name: &str| parameters.iter().find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
         let invalid = |reason| ModuleError::Source { text: without_logins(address), reason };
         if parameter("sshkey").is_some() {
             return Err(invalid("`sshkey=` is not supported; use an SSH agent"));
@@ -207,7 +210,7 @@ impl Source {
         } else if is_path(package) {
             Origin::Local(package.to_owned())
         } else if let Some(host) =
-            GIT_HOSTS.iter().find(|it| package.trim_start_matches("git::").starts_with(**it))
+            GIT_HOSTS.iter().find(|host| package.trim_start_matches("git::").starts_with(**host))
         {
             let parts: Vec<&str> = package.splitn(4, '/').collect();
             let [_, owner, name, inner @ ..] = parts.as_slice() else {
@@ -231,13 +234,13 @@ impl Source {
                 return Err(invalid("`checksum=` is not supported; the lock file has the checksum"));
             }
             let kept: Vec<&str> =
-                parameters.iter().copied().filter(|it| !it.starts_with("archive=")).collect();
-            url.set_query(Some(kept.join("&")).filter(|it| !it.is_empty()).as_deref());
+                parameters.iter().copied().filter(|pair| !pair.starts_with("archive=")).collect();
+            url.set_query(Some(kept.join("&")).filter(|joined| !joined.is_empty()).as_deref());
             Origin::Archive(url)
         } else if start > 0 || package.contains("::") {
             return Err(invalid("only registries, git, archives over HTTPS and local paths are supported"));
         } else {
-            let found = registry(package).filter(|_| query.is_empty());
+            let found = if query.is_empty() { registry(package) } else { None };
             found
                 .ok_or_else(|| invalid("a path begins with `./`, and a registry's address has three parts"))?
         };

@@ -27,7 +27,8 @@ impl Store {
     pub fn list(&self) -> Vec<(String, Manifest)> {
         let entries = fs::read_dir(&self.directory).into_iter().flatten().flatten();
         let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-        let mut all: Vec<_> = names.filter_map(|name| self.manifest(&name).map(|it| (name, it))).collect();
+        let mut all: Vec<_> =
+            names.filter_map(|name| self.manifest(&name).map(|manifest| (name, manifest))).collect();
         all.sort_by(|left, right| (&left.1.source, &left.0).cmp(&(&right.1.source, &right.0)));
         all
     }
@@ -55,7 +56,8 @@ impl Store {
         let path = self.directory.join(&checksum);
         if self.intact(&checksum).is_some() {
             // A newer Formwork may generate a better class.
-            self.describe(bundle, &checksum, &path).map_err(ModuleError::io("write to", &path))?;
+            self.write_class_and_manifest(bundle, &checksum, &path)
+                .map_err(ModuleError::io("write to", &path))?;
             return Ok(false);
         }
         self.write(bundle, &checksum, &path).map_err(ModuleError::io("write to", &path))?;
@@ -95,7 +97,7 @@ impl Store {
             let mut written = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
             written.write_all(&file.content)?;
         }
-        self.describe(bundle, checksum, &new)?;
+        self.write_class_and_manifest(bundle, checksum, &new)?;
         // A configuration file that is empty or missing after a power failure would plan to delete its resources.
         formwork_files::flush_tree(&new)?;
         if path.exists() && self.intact(checksum).is_none() {
@@ -106,7 +108,8 @@ impl Store {
         formwork_files::flush_name_if_possible(path)
     }
 
-    fn describe(&self, bundle: &Bundle, checksum: &str, directory: &Path) -> io::Result<()> {
+    /// Writes a module's Pkl class and its manifest.
+    fn write_class_and_manifest(&self, bundle: &Bundle, checksum: &str, directory: &Path) -> io::Result<()> {
         let class = class(&bundle.manifest, checksum, &bundle.variables, &bundle.outputs);
         let manifest = serde_json::to_string_pretty(&bundle.manifest)?;
         for (name, text) in [(self.class_file, class), (MANIFEST_FILE, manifest)] {

@@ -7,13 +7,13 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Component, Path, PathBuf};
 
 /// The most files and directories of a zip archive, or of an unpacked package.
-const MOST_ENTRIES: usize = 20_000;
+const MAX_ENTRIES: usize = 20_000;
 /// The most bytes of an unpacked package. The largest known provider has 1.4 GB.
-const MOST_BYTES: u64 = 4 << 30;
+const MAX_BYTES: u64 = 4 << 30;
 /// The most bytes that one byte of an archive unpacks to. Programs shrink to about a tenth.
-const MOST_RATIO: u64 = 100;
+const MAX_RATIO: u64 = 100;
 /// The size up to which that ratio does not matter.
-const SMALL: u64 = 1 << 20;
+const RATIO_EXEMPT_BYTES: u64 = 1 << 20;
 
 /// The files that were written, by their paths in the package.
 pub(crate) type Files = Vec<String>;
@@ -23,7 +23,8 @@ pub(crate) fn unzip(archive: impl Read + Seek, size: u64, destination: &Path) ->
     unzip_with(archive, size, destination, None)
 }
 
-/// The same, but symbolic links are added to `links` if there is such a list.
+/// Unpacks a zip archive of `size` bytes. Its symbolic links are added to `links`; without that list they are an
+/// error.
 pub(crate) fn unzip_with(
     archive: impl Read + Seek,
     size: u64,
@@ -31,10 +32,10 @@ pub(crate) fn unzip_with(
     mut links: Option<&mut Links>,
 ) -> io::Result<Files> {
     let mut archive = zip::ZipArchive::new(archive).map_err(io::Error::other)?;
-    if archive.len() > MOST_ENTRIES {
-        return Err(too_many(MOST_ENTRIES));
+    if archive.len() > MAX_ENTRIES {
+        return Err(too_many(MAX_ENTRIES));
     }
-    let most = size.saturating_mul(MOST_RATIO).clamp(SMALL, MOST_BYTES);
+    let most = size.saturating_mul(MAX_RATIO).clamp(RATIO_EXEMPT_BYTES, MAX_BYTES);
     let too_large = || io::Error::other(format!("its {size} bytes unpack to more than the limit of {most}"));
     let mut files = Files::new();
     let mut left = most;
@@ -67,8 +68,8 @@ pub(crate) fn copy_directory(source: &Path, destination: &Path) -> io::Result<Fi
         for entry in fs::read_dir(source.join(&within))? {
             let entry = entry?;
             entries += 1;
-            if entries > MOST_ENTRIES {
-                return Err(too_many(MOST_ENTRIES));
+            if entries > MAX_ENTRIES {
+                return Err(too_many(MAX_ENTRIES));
             }
             let path = within.join(entry.file_name());
             if entry.file_type()?.is_dir() {
@@ -101,7 +102,7 @@ pub(crate) fn copy_file(from: &Path, to: &Path, is_program: bool) -> io::Result<
     let found = fs::metadata(from)?;
     if !found.is_file() {
         return Err(io::Error::other(format!("`{}` is not a regular file", from.display())));
-    } else if found.len() > MOST_BYTES {
+    } else if found.len() > MAX_BYTES {
         return Err(io::Error::other(format!("`{}` is larger than 4 GiB", from.display())));
     }
     io::copy(&mut File::open(from)?, &mut create(to, is_program)?).map(drop)

@@ -14,19 +14,14 @@ use std::io::Write;
 /// The curves that [`WithBrainpool`] adds.
 pub(crate) const CURVES: [ECCCurve; 2] = [ECCCurve::BrainpoolP256r1, ECCCurve::BrainpoolP384r1];
 
-/// A key that also verifies if it is on one of those.
+/// A key that also verifies if it is on one of the [`CURVES`].
 #[derive(Debug)]
 pub(crate) struct WithBrainpool<'k, K>(pub(crate) &'k K);
 
 /// `None` unless the signature is valid on one of the curves. As in RFC 9580, a digest is at least as long as the curve's order.
 fn check(key: &PublicParams, digest: &[u8], signature: &SignatureBytes) -> Option<()> {
-    let (
-        PublicParams::ECDSA(EcdsaPublicParams::Unsupported { curve, opaque }),
-        SignatureBytes::Mpis(numbers),
-    ) = (key, signature)
-    else {
-        return None;
-    };
+    let PublicParams::ECDSA(EcdsaPublicParams::Unsupported { curve, opaque }) = key else { return None };
+    let SignatureBytes::Mpis(numbers) = signature else { return None };
     // The point follows its length.
     let point = opaque.get(2..)?;
     let padded = |size: usize| {

@@ -12,9 +12,9 @@ use std::fs;
 use std::path::Path;
 
 /// The largest file, in bytes.
-const LARGEST: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 /// The deepest nesting of brackets. The parser recurses without a limit.
-const DEEPEST: usize = 16;
+const MAX_DEPTH: usize = 16;
 
 /// The parts of the file that say where providers come from.
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ pub struct CliConfig {
     /// The logins of its `oci_credentials` blocks, as in [`Web::oci_logins`](crate::Web::oci_logins).
     pub oci_logins: BTreeMap<String, Secret<String>>,
     /// The contents of its `provider_installation` block, if it has one.
-    rules: Option<Vec<Rule>>,
+    rules: Option<Vec<InstallationRule>>,
 }
 
 /// A way to install providers.
@@ -36,8 +36,9 @@ pub enum Method {
     Direct,
 }
 
+/// One block inside `provider_installation`: a method, and the patterns of the providers that it applies to.
 #[derive(Debug)]
-struct Rule {
+struct InstallationRule {
     method: Method,
     include: Vec<String>,
     exclude: Vec<String>,
@@ -51,7 +52,7 @@ impl CliConfig {
     pub fn read(path: &Path) -> Result<Self, InstallError> {
         let invalid = |reason: String| InstallError::CliConfig { path: path.to_owned(), reason };
         let found = fs::metadata(path).map_err(InstallError::io("read", path))?;
-        if !found.is_file() || found.len() > LARGEST {
+        if !found.is_file() || found.len() > MAX_FILE_BYTES {
             return Err(invalid("it is not a file of at most 1 MiB".to_owned()));
         }
         let bytes = Secret::new(fs::read(path).map_err(InstallError::io("read", path))?);
@@ -68,7 +69,7 @@ impl CliConfig {
         for byte in text.bytes() {
             depth = (depth + usize::from(b"{[(".contains(&byte)))
                 .saturating_sub(usize::from(b"}])".contains(&byte)));
-            if depth > DEEPEST {
+            if depth > MAX_DEPTH {
                 return Err("it is nested too deeply".to_owned());
             }
         }
@@ -78,21 +79,23 @@ impl CliConfig {
         for block in Body::from(body).blocks() {
             match (block.identifier(), block.labels()) {
                 ("credentials", [host]) => {
-                    let token = value(block, "token").and_then(string).map(|it| Secret::new(it.to_owned()));
+                    let token =
+                        value(block, "token").and_then(string).map(|secret| Secret::new(secret.to_owned()));
                     config.tokens.extend(token.map(|token| (host.as_str().to_ascii_lowercase(), token)));
                 }
                 ("oci_credentials", [repository]) => {
-                    let [user, password] =
-                        ["username", "password"].map(|key| value(block, key).and_then(string));
+                    let user = value(block, "username").and_then(string);
+                    let password = value(block, "password").and_then(string);
                     let login = user
                         .zip(password)
                         .map(|(user, password)| STANDARD.encode(format!("{user}:{password}")));
                     config
                         .oci_logins
-                        .extend(login.map(|it| (repository.as_str().to_owned(), Secret::new(it))));
+                        .extend(login.map(|encoded| (repository.as_str().to_owned(), Secret::new(encoded))));
                 }
                 ("provider_installation", _) => {
-                    let methods = block.body().blocks().filter(|it| it.identifier() != "dev_overrides");
+                    let methods =
+                        block.body().blocks().filter(|method| method.identifier() != "dev_overrides");
                     config.rules = Some(methods.map(rule).collect::<Result<_, _>>()?);
                 }
                 _ => {}
@@ -105,7 +108,8 @@ impl CliConfig {
     pub fn methods(&self, address: &Address) -> Vec<Method> {
         let Some(rules) = &self.rules else { return vec![Method::Direct] };
         let has = |patterns: &[String]| patterns.iter().any(|pattern| matches(pattern, address));
-        let applies = |rule: &&Rule| (rule.include.is_empty() || has(&rule.include)) && !has(&rule.exclude);
+        let applies =
+            |rule: &&InstallationRule| (rule.include.is_empty() || has(&rule.include)) && !has(&rule.exclude);
         rules.iter().filter(applies).map(|rule| rule.method.clone()).collect()
     }
 }
@@ -120,7 +124,7 @@ fn without_override(line: &str) -> &str {
 }
 
 fn value<'a>(block: &'a Block, key: &str) -> Option<&'a Expression> {
-    block.body().attributes().find(|it| it.key() == key).map(hcl::Attribute::expr)
+    block.body().attributes().find(|attribute| attribute.key() == key).map(hcl::Attribute::expr)
 }
 
 /// A string's text, with its interpolations as they are written.
@@ -130,7 +134,7 @@ fn template(expression: &Expression) -> Option<&str> {
     Some(text)
 }
 
-fn rule(block: &Block) -> Result<Rule, String> {
+fn rule(block: &Block) -> Result<InstallationRule, String> {
     let kind = block.identifier();
     let text =
         |key: &str| value(block, key).and_then(string).ok_or_else(|| format!("`{kind}` needs a `{key}`"));
@@ -149,18 +153,19 @@ fn rule(block: &Block) -> Result<Rule, String> {
         _ => return Err(format!("`{kind}` is not a way to install providers")),
     };
     let patterns = |key: &str| {
-        let is_pattern = |it: &&str| (2..=3).contains(&it.split('/').count());
+        let is_pattern = |pattern: &&str| (2..=3).contains(&pattern.split('/').count());
         let patterns = match value(block, key) {
             None => Some(Vec::new()),
-            Some(Expression::Array(items)) => {
-                items.iter().map(|it| string(it).filter(is_pattern).map(str::to_ascii_lowercase)).collect()
-            }
+            Some(Expression::Array(items)) => items
+                .iter()
+                .map(|item| string(item).filter(is_pattern).map(str::to_ascii_lowercase))
+                .collect(),
             Some(_) => None,
         };
         patterns
             .ok_or_else(|| format!("`{key}` of `{kind}` must be a list of patterns such as `hashicorp/*`"))
     };
-    Ok(Rule { method, include: patterns("include")?, exclude: patterns("exclude")? })
+    Ok(InstallationRule { method, include: patterns("include")?, exclude: patterns("exclude")? })
 }
 
 /// Whether `[HOST/]NAMESPACE/TYPE`, in which a part may be `*`, matches. A missing host is either public registry.
@@ -170,8 +175,9 @@ fn matches(pattern: &str, address: &Address) -> bool {
     let name = parts.next();
     let namespace = parts.next();
     let host = parts.next();
-    let has_host = |it: &Address| {
-        fits(host, it.host()) || host.is_none() && [DEFAULT_HOST, HASHICORP_HOST].contains(&it.host())
+    let has_host = |spelling: &Address| {
+        fits(host, spelling.host())
+            || host.is_none() && [DEFAULT_HOST, HASHICORP_HOST].contains(&spelling.host())
     };
     fits(name, address.name())
         && fits(namespace, address.namespace())

@@ -31,8 +31,11 @@ impl Constraint {
     /// Accepts the versions that both accept.
     #[must_use]
     pub fn and(&self, other: &Self) -> Self {
-        let texts: Vec<&str> =
-            [&self.text, &other.text].into_iter().map(String::as_str).filter(|it| !it.is_empty()).collect();
+        let texts: Vec<&str> = [&self.text, &other.text]
+            .into_iter()
+            .map(String::as_str)
+            .filter(|text| !text.is_empty())
+            .collect();
         Self { text: texts.join(", "), conditions: [&self.conditions[..], &other.conditions[..]].concat() }
     }
 
@@ -84,6 +87,7 @@ impl fmt::Display for Constraint {
     }
 }
 
+/// Parses one part of a constraint. `~>` and a partial version give a lower and an upper bound.
 fn conditions(text: &str) -> Option<Vec<(Operator, Version)>> {
     let rest = text.trim_start_matches(['=', '!', '<', '>', '~']);
     let (version, parts) = partial(rest.trim_start())?;

@@ -62,9 +62,9 @@ impl Endpoint {
     /// The service or the archive for which a document asks for the registry's token. It gets that only if the registry
     /// itself served the document, and not a host that it redirected to.
     pub(crate) fn service(&self, web: &Web, document: &Url, url: Url) -> Self {
-        match self.token_for(document).filter(|_| web::may_lead(document, &url)) {
-            Some(token) => Self::with(url, self.scheme, Some(token.clone())),
-            None => Self::of(web, url),
+        match self.token_for(document) {
+            Some(token) if web::may_lead(document, &url) => Self::with(url, self.scheme, Some(token.clone())),
+            _ => Self::of(web, url),
         }
     }
 
@@ -85,7 +85,7 @@ impl Endpoint {
     }
 
     fn token_for(&self, url: &Url) -> Option<&Secret<String>> {
-        self.token.as_ref().filter(|_| url.origin() == self.url.origin())
+        if url.origin() == self.url.origin() { self.token.as_ref() } else { None }
     }
 }
 
@@ -94,8 +94,8 @@ fn unescaped(text: &str) -> Vec<u8> {
     let mut parts = text.split('%');
     let mut bytes = Vec::from(parts.next().unwrap_or_default());
     for part in parts {
-        let digits = part.get(..2).filter(|it| it.bytes().all(|digit| digit.is_ascii_hexdigit()));
-        let byte = digits.and_then(|it| u8::from_str_radix(it, 16).ok());
+        let digits = part.get(..2).filter(|pair| pair.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        let byte = digits.and_then(|pair| u8::from_str_radix(pair, 16).ok());
         bytes.push(byte.unwrap_or(b'%'));
         bytes.extend(part.bytes().skip(if byte.is_some() { 2 } else { 0 }));
     }

@@ -18,7 +18,8 @@ pub(crate) fn versions(mirror: &Path, address: &Address) -> Result<Vec<Found>, I
     let found = |entry: fs::DirEntry| {
         let name = entry.file_name().into_string().ok()?;
         let unpacked = entry.path().join(platform());
-        let (version, location) = match name.strip_prefix(&prefix).and_then(|it| it.strip_suffix(&suffix)) {
+        let (version, location) = match name.strip_prefix(&prefix).and_then(|rest| rest.strip_suffix(&suffix))
+        {
             Some(version) if entry.path().is_file() => (version, Location::Archive(entry.path())),
             _ if unpacked.is_dir() => (name.as_str(), Location::Directory(unpacked)),
             _ => return None,

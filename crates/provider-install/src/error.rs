@@ -43,7 +43,7 @@ pub enum InstallError {
     Response {
         /// The request's URL.
         url: String,
-        /// What is wrong.
+        /// The description of the problem.
         reason: String,
     },
     /// The registry has no key for the provider.
@@ -57,7 +57,7 @@ pub enum InstallError {
     Signature {
         /// The provider and its version.
         provider: String,
-        /// What is wrong.
+        /// The description of the problem.
         reason: String,
     },
     /// The signature may be right, but cannot be checked.
@@ -97,7 +97,7 @@ pub enum InstallError {
     Package {
         /// The package's path or URL.
         package: String,
-        /// What is wrong.
+        /// The description of the problem.
         reason: String,
     },
     /// Terraform's lock file cannot be parsed.
@@ -105,7 +105,7 @@ pub enum InstallError {
     TerraformLock {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The description of the problem.
         reason: String,
     },
     /// An OCI registry refuses a repository.
@@ -119,7 +119,7 @@ pub enum InstallError {
     CliConfig {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The description of the problem.
         reason: String,
     },
     /// A file operation failed.

@@ -12,7 +12,7 @@ use std::path::Path;
 /// The longest target, in bytes.
 const LONGEST_TARGET: u64 = 1024;
 /// The most names that are visited to resolve one link. It also ends a loop.
-const MOST_STEPS: usize = 256;
+const MAX_STEPS: usize = 256;
 
 /// The targets of links, by the links' paths in the package.
 #[derive(Default)]
@@ -54,7 +54,7 @@ impl Links {
         let outside = || refused(name, "is a link that leads out of the package");
         let mut reached: Vec<&str> = Vec::new();
         let mut ahead: Vec<&str> = name.rsplit('/').collect();
-        for _ in 0..MOST_STEPS {
+        for _ in 0..MAX_STEPS {
             match ahead.pop() {
                 None => return Ok(()),
                 Some("" | ".") => {}

@@ -8,11 +8,11 @@ use std::io::{self, Cursor, Read};
 use std::path::Path;
 
 /// The most bytes that a tar archive unpacks to.
-const MOST_BYTES: u64 = 512 << 20;
+const MAX_BYTES: u64 = 512 << 20;
 /// The most entries of a tar archive. It may hold a whole repository, of which a package is only a part.
-const MOST_ENTRIES: usize = 50_000;
+const MAX_ENTRIES: usize = 50_000;
 /// The most memory for reading xz, in KiB. Its highest preset needs 65 MiB, but a header can ask for 4 GiB.
-const MOST_XZ_MEMORY: u32 = 256 << 10;
+const MAX_XZ_MEMORY: u32 = 256 << 10;
 
 /// The format of an archive.
 #[derive(Clone, Copy)]
@@ -41,7 +41,7 @@ impl Format {
         let mut tar = |stream: &mut dyn Read| untar(stream, directory, &mut links);
         match self {
             Self::TarGzip => tar(&mut GzipMembers(GzDecoder::new(content)))?,
-            Self::TarXz => tar(&mut lzma_rust2::XzReader::new_mem_limit(content, true, MOST_XZ_MEMORY))?,
+            Self::TarXz => tar(&mut lzma_rust2::XzReader::new_mem_limit(content, true, MAX_XZ_MEMORY))?,
             Self::TarBzip2 => tar(&mut bzip2::read::MultiBzDecoder::new(content))?,
             Self::Zip => {
                 archive::unzip_with(Cursor::new(content), content.len() as u64, directory, Some(&mut links))?;
@@ -69,12 +69,12 @@ impl Read for GzipMembers<'_> {
 
 fn untar(stream: &mut dyn Read, directory: &Path, links: &mut Links) -> io::Result<()> {
     let too_large = || io::Error::other("it unpacks to more than 512 MiB");
-    let mut archive = tar::Archive::new(stream.take(MOST_BYTES));
+    let mut archive = tar::Archive::new(stream.take(MAX_BYTES));
     for (index, entry) in archive.entries()?.enumerate() {
         let mut entry = entry?;
-        if index == MOST_ENTRIES {
-            return Err(too_many(MOST_ENTRIES));
-        } else if entry.raw_file_position().saturating_add(entry.size()) > MOST_BYTES {
+        if index == MAX_ENTRIES {
+            return Err(too_many(MAX_ENTRIES));
+        } else if entry.raw_file_position().saturating_add(entry.size()) > MAX_BYTES {
             return Err(too_large());
         }
         write_entry(&mut entry, directory, links)?;

@@ -35,12 +35,12 @@ struct Numbered {
 }
 
 #[derive(Default, Deserialize)]
-struct Located {
+struct LocationResponse {
     location: Option<String>,
     use_registry_credentials: Option<bool>,
 }
 
-/// A registry's answer to where a release is.
+/// The location of a release, according to its registry.
 pub enum Location {
     /// An address in the notation of sources. It may have a login or a signature.
     Source(String),
@@ -83,7 +83,7 @@ pub fn releases<'a>(
             modules.ok_or_else(|| web::invalid(&document, "the host has no module registry".to_owned()))?;
         let base = web::as_directory(web::join(&document, &modules)?);
         let listing = discovery.service(web, &document, web::join(&base, &format!("{module}/versions"))?);
-        let Listing { modules } = web.json(&listing).await?.map(|it| it.0).unwrap_or_default();
+        let Listing { modules } = web.json(&listing).await?.map(|(body, _)| body).unwrap_or_default();
         let release = |Numbered { version: text }: Numbered| {
             let version = Version::parse(text.trim_start_matches('v')).ok()?;
             Some(Release {
@@ -107,7 +107,7 @@ impl Release {
     pub fn location<'a>(&'a self, web: &'a Web) -> BoxFuture<'a, Result<Location, InstallError>> {
         Box::pin(async move {
             let (body, header, url) = web.pointer(&self.download).await?;
-            let located: Located = serde_json::from_slice(&body).unwrap_or_default();
+            let located: LocationResponse = serde_json::from_slice(&body).unwrap_or_default();
             let location = located.location.filter(|location| !location.is_empty()).or(header);
             let location = location.ok_or_else(|| web::invalid(&url, "it names no location".to_owned()))?;
             // With this member, the location is a plain reference to an archive.
@@ -168,7 +168,7 @@ impl Download {
         Box::pin(async move {
             let url = &self.0.url;
             // The address is first asked as it is, since another parameter would break a signature.
-            let failure = match self.ask(web, url.clone(), directory).await {
+            let failure = match self.request_once(web, url.clone(), directory).await {
                 Ok(Some(downloaded)) => return Ok(downloaded),
                 Ok(None) => self.unusable(
                     "it is not a zip, tar.gz, tar.xz or tar.bz2 archive, and names no other source",
@@ -181,7 +181,7 @@ impl Download {
             }
             let mut page = url.clone();
             page.query_pairs_mut().append_pair("terraform-get", "1");
-            match self.ask(web, page, directory).await {
+            match self.request_once(web, page, directory).await {
                 Ok(downloaded) => downloaded.ok_or(failure),
                 // The first failure says more, unless only the page exists.
                 Err(error) if is_refusal(&error) && failure.status() != Some(StatusCode::NOT_FOUND) => {
@@ -193,7 +193,12 @@ impl Download {
     }
 
     /// Makes one request; `None` if the response is neither an archive nor a pointer.
-    async fn ask(&self, web: &Web, url: Url, directory: &Path) -> Result<Option<Downloaded>, InstallError> {
+    async fn request_once(
+        &self,
+        web: &Web,
+        url: Url,
+        directory: &Path,
+    ) -> Result<Option<Downloaded>, InstallError> {
         let (content, header, response) = web.archive_or_pointer(&self.0.at(url)).await?;
         if let Some(format) = Format::of(&content) {
             format.unpack(&content, directory).map_err(|error| self.unusable(&error.to_string()))?;

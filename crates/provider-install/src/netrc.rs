@@ -10,7 +10,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 
 /// The most bytes that are read.
-const LARGEST: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Logins as base64 of `USER:PASSWORD`, by `HOST` or `HOST:PORT`.
 ///
@@ -33,7 +33,7 @@ impl Netrc {
     /// It cannot be read.
     pub fn read(path: &Path) -> io::Result<Self> {
         let mut content = Vec::new();
-        File::open(path)?.take(LARGEST).read_to_end(&mut content)?;
+        File::open(path)?.take(MAX_FILE_BYTES).read_to_end(&mut content)?;
         Ok(Self::parse(&String::from_utf8_lossy(&content)))
     }
 

@@ -18,14 +18,14 @@ const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 const PROVIDER: &str = "application/vnd.opentofu.provider";
 const TARGET: &str = "application/vnd.opentofu.provider-target";
 /// The most pages of tags that are read.
-const MOST_PAGES: usize = 100;
+const MAX_PAGES: usize = 100;
 
 /// The repositories of providers, as a template such as `example.com/providers/${namespace}/${type}`.
 #[derive(Clone, Debug)]
 pub struct OciMirror(String);
 
 impl OciMirror {
-    /// `None` if the text is no such template.
+    /// `None` if the text is not such a template.
     pub fn new(template: &str) -> Option<Self> {
         let mirror = Self(template.replace(' ', ""));
         mirror.repository(&"a/b".parse().ok()?).map(|_| mirror)
@@ -36,9 +36,15 @@ impl OciMirror {
         let text = self.0.replace("${hostname}", address.host());
         let text = text.replace("${namespace}", address.namespace()).replace("${type}", address.name());
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-/:".contains(&byte);
-        let (host, name) = text.split_once('/').filter(|_| text.bytes().all(is_plain))?;
-        let has_names = !host.is_empty() && name.split('/').all(|it| !matches!(it, "" | "." | ".."));
-        let url = parse_url(&format!("https://{host}/v2/{name}/")).filter(|_| has_names)?;
+        if !text.bytes().all(is_plain) {
+            return None;
+        }
+        let (host, name) = text.split_once('/')?;
+        let has_names = !host.is_empty() && name.split('/').all(|part| !matches!(part, "" | "." | ".."));
+        if !has_names {
+            return None;
+        }
+        let url = parse_url(&format!("https://{host}/v2/{name}/"))?;
         Some((text, url))
     }
 }
@@ -101,6 +107,7 @@ pub(crate) async fn versions(
     listed(web, &repository, base, address).await.or_else(refused)
 }
 
+/// The versions among a repository's tags, from all pages.
 async fn listed(
     web: &Web,
     repository: &str,
@@ -110,7 +117,7 @@ async fn listed(
     let mut page = web::join(&base, "tags/list")?;
     let api = logged_in(web, repository, &page).await?.at(base);
     let mut found = Vec::new();
-    for _ in 0..MOST_PAGES {
+    for _ in 0..MAX_PAGES {
         let (body, headers) = web.response(&api.at(page.clone())).await?;
         let Tags { tags } = parsed(&body, &page)?;
         // A tag cannot have the `+` of build metadata.
@@ -121,7 +128,7 @@ async fn listed(
         let Some((next, _)) = link else { return Ok(found) };
         page = web::join(&page, next)?;
     }
-    Err(web::invalid(&page, format!("it has more than {MOST_PAGES} pages of tags")))
+    Err(web::invalid(&page, format!("it has more than {MAX_PAGES} pages of tags")))
 }
 
 /// A URL with the credentials that the registry asks for: none, the user's login, or a token from its token service.
@@ -130,15 +137,17 @@ async fn logged_in(web: &Web, repository: &str, url: &Url) -> Result<Endpoint, I
     let (scheme, parameters) = header(&headers, &WWW_AUTHENTICATE).split_once(' ').unwrap_or_default();
     // Of the keys that cover the repository, the last is the longest.
     let covers =
-        |key: &str| repository.strip_prefix(key).is_some_and(|it| it.is_empty() || it.starts_with('/'));
+        |key: &str| repository.strip_prefix(key).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     let login = web.oci_logins.iter().rfind(|(key, _)| covers(key)).map(|(_, login)| login.clone());
     if !scheme.eq_ignore_ascii_case("bearer") {
-        return Ok(Endpoint::with(url.clone(), "Basic", login.filter(|_| !scheme.is_empty())));
+        // A registry that asks for no login does not get one.
+        let login = if scheme.is_empty() { None } else { login };
+        return Ok(Endpoint::with(url.clone(), "Basic", login));
     }
     let parameter = |name: &str| {
         parameters
             .split(',')
-            .find_map(|it| Some(it.trim().strip_prefix(name)?.strip_prefix('=')?.trim_matches('"')))
+            .find_map(|pair| Some(pair.trim().strip_prefix(name)?.strip_prefix('=')?.trim_matches('"')))
     };
     let realm = parameter("realm").and_then(parse_url).filter(|realm| web::may_lead(url, realm));
     let mut realm =
@@ -146,7 +155,7 @@ async fn logged_in(web: &Web, repository: &str, url: &Url) -> Result<Endpoint, I
     let scope = format!("repository:{}:pull", repository.split_once('/').unwrap_or_default().1);
     realm
         .query_pairs_mut()
-        .extend_pairs(parameter("service").map(|it| ("service", it)))
+        .extend_pairs(parameter("service").map(|service| ("service", service)))
         .append_pair("scope", &scope);
     let (Grant { token, access_token }, _) =
         web.required_json(&Endpoint::with(realm, "Basic", login)).await?;
@@ -161,8 +170,10 @@ pub(crate) async fn download(web: &Web, api: &Endpoint, version: &Version) -> Re
     if index.artifact_type != PROVIDER {
         return Err(web::invalid(&tag.url, format!("it is not an index of the type `{PROVIDER}`")));
     }
-    let is_this = |it: &Platform| format!("{}_{}", it.os, it.architecture) == platform();
-    let fits = |it: &Descriptor| it.artifact_type == TARGET && it.platform.as_ref().is_some_and(is_this);
+    let is_this = |listed: &Platform| format!("{}_{}", listed.os, listed.architecture) == platform();
+    let fits = |descriptor: &Descriptor| {
+        descriptor.artifact_type == TARGET && descriptor.platform.as_ref().is_some_and(is_this)
+    };
     let digest = only(&index.manifests, fits, &tag.url)?;
     let own = at(format!("manifests/sha256:{digest}"))?.accepting(MANIFEST);
     let (body, _) = web.response(&own).await?;
@@ -170,7 +181,7 @@ pub(crate) async fn download(web: &Web, api: &Endpoint, version: &Version) -> Re
         return Err(web::invalid(&own.url, "it does not have its digest".to_owned()));
     }
     let Manifest { layers, .. } = parsed(&body, &own.url)?;
-    let digest = only(&layers, |it| it.media_type == "archive/zip", &own.url)?;
+    let digest = only(&layers, |layer| layer.media_type == "archive/zip", &own.url)?;
     let blob = at(format!("blobs/sha256:{digest}"))?;
     Ok(Download {
         content: web.blob(&blob).await?,
@@ -187,11 +198,13 @@ fn only<'d>(
     fits: impl Fn(&Descriptor) -> bool,
     url: &Url,
 ) -> Result<&'d str, InstallError> {
-    let mut found = all.iter().filter(|it| fits(it));
-    let digest =
-        found.next().filter(|_| found.next().is_none()).and_then(|it| it.digest.strip_prefix("sha256:"));
+    let mut found = all.iter().filter(|descriptor| fits(descriptor));
+    let digest = match (found.next(), found.next()) {
+        (Some(descriptor), None) => descriptor.digest.strip_prefix("sha256:"),
+        _ => None,
+    };
     digest
-        .filter(|it| it.len() == 64 && it.bytes().all(|digit| digit.is_ascii_hexdigit()))
+        .filter(|hex| hex.len() == 64 && hex.bytes().all(|digit| digit.is_ascii_hexdigit()))
         .ok_or_else(|| web::invalid(url, format!("it does not have exactly one package for {}", platform())))
 }
 
@@ -200,5 +213,5 @@ fn parsed<T: DeserializeOwned>(body: &[u8], url: &Url) -> Result<T, InstallError
 }
 
 fn header<'h>(headers: &'h HeaderMap, name: &HeaderName) -> &'h str {
-    headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default()
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }

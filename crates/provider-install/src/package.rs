@@ -25,6 +25,7 @@ pub struct Found {
     pub(crate) location: Location,
 }
 
+/// The place from which a version's files are fetched.
 #[derive(Clone, Debug)]
 pub(crate) enum Location {
     Program(PathBuf),
@@ -49,7 +50,7 @@ pub enum Origin {
     Registry,
 }
 
-/// What a package must prove.
+/// The checks that a package must pass.
 #[derive(Clone, Debug, Default)]
 pub struct Trust {
     /// A lock file and its checksums of this version. The package must match one of them.
@@ -161,7 +162,7 @@ impl Found {
                 }
             }
             if let Some((lock, hashes)) = &trust.locked
-                && !hashes.iter().any(|it| *it == package.hash || Some(it) == of_archive.as_ref())
+                && !hashes.iter().any(|locked| *locked == package.hash || Some(locked) == of_archive.as_ref())
             {
                 let provider = self.to_string();
                 let lock = lock.clone();
@@ -183,6 +184,8 @@ impl Found {
         Ok(vec![name])
     }
 
+    /// Checks a download against its published checksum, and unpacks it. Returns its files, its `zh:` checksum, and
+    /// the download without its content.
     fn unpack(
         &self,
         mut download: Download,
@@ -200,17 +203,20 @@ impl Found {
 
     /// Compares a checksum with the published ones of its kind, if there are any.
     fn check_published(&self, published: &[String], kind: &str, found: &str) -> Result<(), InstallError> {
-        match published.iter().find(|it| it.starts_with(kind)) {
-            Some(expected) if published.iter().all(|it| it != found) => Err(InstallError::Checksum {
-                provider: self.to_string(),
-                publisher: if self.origin() == Origin::Registry { "the registry" } else { "the mirror" },
-                expected: expected.clone(),
-                found: found.to_owned(),
-            }),
+        match published.iter().find(|checksum| checksum.starts_with(kind)) {
+            Some(expected) if published.iter().all(|checksum| checksum != found) => {
+                Err(InstallError::Checksum {
+                    provider: self.to_string(),
+                    publisher: if self.origin() == Origin::Registry { "the registry" } else { "the mirror" },
+                    expected: expected.clone(),
+                    found: found.to_owned(),
+                })
+            }
             _ => Ok(()),
         }
     }
 
+    /// Hashes the unpacked files, and finds the program among them.
     fn hash(&self, files: archive::Files, directory: &Path) -> Result<Package, InstallError> {
         let mut sums = BTreeMap::new();
         for name in files {

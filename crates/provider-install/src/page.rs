@@ -1,14 +1,14 @@
 //! Finds the source that a web page names in `<meta name="terraform-get" content="…">`.
 
 /// The most bytes of a page that are searched.
-const LARGEST: usize = 1 << 20;
+const MAX_PAGE_BYTES: usize = 1 << 20;
 /// The references to characters that an address needs. `&amp;` is last, so that nothing is decoded twice.
 const REFERENCES: [(&str, &str); 6] =
     [("&#43;", "+"), ("&#47;", "/"), ("&#x2F;", "/"), ("&#x3D;", "="), ("&#38;", "&"), ("&amp;", "&")];
 
 /// The source in a page's head. Its body may have been written by anyone who can comment there.
 pub(crate) fn source(page: &[u8]) -> Option<String> {
-    let page = String::from_utf8_lossy(&page[..page.len().min(LARGEST)]);
+    let page = String::from_utf8_lossy(&page[..page.len().min(MAX_PAGE_BYTES)]);
     let mut rest: &str = &page;
     loop {
         rest = rest.split_once('<')?.1;
@@ -32,9 +32,11 @@ pub(crate) fn source(page: &[u8]) -> Option<String> {
                 if let (Some("terraform-get"), Some(content)) = (value("name"), value("content"))
                     && !content.is_empty()
                 {
-                    let decode =
-                        |text: String, (reference, letter): (&str, &str)| text.replace(reference, letter);
-                    return Some(REFERENCES.into_iter().fold(content.trim().to_owned(), decode));
+                    let mut address = content.trim().to_owned();
+                    for (reference, letter) in REFERENCES {
+                        address = address.replace(reference, letter);
+                    }
+                    return Some(address);
                 }
             }
             _ => {}

@@ -10,8 +10,10 @@ use formwork_http::Url;
 use semver::Version;
 use serde::Deserialize;
 
-/// The most warnings that are passed on, and the most characters of each.
-const WARNINGS: (usize, usize) = (10, 1_000);
+/// The most warnings that are passed on.
+const MAX_WARNINGS: usize = 10;
+/// The most characters of each warning.
+const MAX_WARNING_CHARS: usize = 1_000;
 
 #[derive(Deserialize)]
 struct Services {
@@ -62,7 +64,7 @@ impl Listed {
     /// Whether it runs here. A registry need not list protocols or platforms.
     fn is_usable(&self) -> bool {
         let is_known = |protocol: &String| matches!(protocol.split('.').next(), Some("5" | "6"));
-        let is_this = |it: &Platform| format!("{}_{}", it.os, it.arch) == platform();
+        let is_this = |listed: &Platform| format!("{}_{}", listed.os, listed.arch) == platform();
         self.protocols.as_ref().is_none_or(|all| all.is_empty() || all.iter().any(is_known))
             && self.platforms.as_ref().is_none_or(|all| all.is_empty() || all.iter().any(is_this))
     }
@@ -77,10 +79,10 @@ pub(crate) async fn versions(web: &Web, origin: &Url, address: &Address) -> Resu
     let base = web::as_directory(web::join(&document, &providers)?);
     let listing = web::join(&base, &format!("{}/{}/versions", address.namespace(), address.name()))?;
     let listing = discovery.service(web, &document, listing);
-    let Versions { versions, warnings } = web.json(&listing).await?.map(|it| it.0).unwrap_or_default();
-    for warning in warnings.iter().flatten().take(WARNINGS.0) {
-        let text: String = warning.chars().take(WARNINGS.1).collect();
-        web.tell(Notice::Warning { provider: address, text: &text });
+    let Versions { versions, warnings } = web.json(&listing).await?.map(|(body, _)| body).unwrap_or_default();
+    for warning in warnings.iter().flatten().take(MAX_WARNINGS) {
+        let text: String = warning.chars().take(MAX_WARNING_CHARS).collect();
+        web.notify(Notice::Warning { provider: address, text: &text });
     }
     let found = |listed: &Listed| {
         let version = Version::parse(listed.version.trim_start_matches('v')).ok()?;
@@ -128,7 +130,7 @@ pub(crate) async fn download(
     let archives: Vec<(String, &str)> = sums.lines().filter_map(archive_line).collect();
     // The name ties the signed checksum to a version and a platform, so that no other release passes for this one.
     let suffix = format!("{}_{}.zip", found.version, platform());
-    let is_named_so = release.filename.strip_suffix(&suffix).is_some_and(|it| it.ends_with(['_', 'v']));
+    let is_named_so = release.filename.strip_suffix(&suffix).is_some_and(|start| start.ends_with(['_', 'v']));
     let own = archives.iter().find(|(_, name)| is_named_so && *name == release.filename);
     let missing = || web::invalid(&sums_url, format!("it has no checksum of {found} for {}", platform()));
     let (own, _) = own.ok_or_else(missing)?;
@@ -139,7 +141,7 @@ pub(crate) async fn download(
         return Err(InstallError::Checksum { provider, publisher, expected: own.clone(), found: listed });
     }
     let url = web::join(&base, &release.download_url)?;
-    let mut of_platforms: Vec<String> = archives.into_iter().map(|it| it.0).collect();
+    let mut of_platforms: Vec<String> = archives.into_iter().map(|(hash, _)| hash).collect();
     if signer.is_none() && !trust.allow_unsigned {
         // Only the user can vouch for unsigned checksums that the lock does not have.
         of_platforms.retain(|hash| trust.locked.iter().any(|(_, locked)| locked.contains(hash)));

@@ -10,7 +10,7 @@ use pgp::types::{
 };
 
 /// The most signatures of one file that are tried.
-const MOST_SIGNATURES: usize = 16;
+const MAX_SIGNATURES: usize = 16;
 /// The high and the low half of the order of secp256k1 (SEC 2, section 2.4.1).
 const SECP256K1_ORDER: (u128, u128) =
     (0xffff_ffff_ffff_ffff_ffff_ffff_ffff_fffe, 0xbaae_dce6_af48_a03b_bfd2_5e8c_d036_4141);
@@ -43,14 +43,15 @@ pub(crate) fn verify<'a>(
     content: &[u8],
 ) -> Result<Signer, Unverified> {
     let wrong = |reason: &str| Unverified::Wrong(reason.to_owned());
-    let parsed = DetachedSignature::from_reader_many(signatures).into_iter().flat_map(|it| it.0);
-    let signatures: Vec<Signature> = parsed.take(MOST_SIGNATURES).flatten().map(|it| it.signature).collect();
+    let parsed = DetachedSignature::from_reader_many(signatures).into_iter().flat_map(|(parsed, _)| parsed);
+    let signatures: Vec<Signature> =
+        parsed.take(MAX_SIGNATURES).flatten().map(|detached| detached.signature).collect();
     if signatures.is_empty() {
         return Err(wrong("the signature is not an OpenPGP signature"));
     }
     let keys: Vec<SignedPublicKey> = keys
         .filter_map(|key| SignedPublicKey::from_string_many(key).ok())
-        .flat_map(|it| it.0.flatten())
+        .flat_map(|(parsed, _)| parsed.flatten())
         .collect();
     if keys.is_empty() {
         return Err(wrong("the registry's signing key is not an OpenPGP key"));
@@ -65,7 +66,8 @@ pub(crate) fn verify<'a>(
     }
     let curve = || {
         let of_key = |key: &SignedPublicKey| {
-            let of_subkey = || key.public_subkeys.iter().find_map(|it| missing_curve(it, &signatures));
+            let of_subkey =
+                || key.public_subkeys.iter().find_map(|subkey| missing_curve(subkey, &signatures));
             missing_curve(key, &signatures).or_else(of_subkey)
         };
         keys.iter().find_map(of_key).map(Unverified::Curve)
@@ -79,8 +81,9 @@ fn missing_curve(key: &impl KeyDetails, signatures: &[Signature]) -> Option<Stri
         return None;
     };
     let fingerprint = key.fingerprint();
-    let names_key = |it: &Signature| {
-        it.issuer_fingerprint().contains(&&fingerprint) || it.issuer_key_id().contains(&&key.legacy_key_id())
+    let names_key = |signature: &Signature| {
+        signature.issuer_fingerprint().contains(&&fingerprint)
+            || signature.issuer_key_id().contains(&&key.legacy_key_id())
     };
     (!brainpool::CURVES.contains(curve) && signatures.iter().any(names_key)).then(|| curve.to_string())
 }
@@ -90,7 +93,7 @@ fn has_signed(key: &impl VerifyingKey, signature: &Signature, content: &[u8]) ->
     let is_secp256k1 =
         matches!(key.public_params(), PublicParams::ECDSA(EcdsaPublicParams::Secp256k1 { .. }));
     signature.verify(&WithBrainpool(key), content).is_ok()
-        || is_secp256k1 && mirrored(signature).is_some_and(|it| it.verify(key, content).is_ok())
+        || is_secp256k1 && mirrored(signature).is_some_and(|mirror| mirror.verify(key, content).is_ok())
 }
 
 /// The ECDSA signature `(r, n - s)` on secp256k1, which is valid exactly if `(r, s)` is. GnuPG writes either, and the
@@ -115,7 +118,7 @@ fn is_bound(subkey: &SignedPublicSubKey, key: &SignedPublicKey) -> bool {
     let holds = |binding: &Signature| {
         let is_for_signing =
             binding.typ() == Some(SignatureType::SubkeyBinding) && binding.key_flags().sign();
-        let agrees = |it: &Signature| it.verify_primary_key_binding(&own, &primary).is_ok();
+        let agrees = |embedded: &Signature| embedded.verify_primary_key_binding(&own, &primary).is_ok();
         binding.verify_subkey_binding(&primary, &own).is_ok()
             && (!is_for_signing || binding.embedded_signature().is_some_and(agrees))
     };
@@ -130,21 +133,21 @@ fn signer(keys: &[SignedPublicKey], signature: &Signature, content: &[u8]) -> Re
         return Err("the signature uses MD5".to_owned());
     }
     for key in keys {
-        let subkey =
-            (key.public_subkeys.iter()).find(|it| has_signed(*it, signature, content) && is_bound(it, key));
+        let subkey = (key.public_subkeys.iter())
+            .find(|subkey| has_signed(*subkey, signature, content) && is_bound(subkey, key));
         if subkey.is_none() && !has_signed(key, signature, content) {
             continue;
         }
         let fingerprint = key.fingerprint().to_string().to_ascii_uppercase();
-        let mut of_subkey = subkey.iter().flat_map(|it| &it.signatures);
+        let mut of_subkey = subkey.iter().flat_map(|subkey| &subkey.signatures);
         if !key.details.revocation_signatures.is_empty()
-            || of_subkey.any(|it| it.typ() == Some(SignatureType::SubkeyRevocation))
+            || of_subkey.any(|binding| binding.typ() == Some(SignatureType::SubkeyRevocation))
         {
             return Err(format!("the key {fingerprint} is revoked"));
         }
         let of_users = key.details.users.iter().flat_map(|user| &user.signatures);
         let is_expired = has_expired(key, of_users.chain(&key.details.direct_signatures))
-            || subkey.is_some_and(|it| has_expired(it, it.signatures.iter()));
+            || subkey.is_some_and(|subkey| has_expired(subkey, subkey.signatures.iter()));
         return Ok(Some(Signer { fingerprint, is_expired }));
     }
     Ok(None)
@@ -152,7 +155,9 @@ fn signer(keys: &[SignedPublicKey], signature: &Signature, content: &[u8]) -> Re
 
 /// Whether the newest of a key's certifications gives it a lifetime that is over.
 fn has_expired<'a>(key: &impl KeyDetails, certifications: impl Iterator<Item = &'a Signature>) -> bool {
-    let newest = certifications.max_by_key(|it| it.created().map(Timestamp::as_secs));
+    let newest = certifications.max_by_key(|certification| certification.created().map(Timestamp::as_secs));
     let lifetime = newest.and_then(Signature::key_expiration_time).and_then(ExpirationDuration::as_secs);
-    lifetime.is_some_and(|it| key.created_at().as_secs().saturating_add(it) < Timestamp::now().as_secs())
+    lifetime.is_some_and(|seconds| {
+        key.created_at().as_secs().saturating_add(seconds) < Timestamp::now().as_secs()
+    })
 }

@@ -59,6 +59,7 @@ impl Sources {
 }
 
 impl Source {
+    /// The versions that this source has, under any spelling of the address.
     async fn versions(&self, web: &Web, address: &Address) -> Result<Vec<Found>, InstallError> {
         let mut found = Vec::new();
         let mut refusal = None;
@@ -79,7 +80,10 @@ impl Source {
                 Self::Registry(url) => return registry::versions(web, url, &address).await,
             });
         }
-        refusal.filter(|_| found.is_empty()).map_or(Ok(found), Err)
+        match refusal {
+            Some(error) if found.is_empty() => Err(error),
+            _ => Ok(found),
+        }
     }
 }
 

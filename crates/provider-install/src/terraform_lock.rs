@@ -1,4 +1,4 @@
-//! Terraform's `.terraform.lock.hcl`, so that a project that moves keeps its versions.
+//! Reads Terraform's `.terraform.lock.hcl`, so that a project that moves to Formwork keeps its providers' versions.
 
 use crate::{Address, Constraint, InstallError};
 use hcl::{Block, Expression};
@@ -10,7 +10,7 @@ use std::{fs, io};
 pub const TERRAFORM_LOCK: &str = ".terraform.lock.hcl";
 
 /// The largest file, in bytes.
-const LARGEST: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The providers that a lock file pins.
 #[derive(Clone, Debug, Default)]
@@ -40,7 +40,7 @@ impl TerraformLock {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
             found => found.map_err(InstallError::io("read", path))?,
         };
-        if !found.is_file() || found.len() > LARGEST {
+        if !found.is_file() || found.len() > MAX_FILE_BYTES {
             return Err(invalid("it is not a file of at most 1 MiB".to_owned()));
         }
         let text = fs::read_to_string(path).map_err(InstallError::io("read", path))?;
@@ -80,7 +80,9 @@ fn check_flat(text: &str) -> Result<(), String> {
 fn pin(block: &Block) -> Result<TerraformPin, String> {
     let label = block.labels().first().map_or("", |label| label.as_str());
     let address: Address = label.parse().map_err(|error: InstallError| error.to_string())?;
-    let value = |key: &str| block.body().attributes().find(|it| it.key() == key).map(hcl::Attribute::expr);
+    let value = |key: &str| {
+        block.body().attributes().find(|attribute| attribute.key() == key).map(hcl::Attribute::expr)
+    };
     let version = value("version").and_then(string).and_then(|text| Version::parse(text).ok());
     let version = version.ok_or_else(|| format!("`{address}` has no valid `version`"))?;
     let constraint = value("constraints").and_then(string).and_then(|text| text.parse().ok());

@@ -16,10 +16,17 @@ use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The largest document, in bytes, and the time for its download.
-const DOCUMENT: (usize, Duration) = (16 << 20, Duration::from_secs(60));
-/// The same for an archive.
-const ARCHIVE: (usize, Duration) = (1 << 30, Duration::from_secs(60 * 60));
+/// The limits of one kind of download.
+#[derive(Clone, Copy)]
+struct DownloadLimits {
+    /// The largest body, in bytes.
+    max_body: usize,
+    /// The time for one attempt.
+    time: Duration,
+}
+
+const DOCUMENT: DownloadLimits = DownloadLimits { max_body: 16 << 20, time: Duration::from_secs(60) };
+const ARCHIVE: DownloadLimits = DownloadLimits { max_body: 1 << 30, time: Duration::from_secs(60 * 60) };
 
 /// The client for registries and network mirrors.
 #[derive(Clone, Debug, Default)]
@@ -96,7 +103,7 @@ impl Web {
         }
     }
 
-    /// The same, where the protocol requires the document.
+    /// Like [`Self::json`], but a missing document is an error.
     pub(crate) async fn required_json<T: DeserializeOwned>(
         &self,
         at: &Endpoint,
@@ -113,7 +120,7 @@ impl Web {
         Ok((body, pointer, url))
     }
 
-    /// The same for a response that may be a module's archive instead.
+    /// Like [`Self::pointer`], with the limits of an archive, since the response may be the module itself.
     pub(crate) async fn archive_or_pointer(
         &self,
         at: &Endpoint,
@@ -143,30 +150,27 @@ impl Web {
         Ok(self.get(&Endpoint::public(url), ARCHIVE).await?.0)
     }
 
-    pub(crate) fn tell(&self, notice: Notice<'_>) {
+    pub(crate) fn notify(&self, notice: Notice<'_>) {
         if let Some(listener) = self.listener {
             listener(notice);
         }
     }
 
-    /// Tells the progress of a download from time to time.
+    /// Reports the progress of a download from time to time.
     fn progress<'a>(&'a self, url: &'a Url) -> impl FnMut(usize, Option<usize>) + Send + 'a {
         let file = url.path().rsplit('/').next().unwrap_or_default();
         let mut told = Instant::now();
         move |received, total| {
             if told.elapsed() >= self.patience.progress && Some(received) != total {
                 told = Instant::now();
-                self.tell(Notice::Progress { file, received, total });
+                self.notify(Notice::Progress { file, received, total });
             }
         }
     }
 
-    /// A body, and the attempt that got it. Each attempt starts anew, since the target of a redirect may expire.
-    async fn get(
-        &self,
-        at: &Endpoint,
-        (max_body, time): (usize, Duration),
-    ) -> Result<(Vec<u8>, Attempt), InstallError> {
+    /// A body, and the attempt that got it. Each attempt starts at the first URL, since the target of a redirect may
+    /// expire.
+    async fn get(&self, at: &Endpoint, allowed: DownloadLimits) -> Result<(Vec<u8>, Attempt), InstallError> {
         let url = &at.url;
         if !is_secure(url) {
             return Err(InstallError::Insecure { url: shown(url) });
@@ -175,7 +179,7 @@ impl Web {
         loop {
             let mut attempt =
                 Attempt { url: url.clone(), wait: Duration::ZERO, pointer: None, headers: HeaderMap::new() };
-            let limits = Limits { deadline: Instant::now() + time, max_body };
+            let limits = Limits { deadline: Instant::now() + allowed.time, max_body: allowed.max_body };
             let error = match self.follow(&mut attempt, at, limits).await {
                 Ok(body) => return Ok((body, attempt)),
                 Err(failure) => DownloadError { url: shown(&attempt.url), failure },
@@ -183,7 +187,7 @@ impl Web {
             let Some(pause) = self.patience.pause(retries, &error.failure, attempt.wait) else {
                 return Err(error.into());
             };
-            self.tell(Notice::Retry { error: &error, pause });
+            self.notify(Notice::Retry { error: &error, pause });
             sleep(pause).await;
             retries += 1;
         }
@@ -199,11 +203,15 @@ impl Web {
         for _ in 0..=MAX_REDIRECTS {
             let mut request = Request::new(Method::GET, attempt.url.clone());
             request.headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
-            request.headers.extend(at.accept.map(|it| (ACCEPT, HeaderValue::from_static(it))));
+            request
+                .headers
+                .extend(at.accept.map(|media_type| (ACCEPT, HeaderValue::from_static(media_type))));
             request.headers.extend(at.authorization(&attempt.url).map(|value| (AUTHORIZATION, value)));
             let exchange = self.client.exchange_reporting(request, limits, self.progress(&at.url));
             let (head, body) = self.patience.watch(exchange).await?.into_parts();
-            if let Some(location) = text(&head.headers, &LOCATION).filter(|_| head.status.is_redirection()) {
+            if head.status.is_redirection()
+                && let Some(location) = text(&head.headers, &LOCATION)
+            {
                 attempt.url = redirected(&attempt.url, &location)?;
                 continue;
             }
@@ -215,12 +223,14 @@ impl Web {
             if head.status != StatusCode::OK
                 && (head.status != StatusCode::NO_CONTENT || attempt.pointer.is_none())
             {
-                let seconds = text(&head.headers, &RETRY_AFTER).and_then(|it| it.parse().ok());
+                let seconds = text(&head.headers, &RETRY_AFTER).and_then(|value| value.parse().ok());
                 attempt.wait = Duration::from_secs(seconds.unwrap_or(0));
                 return Err(DownloadFailure::Status(head.status));
             }
             return match text(&head.headers, &CONTENT_ENCODING) {
-                Some(it) if !it.eq_ignore_ascii_case("identity") => Err(DownloadFailure::Encoding(it)),
+                Some(encoding) if !encoding.eq_ignore_ascii_case("identity") => {
+                    Err(DownloadFailure::Encoding(encoding))
+                }
                 _ => Ok(body.into()),
             };
         }

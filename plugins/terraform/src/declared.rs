@@ -1,13 +1,13 @@
 //! A declaration as the provider sees it: without `depends_on` and `lifecycle`, and with its secrets located.
 
 use crate::failure::Failure;
-use crate::kinds::Kind;
+use crate::kinds::LoadedType;
 use crate::naming::{DEPENDS_ON_KEY, LIFECYCLE_KEY};
 use crate::object::Notes;
-use crate::secrets::{SHORTEST, Secrets};
+use crate::secrets::{MIN_SECRET_BYTES, Secrets};
 use crate::value::config::from_declaration;
 use crate::value::ignore::Ignored;
-use crate::value::paths::Hidden;
+use crate::value::paths::SecretPatterns;
 use crate::value::stand_ins::with_stand_ins;
 use crate::value::{Value, msgpack};
 use formwork_model::{Json, Path};
@@ -16,10 +16,10 @@ use formwork_secret::{for_each_text, hex};
 use sha2::{Digest, Sha256};
 
 /// A checked declaration.
-pub(crate) struct Declared {
+pub(crate) struct CheckedDeclaration {
     pub(crate) config: Value,
     pub(crate) ignored: Ignored,
-    hidden: Hidden,
+    hidden: SecretPatterns,
     /// The declared secrets whose copies in other attributes are hidden too.
     traced: Secrets,
     /// The digest of the encoded configuration, and its size in bytes.
@@ -29,9 +29,9 @@ pub(crate) struct Declared {
     pub(crate) lacks_write_only: bool,
 }
 
-impl Declared {
+impl CheckedDeclaration {
     pub(crate) fn new(
-        kind: &Kind,
+        kind: &LoadedType,
         properties: &Json,
         unknown: &[Path],
         secret_paths: &[Path],
@@ -45,7 +45,7 @@ impl Declared {
         Ok(Self {
             lacks_write_only: !missing.is_empty(),
             ignored: ignored(kind, properties)?,
-            hidden: Hidden::of(secret_paths),
+            hidden: SecretPatterns::of(secret_paths),
             traced: traced(properties, secret_paths),
             digest: hex(&Sha256::digest(&encoded)),
             size: encoded.len(),
@@ -66,7 +66,8 @@ impl Declared {
     }
 }
 
-fn ignored(kind: &Kind, properties: &Json) -> Result<Ignored, Failure> {
+/// The paths of `ignoreChanges`. There are none if the provider has its own member with that key.
+fn ignored(kind: &LoadedType, properties: &Json) -> Result<Ignored, Failure> {
     let mut ignored = Ignored::default();
     let problem = |path, message| Failure::Rejected(vec![PropertyProblem { path, message }]);
     let block = &kind.schema.block;
@@ -100,7 +101,7 @@ fn traced(properties: &Json, secret_paths: &[Path]) -> Secrets {
     let secrets: Vec<Json> =
         secret_paths.iter().filter_map(|path| path.get_mut(&mut public).map(Json::take)).collect();
     for_each_text(&Json::Array(secrets), &mut |secret| {
-        let mut is_public = secret.len() < SHORTEST;
+        let mut is_public = secret.len() < MIN_SECRET_BYTES;
         for_each_text(&public, &mut |text| is_public |= text.contains(secret));
         if !is_public {
             traced.add(secret);

@@ -1,5 +1,6 @@
-//! The directory at which the relative paths of a file or a module's call start. From another one the files would seem to
-//! be gone, and a destroy would forget them, or delete others.
+//! Records the directory at which an object's relative paths start, and rejects a run from another directory.
+//!
+//! From another one the files would seem to be gone, and a destroy would forget them, or delete others.
 
 use crate::failure::Failure;
 use formwork_model::Json;
@@ -30,25 +31,25 @@ impl Directory {
         let project = path.to_str().and_then(|text| text.split_once(END_OF_CHECKOUT));
         let project = project.map(|(project, _)| real(Path::new(project)));
         let path = real(path);
-        let with = |name: &str| path.ancestors().find(|it| it.join(name).exists());
+        let with = |name: &str| path.ancestors().find(|directory| directory.join(name).exists());
         let root = project
             .as_deref()
             .or_else(|| with(PROJECT_FILE).or_else(|| with("PklProject")).or_else(|| with(".git")));
-        let file =
-            root.and_then(|it| serde_json::from_slice::<Json>(&fs::read(it.join(PROJECT_FILE)).ok()?).ok());
-        let text = |it: &Path| it.to_string_lossy().into_owned();
+        let file = root
+            .and_then(|root| serde_json::from_slice::<Json>(&fs::read(root.join(PROJECT_FILE)).ok()?).ok());
+        let text = |directory: &Path| directory.to_string_lossy().into_owned();
         Self {
             path: text(&path),
             root: root.map(text),
-            project: file.and_then(|it| it["id"].as_str().map(str::to_owned)),
+            project: file.and_then(|settings| settings["id"].as_str().map(str::to_owned)),
         }
     }
 
-    /// The place of an earlier directory in this clone, or its own if this is no clone of its project.
+    /// The place of an earlier directory in this clone, or its own if this is not a clone of its project.
     fn counterpart(&self, before: &Self) -> PathBuf {
         let path = Path::new(&before.path);
-        let roots = self.root.as_ref().zip(before.root.as_ref());
-        let roots = roots.filter(|_| self.project == before.project);
+        let roots =
+            if self.project == before.project { self.root.as_ref().zip(before.root.as_ref()) } else { None };
         // A directory beside the root is as many levels above it in each clone.
         let here = roots.and_then(|(own, old)| {
             let mut levels = Path::new(own).ancestors().zip(Path::new(old).ancestors());
@@ -63,10 +64,12 @@ impl Directory {
         let old = self.counterpart(before);
         let new = Path::new(&self.path);
         for (address, attributes) in objects {
-            for path in PATHS.iter().filter_map(|name| attributes[name].as_str()).filter(|it| !it.is_empty())
+            for path in
+                PATHS.iter().filter_map(|name| attributes[name].as_str()).filter(|path| !path.is_empty())
             {
-                let [was, is] = [old.as_path(), new].map(|it| fs::canonicalize(it.join(path)).ok());
-                if was.is_some() && was != is {
+                let old_file = fs::canonicalize(old.join(path)).ok();
+                let new_file = fs::canonicalize(new.join(path)).ok();
+                if old_file.is_some() && old_file != new_file {
                     return Err(Failure::rejected(format!(
                         "the relative path of `{address}` starts in `{}`, but would now start in `{}`. Run `formwork` in the \
                          first directory, or set the target's `workingDirectory` to it. To change directories, move the \
@@ -102,7 +105,7 @@ mod tests {
             at(name).check_since(&at("first"), &objects).is_err()
         };
         assert_eq!(
-            ["first/sub", "other", "", "first", "clone"].map(|it| is_refused(it, "f")),
+            ["first/sub", "other", "", "first", "clone"].map(|directory| is_refused(directory, "f")),
             [true, true, true, false, false]
         );
         assert!(!is_refused("first/sub", &file.to_string_lossy()));

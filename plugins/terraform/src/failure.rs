@@ -1,10 +1,10 @@
-//! Why the bridge could not do what was asked. Every text in a [`Failure`] is redacted already.
+//! The error of a call to the bridge. Every text in a [`Failure`] is redacted already.
 
 use formwork_model::{Json, OperationErrorCode, WireCode};
 use formwork_plugin::{PluginError, PropertyProblem};
 
 /// The most problems that one message lists.
-const MOST_SHOWN: usize = 10;
+const MAX_SHOWN: usize = 10;
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Failure {
@@ -46,13 +46,10 @@ impl From<Failure> for PluginError {
 }
 
 fn listed(problems: &[PropertyProblem]) -> String {
-    let shown = problems.iter().take(MOST_SHOWN).map(|PropertyProblem { path, message }| {
+    let shown = problems.iter().take(MAX_SHOWN).map(|PropertyProblem { path, message }| {
         if path.is_root() { message.clone() } else { format!("`{path}`: {message}") }
     });
-    let more = problems
-        .len()
-        .checked_sub(MOST_SHOWN)
-        .filter(|more| *more > 0)
-        .map(|more| format!("and {more} more"));
+    let more =
+        problems.len().checked_sub(MAX_SHOWN).filter(|more| *more > 0).map(|more| format!("and {more} more"));
     shown.chain(more).collect::<Vec<_>>().join("; ")
 }

@@ -23,7 +23,7 @@ const FORMAT: u32 = 1;
 /// The largest schema of one type, in bytes.
 const LARGEST_SCHEMA: usize = 256 * 1024 * 1024;
 
-/// Which provider a plugin runs, and how.
+/// The provider that a plugin runs, and the way to run it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     /// The provider's address: `registry.opentofu.org/hashicorp/aws`.
@@ -97,7 +97,7 @@ pub enum InstalledError {
     /// The operating system refused.
     #[error("cannot {action} `{}`: {source}", path.display())]
     Io {
-        /// What was tried.
+        /// The verb for the failed operation, such as `read`.
         action: &'static str,
         /// The file.
         path: PathBuf,
@@ -109,7 +109,7 @@ pub enum InstalledError {
     Invalid {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The parser's error.
         source: serde_json::Error,
     },
     /// Another version of Formwork wrote the files.

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 /// A resource type or data source.
-pub(crate) struct Kind {
+pub(crate) struct LoadedType {
     /// The provider's name for it.
     pub(crate) name: String,
     pub(crate) is_data_source: bool,
@@ -19,11 +19,16 @@ pub(crate) struct Kind {
     pub(crate) value_type: Type,
 }
 
+/// The types that have been loaded, by their names in Formwork.
 #[derive(Default)]
-pub(crate) struct Kinds(Mutex<HashMap<TypeName, Arc<Kind>>>);
+pub(crate) struct LoadedTypes(Mutex<HashMap<TypeName, Arc<LoadedType>>>);
 
-impl Kinds {
-    pub(crate) fn get(&self, installed: &Installed, type_name: &TypeName) -> Result<Arc<Kind>, Failure> {
+impl LoadedTypes {
+    pub(crate) fn get(
+        &self,
+        installed: &Installed,
+        type_name: &TypeName,
+    ) -> Result<Arc<LoadedType>, Failure> {
         let mut loaded = lock(&self.0);
         if let Some(kind) = loaded.get(type_name) {
             return Ok(Arc::clone(kind));
@@ -36,7 +41,7 @@ impl Kinds {
             ))
         })?;
         let schema = installed.type_schema(entry).map_err(|error| Failure::Unavailable(error.to_string()))?;
-        let kind = Arc::new(Kind {
+        let kind = Arc::new(LoadedType {
             name: entry.names.provider_type.clone(),
             is_data_source: entry.names.kind == TypeKind::DataSource,
             value_type: schema.block.value_type(),

@@ -1,11 +1,12 @@
-//! An object as the provider knows it, its form as private bytes, and its native id.
+//! An object as the provider knows it, and two things that are made from it: its *private bytes*, which Formwork
+//! stores and passes back with each call, and its *native id*, which is public.
 
 use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::object_names::{FILENAME, names};
 use crate::schema::{IdentitySchema, TypeSchema};
-use crate::value::paths::Hidden;
-use crate::value::write_only::Sent;
+use crate::value::paths::SecretPatterns;
+use crate::value::write_only::SentDigests;
 use crate::value::{Value, state_json};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -34,16 +35,16 @@ pub(crate) struct Object {
     pub(crate) notes: Notes,
 }
 
-/// What the bridge remembers of the last write.
+/// The bridge's own record of the last create or update.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Notes {
     /// The places of secrets that the schema does not mark.
-    pub(crate) hidden: Hidden,
+    pub(crate) hidden: SecretPatterns,
     /// The digest of the configuration, which this build of the provider has validated.
     pub(crate) config: Option<String>,
     /// The write-only values that were sent.
-    pub(crate) sent: Sent,
+    pub(crate) sent: SentDigests,
     /// The one digest of them all, if an earlier release made the last write.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) write_only: Option<String>,
@@ -52,7 +53,7 @@ pub(crate) struct Notes {
     /// The step whose create found the object there already.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) taken_over_in: Option<String>,
-    /// The step whose create could not find out whether it was.
+    /// The step whose create could not find out whether the object existed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) maybe_taken_over_in: Option<String>,
 }
@@ -80,7 +81,7 @@ pub(crate) struct Stored {
 impl Stored {
     pub(crate) fn new(
         settings: &crate::installed::Settings,
-        kind: &crate::kinds::Kind,
+        kind: &crate::kinds::LoadedType,
         object: &Object,
         directory: &Path,
     ) -> Self {
@@ -135,7 +136,7 @@ impl Stored {
             identity: instance["identity"].clone(),
             identity_version: instance["identity_schema_version"].as_i64().unwrap_or(0),
             notes: Notes {
-                hidden: Hidden::deserialize(&instance[HIDDEN_KEY]).unwrap_or_default(),
+                hidden: SecretPatterns::deserialize(&instance[HIDDEN_KEY]).unwrap_or_default(),
                 ..Notes::default()
             },
             ..Self::default()
@@ -179,12 +180,13 @@ impl Object {
         }
         let is_fit = |id: &&str| id.len() <= LONGEST_ID && !id.contains(char::is_control) && !is_secret(id);
         let is_public = schema.block.attributes.get("id").is_some_and(|id| !id.is_secret());
-        let id = self.state.get("id").as_str().filter(|_| is_public).filter(is_fit).unwrap_or_default();
+        let id =
+            if is_public { self.state.get("id").as_str().filter(is_fit).unwrap_or_default() } else { "" };
         NativeId::new(format!("{id}~{unique:.ID_SUFFIX_DIGITS$}"))
     }
 }
 
-/// What a native id, or an id that a user typed, gives to an import.
+/// The key by which a provider imports an object. It is made from a native id, or from an id that a user typed.
 pub(crate) enum ImportKey {
     Id(String),
     Identity(Json),

@@ -1,4 +1,4 @@
-//! How a bridge runs its provider.
+//! The environment, the directory and the limits with which a bridge runs its provider.
 
 use rustix::process::{Resource, getrlimit};
 use serde::Deserialize;
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The default of [`Limits::call_timeout_seconds`]. The host is told no less, so that lowering it does not change a type's
 /// capabilities.
-const USUAL_CALL: Duration = Duration::from_secs(300);
+const DEFAULT_CALL_TIMEOUT: Duration = Duration::from_secs(300);
 const LONGEST_CALL: Duration = Duration::from_secs(6 * 60 * 60);
 /// An hour less than the host follows a change, so that it sees the provider stop.
 const LONGEST_CHANGE: Duration = Duration::from_secs((7 * 24 - 1) * 60 * 60);
@@ -81,7 +81,7 @@ impl Limits {
 
     /// The limit of a call that the host is told. It is also how long a user must wait before deciding about an unknown create.
     pub(crate) fn announced_call(&self) -> Duration {
-        self.call().max(USUAL_CALL)
+        self.call().max(DEFAULT_CALL_TIMEOUT)
     }
 
     pub(crate) fn change(&self) -> Duration {

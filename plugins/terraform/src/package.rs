@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// The bridge of the provider in a plugin directory, for asking what it serves. It reads two files and starts nothing.
+/// The bridge of the provider in a plugin directory, for listing its types. It reads two files and starts nothing.
 /// Invalid `settings` count as none here; [`serve`] reports them.
 pub fn open(directory: &Path, settings: Option<&str>) -> Result<Bridge, InstalledError> {
     let limits = settings.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Receipts: one file for each client token, which says how far its change got.
 //!
-//! Whoever works on a change holds the file's lock. Each line is an encrypted [`Entry`].
+//! The process that works on a change holds the file's lock. Each line is an encrypted [`Entry`].
 //!
 //! | Lock | Content | Meaning |
 //! |---|---|---|
@@ -24,19 +24,19 @@ const PRUNE_AFTER: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// The record that a change is about to be sent.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Start {
+pub(crate) struct ChangeStart {
     /// The identity of an object to be created that was seen not to exist.
     pub(crate) absent: Option<Json>,
     /// Whether the object to be created was seen to exist.
     #[serde(default)]
     pub(crate) existed: bool,
     /// The places of the declaration's secrets.
-    pub(crate) hidden: crate::value::paths::Hidden,
+    pub(crate) hidden: crate::value::paths::SecretPatterns,
 }
 
 /// How a change ended.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Outcome {
+pub(crate) struct ChangeOutcome {
     pub(crate) result: ProgressResult,
     /// The object's private bytes.
     pub(crate) stored: Option<String>,
@@ -45,20 +45,20 @@ pub(crate) struct Outcome {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Entry {
-    Start(Start),
-    Outcome(Box<Outcome>),
+    Start(ChangeStart),
+    Outcome(Box<ChangeOutcome>),
 }
 
-/// What a receipt says.
-pub(crate) enum Found {
-    /// Somebody holds the lock, and there is no outcome yet.
+/// The state of a change, according to its receipt.
+pub(crate) enum ReceiptState {
+    /// Another task or process holds the lock, and there is no outcome yet.
     Running { has_started: bool },
-    /// The change is over. The receipt is locked if nobody else holds it.
-    Over(Box<Outcome>, Option<Receipt>),
+    /// The change is over. The receipt is included, locked, if its lock was free.
+    Over(Box<ChangeOutcome>, Option<Receipt>),
     /// The change was never sent.
     Unsent(Receipt),
     /// The change was sent, and its outcome was never written.
-    Abandoned(Start),
+    Abandoned(ChangeStart),
 }
 
 /// The directory of receipts.
@@ -90,8 +90,8 @@ impl Receipts {
         self.directory.join(token.to_string())
     }
 
-    /// Looks at a token's receipt. A missing one is created if `create` is set, and is a `NotFound` error otherwise.
-    pub(crate) fn find(&self, token: ClientToken, create: bool) -> io::Result<Found> {
+    /// Reads a token's receipt. A missing one is created if `create` is set, and is a `NotFound` error otherwise.
+    pub(crate) fn find(&self, token: ClientToken, create: bool) -> io::Result<ReceiptState> {
         let mut file =
             OpenOptions::new().read(true).append(true).create(create).mode(0o600).open(self.path(token))?;
         let is_ours = match file.try_lock() {
@@ -105,12 +105,12 @@ impl Receipts {
         let last = entries.next_back();
         let receipt = is_ours.then(|| Receipt { file, token, key: self.key.clone() });
         Ok(match (last, receipt) {
-            (Some(Entry::Outcome(outcome)), receipt) => Found::Over(outcome, receipt),
-            (_, None) => Found::Running { has_started: !content.is_empty() },
-            (Some(Entry::Start(start)), Some(_)) => Found::Abandoned(start),
-            (None, Some(receipt)) if content.is_empty() => Found::Unsent(receipt),
+            (Some(Entry::Outcome(outcome)), receipt) => ReceiptState::Over(outcome, receipt),
+            (_, None) => ReceiptState::Running { has_started: !content.is_empty() },
+            (Some(Entry::Start(start)), Some(_)) => ReceiptState::Abandoned(start),
+            (None, Some(receipt)) if content.is_empty() => ReceiptState::Unsent(receipt),
             // Damaged, or written under another key: it may have been sent.
-            (None, Some(_)) => Found::Abandoned(Start::default()),
+            (None, Some(_)) => ReceiptState::Abandoned(ChangeStart::default()),
         })
     }
 
@@ -142,10 +142,15 @@ impl Receipts {
                 .ok()
                 .and_then(|at| at.elapsed().ok());
             let token = entry.file_name().to_str().and_then(|name| name.parse().ok());
-            let Some(token) = token.filter(|_| age.is_some_and(|age| age > PRUNE_AFTER)) else { continue };
+            let Some(token) = token else { continue };
+            if age.is_none_or(|age| age <= PRUNE_AFTER) {
+                continue;
+            }
             let _lock = match self.find(token, false) {
-                Ok(Found::Unsent(receipt)) => receipt,
-                Ok(Found::Over(outcome, Some(receipt))) if outcome.result.operation == Operation::Delete => {
+                Ok(ReceiptState::Unsent(receipt)) => receipt,
+                Ok(ReceiptState::Over(outcome, Some(receipt)))
+                    if outcome.result.operation == Operation::Delete =>
+                {
                     receipt
                 }
                 _ => continue,
@@ -163,11 +168,11 @@ pub(crate) struct Receipt {
 }
 
 impl Receipt {
-    pub(crate) fn write_start(&self, start: Start) -> io::Result<()> {
+    pub(crate) fn write_start(&self, start: ChangeStart) -> io::Result<()> {
         self.append(&Entry::Start(start))
     }
 
-    pub(crate) fn write_outcome(&self, outcome: Outcome) -> io::Result<()> {
+    pub(crate) fn write_outcome(&self, outcome: ChangeOutcome) -> io::Result<()> {
         self.append(&Entry::Outcome(Box::new(outcome)))
     }
 

@@ -7,7 +7,7 @@ use formwork_secret::{Redactor, Secret, for_each_text};
 use std::ffi::OsString;
 
 /// The shortest secret that is searched for in other values, in bytes. Shorter ones occur by chance.
-pub(crate) const SHORTEST: usize = 6;
+pub(crate) const MIN_SECRET_BYTES: usize = 6;
 
 /// Secret strings. A [`Redactor`] is expensive to build, so that waits until there is a message.
 #[derive(Clone, Default)]
@@ -61,7 +61,7 @@ impl Secrets {
 
     /// Whether a text contains one of the secrets, as far as they are long enough to be recognised.
     pub(crate) fn occur_in(&self, text: &str) -> bool {
-        self.texts().any(|secret| secret.len() >= SHORTEST && text.contains(secret))
+        self.texts().any(|secret| secret.len() >= MIN_SECRET_BYTES && text.contains(secret))
     }
 
     pub(crate) fn redact(&self, text: &str) -> String {

@@ -20,7 +20,7 @@ pub fn written_by(private: &[u8], address: &str) -> Option<String> {
 }
 
 /// Rejects a state that a newer version than the installed one wrote.
-pub(crate) fn demand_not_newer(writer: &str, installed: &Settings) -> Result<(), Failure> {
+pub(crate) fn check_not_newer(writer: &str, installed: &Settings) -> Result<(), Failure> {
     let Settings { address, version, plugin, .. } = installed;
     match (Version::parse(writer), Version::parse(version)) {
         (Ok(theirs), Ok(ours)) if theirs.cmp_precedence(&ours).is_gt() => Err(Failure::rejected(format!(

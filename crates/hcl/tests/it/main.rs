@@ -34,7 +34,8 @@ variable "key" {
     ];
     assert_eq!(found[0].kind, Type::Map(Box::new(Type::Object(members))));
     assert_eq!((found[0].description.as_str(), &found[0].default), ("One\n  two\n", &Some(json!({}))));
-    let flags: Vec<_> = found.iter().map(|it| (it.is_required, it.nullable, it.sensitive)).collect();
+    let flags: Vec<_> =
+        found.iter().map(|variable| (variable.is_required, variable.nullable, variable.sensitive)).collect();
     assert_eq!(flags, [(false, false, false), (true, true, true)]);
 }
 
@@ -48,7 +49,10 @@ fn json_override_and_tofu_files_are_combined() {
         (".hidden.tf", "not HCL"),
     ]);
     let found = configuration.expect("parsed").variables().expect("read");
-    let found: Vec<_> = found.into_iter().map(|it| (it.name, it.kind, it.sensitive, it.default)).collect();
+    let found: Vec<_> = found
+        .into_iter()
+        .map(|variable| (variable.name, variable.kind, variable.sensitive, variable.default))
+        .collect();
     let list = Type::List(Box::new(Type::String));
     assert_eq!(
         found,
@@ -73,7 +77,14 @@ data "other_thing" "c" { provider = cloud.east }
     let found = parse(&[("main.tf", text)]).expect("parsed").providers().expect("read");
     let found: Vec<_> = found
         .iter()
-        .map(|it| (it.source.as_str(), it.version.as_deref(), it.aliases.len(), it.is_configured))
+        .map(|provider| {
+            (
+                provider.source.as_str(),
+                provider.version.as_deref(),
+                provider.aliases.len(),
+                provider.is_configured,
+            )
+        })
         .collect();
     let expected = [
         ("acme/cloud", Some(">= 2"), 1, false),
@@ -93,8 +104,9 @@ fn mistakes_name_their_file_and_line() {
         ("module \"m\" { source = var.s }", "line 1: `source` of the module `m` must be a constant string"),
         ("a = 1", "line 1: an argument must be inside a block"),
     ] {
-        let error =
-            parse(&[("main.tf", text)]).and_then(|it| it.variables().and(it.calls())).expect_err(text);
+        let error = parse(&[("main.tf", text)])
+            .and_then(|parsed| parsed.variables().and(parsed.calls()))
+            .expect_err(text);
         assert_eq!(error.to_string(), format!("`main.tf`, {expected}"));
     }
 }

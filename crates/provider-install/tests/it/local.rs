@@ -77,7 +77,7 @@ async fn the_first_source_with_an_acceptable_version_gives_its_highest() {
     }
     put(first.path().join("registry.terraform.io/acme/demo/1.11.0/plan9_mips/terraform-provider-demo"), b"");
     add_archive(second.path(), "registry.opentofu.org", "2.0.0", ARCHIVE);
-    let sources = [&first, &second].map(|it| Source::Directory(it.path().to_owned()));
+    let sources = [&first, &second].map(|directory| Source::Directory(directory.path().to_owned()));
     let found = async |constraint| find(&sources, constraint).await.map(|found| found.to_string());
     assert_eq!(found("latest").await.expect("found"), "registry.terraform.io/acme/demo 1.10.0");
     assert_eq!(found("2").await.expect("found"), "registry.opentofu.org/acme/demo 2.0.0");
@@ -127,18 +127,19 @@ async fn a_backslash_separates_the_parts_of_a_name_in_a_zip() {
 
 #[tokio::test]
 async fn a_bad_archive_is_one_error_and_writes_nothing_outside() {
-    let link =
-        zipped(|it| it.add_symlink(PROGRAM, "../outside", SimpleFileOptions::default()).expect("added"));
+    let link = zipped(|archive| {
+        archive.add_symlink(PROGRAM, "../outside", SimpleFileOptions::default()).expect("added")
+    });
     let many = zipped(|archive| {
-        (0..=20_000).for_each(|it| {
-            archive.add_directory(it.to_string(), SimpleFileOptions::default()).expect("added");
+        (0..=20_000).for_each(|number| {
+            archive.add_directory(number.to_string(), SimpleFileOptions::default()).expect("added");
         });
     });
     let bomb = with_file(PROGRAM, &vec![0; 4 << 20]);
     // The same, with a small size in both of its headers.
     let size = (4_u32 << 20).to_le_bytes();
     let mut liar = bomb.clone();
-    let directory = liar.windows(4).rposition(|it| it == b"PK\x01\x02").expect("a central directory");
+    let directory = liar.windows(4).rposition(|window| window == b"PK\x01\x02").expect("a central directory");
     for at in [22, directory + 24] {
         assert_eq!(liar[at..at + 4], size);
         liar[at..at + 4].copy_from_slice(&10_u32.to_le_bytes());

@@ -36,7 +36,7 @@ fn answer(request: &Request, blobs: &str, change: fn(String) -> String) -> Respo
     let manifests = [entry("plan9_mips"), entry(&platform())];
     let index =
         json!({"artifactType": "application/vnd.opentofu.provider", "manifests": manifests}).to_string();
-    let accepts = |kind: &str| request.header("accept").is_some_and(|it| it.contains(kind));
+    let accepts = |kind: &str| request.header("accept").is_some_and(|accept| accept.contains(kind));
     match request.target().strip_prefix(REPOSITORY).unwrap_or_default() {
         "/tags/list" => Response::ok(r#"{"tags": ["1.0.0", "latest"]}"#)
             .header("link", &format!(r#"<{REPOSITORY}/tags/list?last=latest>; rel="next""#)),
@@ -75,25 +75,31 @@ async fn install(
     };
     let client = Client::new(Proxies::default(), Roots::read_one(&authority).expect("a certificate"));
     let fetched = fetch_with(&Web { client, oci_logins: config.oci_logins, ..Web::default() }, source).await;
-    assert!(blobs.requests().iter().all(|it| it.header("authorization").is_none()));
+    assert!(blobs.requests().iter().all(|request| request.header("authorization").is_none()));
     fetched
 }
 
 #[tokio::test]
 async fn the_newest_tag_is_installed_with_the_users_login() {
-    let package = install("p%40ss", ARCHIVE, |it| it).await.expect("fetched");
+    let package = install("p%40ss", ARCHIVE, |document| document).await.expect("fetched");
     assert_eq!(Vec::from_iter(&package.hashes), [OF_FILES, OF_ARCHIVE]);
-    let error = install("canary", ARCHIVE, |it| it).await.expect_err("denied").to_string();
+    let error = install("canary", ARCHIVE, |document| document).await.expect_err("denied").to_string();
     assert!(error.contains("denies access to `localhost:") && !error.contains("canary"), "{error}");
 }
 
 #[tokio::test]
 async fn only_a_providers_package_that_has_its_digests_is_installed() {
     for (fetched, words) in [
-        (install("p%40ss", b"other", |it| it).await, "but the mirror has"),
-        (install("p%40ss", ARCHIVE, |it| it + " ").await, "does not have its digest"),
-        (install("p%40ss", ARCHIVE, |it| it.replace("opentofu", "cncf")).await, "is not an index"),
-        (install("p%40ss", ARCHIVE, |it| it.replace(r#""os":""#, r#""os":"x"#)).await, "exactly one package"),
+        (install("p%40ss", b"other", |document| document).await, "but the mirror has"),
+        (install("p%40ss", ARCHIVE, |document| document + " ").await, "does not have its digest"),
+        (
+            install("p%40ss", ARCHIVE, |document| document.replace("opentofu", "cncf")).await,
+            "is not an index",
+        ),
+        (
+            install("p%40ss", ARCHIVE, |document| document.replace(r#""os":""#, r#""os":"x"#)).await,
+            "exactly one package",
+        ),
     ] {
         let error = fetched.expect_err(words).to_string();
         assert!(error.contains(words), "{error}");

@@ -32,7 +32,8 @@ fn constraints_accept_what_terraform_accepts() {
         ("2.0.0-rc.1", "2.0.0-rc.1"),
     ] {
         let parsed: Constraint = constraint.parse().expect(constraint);
-        let found = versions.into_iter().filter(|it| parsed.accepts(&it.parse().expect("a version")));
+        let found =
+            versions.into_iter().filter(|version| parsed.accepts(&version.parse().expect("a version")));
         assert_eq!(found.collect::<Vec<_>>().join(" "), accepted, "{constraint}");
     }
     for text in ["", "^1.2", "=> 1", "1.2.3.4", "1,", "~> 18446744073709551615"] {

@@ -85,7 +85,12 @@ async fn a_login_in_the_url_goes_to_its_host_only() {
     let store = serve(mirror_files());
     let with_login = |server: &Server| mirror(&format!("http://ann:p%40ss@{}", server.address()));
     fetch_with(&Web::default(), with_login(&store)).await.expect("fetched");
-    assert!(store.take_requests().iter().all(|it| it.header("authorization") == Some("Basic YW5uOnBAc3M=")));
+    assert!(
+        store
+            .take_requests()
+            .iter()
+            .all(|request| request.header("authorization") == Some("Basic YW5uOnBAc3M="))
+    );
     let front = redirecting(&store);
     fetch_with(&Web::default(), with_login(&front)).await.expect("fetched");
     assert_eq!((authorized(&front), authorized(&store)), (3, 0));
@@ -95,7 +100,9 @@ async fn a_login_in_the_url_goes_to_its_host_only() {
 async fn a_mirror_may_answer_403_for_a_missing_file() {
     let bucket = |files: Files| {
         Server::answering(move |request| {
-            files.get(request.target()).map_or_else(|| Response::new(403, ""), |it| Response::ok(it.clone()))
+            files
+                .get(request.target())
+                .map_or_else(|| Response::new(403, ""), |content| Response::ok(content.clone()))
         })
     };
     let full = bucket(mirror_files());

@@ -95,7 +95,7 @@ async fn any_signature_of_a_file_counts_and_so_does_either_form_on_secp256k1() {
     let both = [secp256k1, include_bytes!("../fixtures/current.sig")].concat();
     for (key, start) in [(KEY, "B5C7FD7C"), (include_str!("../fixtures/secp256k1.asc"), "F1207412")] {
         let package = fetch(source(&signed(key, &both)), &Trust::default()).await.expect("fetched");
-        assert!(package.signed_by.is_some_and(|it| it.starts_with(start)));
+        assert!(package.signed_by.is_some_and(|fingerprint| fingerprint.starts_with(start)));
     }
     assert!(failure(source(&signed(EXPIRED_KEY, &both)), &Trust::default()).await.contains("not signed by"));
     let mut damaged = secp256k1.to_vec();
@@ -161,20 +161,23 @@ async fn each_forgery_is_refused_even_if_unsigned_releases_are_allowed() {
     let changes: [(Change, &str); 10] = [
         (|_, files| append(files, "/files/demo.zip"), "but the registry has zh:"),
         (|_, files| append(files, "/files/sums"), "not signed by the provider's key"),
-        (|it, _| it["signing_keys"]["gpg_public_keys"][1]["ascii_armor"] = "".into(), "not signed by"),
         (
-            |it, _| it["signing_keys"]["gpg_public_keys"] = json!([{ "ascii_armor": "x" }]),
+            |release, _| release["signing_keys"]["gpg_public_keys"][1]["ascii_armor"] = "".into(),
+            "not signed by",
+        ),
+        (
+            |release, _| release["signing_keys"]["gpg_public_keys"] = json!([{ "ascii_armor": "x" }]),
             "not an OpenPGP key",
         ),
-        (|it, _| it["shasums_signature_url"] = "/files/sums".into(), "not an OpenPGP signature"),
-        (|it, _| it["shasums_signature_url"] = Value::Null, "a key but no signature"),
-        (|it, _| it["shasum"] = "0".repeat(64).into(), "but its list of checksums has"),
+        (|release, _| release["shasums_signature_url"] = "/files/sums".into(), "not an OpenPGP signature"),
+        (|release, _| release["shasums_signature_url"] = Value::Null, "a key but no signature"),
+        (|release, _| release["shasum"] = "0".repeat(64).into(), "but its list of checksums has"),
         (
-            |it, _| it["filename"] = "terraform-provider-demo_1.2.0_windows_amd64.zip".into(),
+            |release, _| release["filename"] = "terraform-provider-demo_1.2.0_windows_amd64.zip".into(),
             "has no checksum of",
         ),
-        (|it, _| it["download_url"] = "file:///demo.zip".into(), "is not an HTTPS URL"),
-        (|it, _| *it = json!([]), "is invalid"),
+        (|release, _| release["download_url"] = "file:///demo.zip".into(), "is not an HTTPS URL"),
+        (|release, _| *release = json!([]), "is invalid"),
     ];
     for (change, expected) in changes {
         let error = failure(source(&registry(change)), &Trust { allow_unsigned: true, locked: None }).await;

@@ -44,10 +44,10 @@ fn count(server: &Server, path: &str) -> usize {
 #[tokio::test]
 async fn a_passing_failure_of_any_request_is_retried() {
     let faults: [Fault; 4] = [
-        |it| it.respond(&Response::new(502, "")),
-        |it| it.respond(&Response::new(429, "")),
+        |connection| connection.respond(&Response::new(502, "")),
+        |connection| connection.respond(&Response::new(429, "")),
         |_| Ok(()),
-        |it| it.send(Response::ok(ARCHIVE).head().as_bytes()),
+        |connection| connection.send(Response::ok(ARCHIVE).head().as_bytes()),
     ];
     for path in ["/.well-known/terraform.json", VERSIONS, "/files/sums", "/files/sums.sig", ZIP] {
         for fault in faults {
@@ -61,9 +61,9 @@ async fn a_passing_failure_of_any_request_is_retried() {
 #[tokio::test]
 async fn retries_end_and_a_refusal_has_none() {
     let faults: [(Fault, usize); 3] = [
-        (|it| it.respond(&Response::new(503, "")), 4),
-        (|it| it.respond(&Response::new(403, "")), 1),
-        (|it| it.respond(&Response::new(429, "").header("retry-after", "3600")), 1),
+        (|connection| connection.respond(&Response::new(503, "")), 4),
+        (|connection| connection.respond(&Response::new(403, "")), 1),
+        (|connection| connection.respond(&Response::new(429, "").header("retry-after", "3600")), 1),
     ];
     for (fault, requests) in faults {
         let server = faulty(ZIP, usize::MAX, fault);
@@ -74,7 +74,9 @@ async fn retries_end_and_a_refusal_has_none() {
 
 #[tokio::test]
 async fn the_pause_is_as_long_as_the_server_asks() {
-    let server = faulty(VERSIONS, 1, |it| it.respond(&Response::new(429, "").header("retry-after", "1")));
+    let server = faulty(VERSIONS, 1, |connection| {
+        connection.respond(&Response::new(429, "").header("retry-after", "1"))
+    });
     let start = Instant::now();
     fetch_with(&hasty(), source(&server)).await.expect("fetched");
     assert!(start.elapsed() >= Duration::from_secs(1));
@@ -82,10 +84,10 @@ async fn the_pause_is_as_long_as_the_server_asks() {
 
 #[tokio::test]
 async fn a_stalled_archive_is_requested_again() {
-    let server = faulty(ZIP, 1, |it| {
-        it.send(Response::ok(ARCHIVE).head().as_bytes())?;
-        it.send(&ARCHIVE[..10])?;
-        it.hold()
+    let server = faulty(ZIP, 1, |connection| {
+        connection.send(Response::ok(ARCHIVE).head().as_bytes())?;
+        connection.send(&ARCHIVE[..10])?;
+        connection.hold()
     });
     fetch_with(&hasty(), source(&server)).await.expect("fetched");
     assert_eq!(count(&server, ZIP), 2);
@@ -93,11 +95,11 @@ async fn a_stalled_archive_is_requested_again() {
 
 #[tokio::test]
 async fn a_slow_archive_is_not_a_stalled_one() {
-    let server = faulty(ZIP, 1, |it| {
-        it.send(Response::ok(ARCHIVE).head().as_bytes())?;
+    let server = faulty(ZIP, 1, |connection| {
+        connection.send(Response::ok(ARCHIVE).head().as_bytes())?;
         ARCHIVE.chunks(ARCHIVE.len() / 30).try_for_each(|chunk| {
             std::thread::sleep(Duration::from_millis(50));
-            it.send(chunk)
+            connection.send(chunk)
         })
     });
     fetch_with(&hasty(), source(&server)).await.expect("fetched");
@@ -107,9 +109,15 @@ async fn a_slow_archive_is_not_a_stalled_one() {
 #[tokio::test]
 async fn no_error_shows_the_query_of_a_signed_url() {
     let faults: [(Fault, &str); 3] = [
-        (|it| it.respond(&Response::redirect(302, "/gone?signature=canary")), "/gone`"),
-        (|it| it.respond(&Response::redirect(302, "file:///a?signature=canary")), "not secure"),
-        (|it| it.respond(&Response::redirect(302, "http://[/a?signature=canary")), "not an HTTP URL"),
+        (|connection| connection.respond(&Response::redirect(302, "/gone?signature=canary")), "/gone`"),
+        (
+            |connection| connection.respond(&Response::redirect(302, "file:///a?signature=canary")),
+            "not secure",
+        ),
+        (
+            |connection| connection.respond(&Response::redirect(302, "http://[/a?signature=canary")),
+            "not an HTTP URL",
+        ),
     ];
     for (fault, expected) in faults {
         let server = faulty(ZIP, 1, fault);
@@ -127,13 +135,13 @@ async fn a_slow_download_reports_its_progress() {
             SEEN.store(received, Ordering::SeqCst);
         }
     }
-    let server = faulty(ZIP, 1, |it| {
-        it.send(&[Response::ok(ARCHIVE).head().as_bytes(), &ARCHIVE[..10]].concat())?;
+    let server = faulty(ZIP, 1, |connection| {
+        connection.send(&[Response::ok(ARCHIVE).head().as_bytes(), &ARCHIVE[..10]].concat())?;
         let since = Instant::now();
         while SEEN.load(Ordering::SeqCst) == 0 && since.elapsed() < Duration::from_secs(30) {
             std::thread::sleep(Duration::from_millis(5));
         }
-        it.send(&ARCHIVE[10..])
+        connection.send(&ARCHIVE[10..])
     });
     let patience = Patience { progress: Duration::ZERO, ..Patience::default() };
     fetch_with(&Web { patience, listener: Some(listen), ..Web::default() }, source(&server))

@@ -1,14 +1,17 @@
-//! Creates, updates and deletes: plan with final values, record the start, apply, and judge the answer.
+//! Creates, updates and deletes an object: plans with the final values, records the start, applies, and interprets the
+//! provider's response.
+//!
+//! A *tainted* object was left by a failed create. It is reported with its id, so that it stays in the state.
 
 use super::Bridge;
-use super::existing::{Probe, with_takeover};
+use super::existing::{ExistenceProbe, with_takeover};
 use super::jobs::Job;
 use super::opinion::plan;
-use crate::calls::{Applied, Planned, Session};
-use crate::declared::Declared;
+use crate::calls::{Applied, Planned, ProviderSession};
+use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::object::{ImportKey, Notes, Object};
-use crate::receipts::{Outcome, Start};
+use crate::receipts::{ChangeOutcome, ChangeStart};
 use crate::value::changes::same;
 use crate::value::{Value, omitted, state_json};
 use formwork_model::{Json, NativeId, OperationErrorCode as Code, Secret, TypeName};
@@ -35,7 +38,7 @@ impl Change {
     }
 
     /// The object's type, and its target's configuration.
-    pub(super) fn place(&self) -> (&TypeName, &Secret<Json>) {
+    pub(super) fn type_and_target(&self) -> (&TypeName, &Secret<Json>) {
         match self {
             Self::Create(request) => (&request.resource_type, &request.target_config),
             Self::Update(request, _) => (&request.resource_type, &request.target_config),
@@ -45,20 +48,22 @@ impl Change {
 }
 
 impl Bridge {
-    /// Makes a change. An `Err` means that nothing was sent.
-    pub(super) async fn make(&self, job: &Job, change: &Change) -> Result<Outcome, Failure> {
+    /// Applies a change. An `Err` means that nothing was sent.
+    pub(super) async fn apply_change(&self, job: &Job, change: &Change) -> Result<ChangeOutcome, Failure> {
         match change {
-            Change::Create(request) => self.make_object(job, request).await,
-            Change::Update(request, private) => self.change_object(job, request, private.as_ref()).await,
-            Change::Delete(request, private) => self.remove_object(job, request, private.as_ref()).await,
+            Change::Create(request) => self.create_object(job, request).await,
+            Change::Update(request, private) => self.update_object(job, request, private.as_ref()).await,
+            Change::Delete(request, private) => self.delete_object(job, request, private.as_ref()).await,
         }
     }
 
-    async fn make_object(&self, job: &Job, request: &CreateRequest) -> Result<Outcome, Failure> {
+    async fn create_object(&self, job: &Job, request: &CreateRequest) -> Result<ChangeOutcome, Failure> {
         let kind = self.kind(&request.resource_type)?;
-        let declared = Declared::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
+        let declared =
+            CheckedDeclaration::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, request.properties.expose()).await?;
         session.conceal(request.properties.expose(), &request.secret_paths);
+        // A create is planned and applied against a null prior state.
         let nothing = Object::default();
         let planned = match self.0.recent_plans.take(&session, &declared) {
             Some(planned) => planned,
@@ -66,9 +71,10 @@ impl Bridge {
         };
         let identity = declared_identity(&session, &declared.config);
         // Of two creates with one identity, the second must see the first's object, or it would claim it.
-        let _turn = self.0.jobs.turn_for(&session.kind.name, identity.as_ref()).await;
-        let probe = Probe::of(&session.kind.name);
-        let relies_on_identity = identity.is_some() && probe.is_some_and(Probe::yields_to_identity);
+        let _turn = self.0.jobs.lock_identity(&session.kind.name, identity.as_ref()).await;
+        // Some creates take over an existing object, which a rollback must then not delete.
+        let probe = ExistenceProbe::of(&session.kind.name);
+        let relies_on_identity = identity.is_some() && probe.is_some_and(ExistenceProbe::yields_to_identity);
         let exists = match probe {
             Some(probe) if !relies_on_identity => {
                 self.exists(probe, &session, &planned, &request.target_config).await
@@ -76,7 +82,8 @@ impl Bridge {
             _ => Some(false),
         };
         let existed = exists == Some(true);
-        let start = Start { absent: identity, existed, hidden: declared.notes(&planned.object.state).hidden };
+        let start =
+            ChangeStart { absent: identity, existed, hidden: declared.notes(&planned.object.state).hidden };
         let (start, answer) = job.apply(&mut session, &nothing, &planned, start).await?;
         let unique = job.token.to_string();
         let (message, is_answered) = match answer {
@@ -121,15 +128,15 @@ impl Bridge {
         })
     }
 
-    async fn change_object(
+    async fn update_object(
         &self,
         job: &Job,
         request: &UpdateRequest,
         private: Option<&Private>,
-    ) -> Result<Outcome, Failure> {
+    ) -> Result<ChangeOutcome, Failure> {
         let kind = self.kind(&request.resource_type)?;
         let properties = request.desired_properties.expose();
-        let declared = Declared::new(&kind, properties, &[], &request.secret_paths)?;
+        let declared = CheckedDeclaration::new(&kind, properties, &[], &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, properties).await?;
         session.conceal(properties, &request.secret_paths);
         let native_id = request.native_id.clone();
@@ -142,6 +149,7 @@ impl Bridge {
                 "the provider now wants to replace the object because of `{path}`, so nothing was changed; plan again"
             )));
         }
+        // The provider plans no change, so nothing is sent and only the notes are refreshed.
         if same(&prior.state, &planned.object.state) {
             let Notes { sent, write_only, taken_over_in, maybe_taken_over_in, .. } = prior.notes;
             prior.notes = Notes {
@@ -154,7 +162,7 @@ impl Bridge {
             return Ok(succeeded(&session, Operation::Update, native_id, &prior));
         }
         let Applied { mut object, errors } =
-            match job.apply(&mut session, &prior, &planned, Start::default()).await?.1 {
+            match job.apply(&mut session, &prior, &planned, ChangeStart::default()).await?.1 {
                 Ok(applied) => applied,
                 Err(failure) => {
                     return Ok(failed(Operation::Update, Code::InternalFailure, failure.to_string()));
@@ -183,15 +191,17 @@ impl Bridge {
         Ok(outcome)
     }
 
-    async fn remove_object(
+    async fn delete_object(
         &self,
         job: &Job,
         request: &DeleteRequest,
         private: Option<&Private>,
-    ) -> Result<Outcome, Failure> {
+    ) -> Result<ChangeOutcome, Failure> {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
-        let deleted = Outcome { result: ProgressResult::deleted(request.native_id.clone()), stored: None };
+        let deleted =
+            ChangeOutcome { result: ProgressResult::deleted(request.native_id.clone()), stored: None };
         let Some(prior) = session.find(&request.native_id, private).await? else { return Ok(deleted) };
+        // A delete in the step that created the object is a rollback.
         if job.step.is_some() && job.step == prior.notes.taken_over_in {
             let message = "the object existed before its create, so it was not deleted".to_owned();
             return Ok(failed(Operation::Delete, Code::AlreadyExists, message));
@@ -207,7 +217,8 @@ impl Bridge {
         } else {
             Planned::deletion(&prior)
         };
-        let (code, message) = match job.apply(&mut session, &prior, &planned, Start::default()).await?.1 {
+        let (code, message) = match job.apply(&mut session, &prior, &planned, ChangeStart::default()).await?.1
+        {
             Ok(Applied { errors, .. }) if !errors.is_empty() => {
                 (Code::InvalidRequest, Failure::Rejected(errors).to_string())
             }
@@ -222,7 +233,7 @@ impl Bridge {
 }
 
 /// The identity that a created object will have, if the configuration states all that an import requires.
-fn declared_identity(session: &Session, config: &Value) -> Option<Json> {
+fn declared_identity(session: &ProviderSession, config: &Value) -> Option<Json> {
     let schema = session.kind.schema.identity.as_ref()?;
     let mut required = schema.attributes.iter().filter(|(_, part)| part.required_for_import).peekable();
     required.peek()?;
@@ -233,14 +244,15 @@ fn declared_identity(session: &Session, config: &Value) -> Option<Json> {
     Some(state_json::encode(&Value::Map(members.collect()), &schema.value_type()))
 }
 
-/// Looks for what a failed or interrupted create left. An object whose identity was absent before is that create's, and
-/// becomes tainted. `Some(None)` means that there is none, and `None` that it cannot be known.
+/// Looks for an object that a failed or interrupted create left behind. An object whose identity was absent before
+/// belongs to that create, and becomes tainted. `Some(None)` means that there is none, and `None` that it cannot be
+/// known.
 pub(super) async fn claim_leftover(
-    session: &mut Session,
-    start: &Start,
+    session: &mut ProviderSession,
+    start: &ChangeStart,
     unique: &str,
     message: &str,
-) -> Option<Option<Outcome>> {
+) -> Option<Option<ChangeOutcome>> {
     let found = session.import(ImportKey::Identity(start.absent.clone()?)).await.ok()?;
     Some(found.map(|mut object| {
         object.notes.hidden = start.hidden.clone();
@@ -248,23 +260,34 @@ pub(super) async fn claim_leftover(
     }))
 }
 
-fn response(session: &Session, object: &Object) -> Json {
+fn reported_properties(session: &ProviderSession, object: &Object) -> Json {
     with_takeover(omitted::redacted(&session.kind.schema.block, &object.state, &object.notes.hidden), object)
 }
 
-fn succeeded(session: &Session, operation: Operation, native_id: NativeId, object: &Object) -> Outcome {
-    let mut result = ProgressResult::success(operation, native_id, response(session, object));
+fn succeeded(
+    session: &ProviderSession,
+    operation: Operation,
+    native_id: NativeId,
+    object: &Object,
+) -> ChangeOutcome {
+    let mut result = ProgressResult::success(operation, native_id, reported_properties(session, object));
     result.status_message = Some(session.warnings.join("; ")).filter(|warnings| !warnings.is_empty());
-    Outcome { result, stored: Some(session.stored(object)) }
+    ChangeOutcome { result, stored: Some(session.stored(object)) }
 }
 
-fn tainted(session: &Session, native_id: NativeId, object: &Object, message: String) -> Outcome {
+/// The outcome of a create that failed but left an object.
+fn tainted(
+    session: &ProviderSession,
+    native_id: NativeId,
+    object: &Object,
+    message: String,
+) -> ChangeOutcome {
     let mut result = ProgressResult::failure(Operation::Create, Code::NotStabilized, message);
     result.native_id = Some(native_id);
-    result.resource_properties = Some(response(session, object));
-    Outcome { result, stored: Some(session.stored(object)) }
+    result.resource_properties = Some(reported_properties(session, object));
+    ChangeOutcome { result, stored: Some(session.stored(object)) }
 }
 
-pub(super) fn failed(operation: Operation, code: Code, message: String) -> Outcome {
-    Outcome { result: ProgressResult::failure(operation, code, message), stored: None }
+pub(super) fn failed(operation: Operation, code: Code, message: String) -> ChangeOutcome {
+    ChangeOutcome { result: ProgressResult::failure(operation, code, message), stored: None }
 }

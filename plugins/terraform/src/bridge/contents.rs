@@ -1,4 +1,4 @@
-//! The managed objects that go with a delete.
+//! Finds the managed objects that are lost when their container, such as a bucket or a namespace, is deleted.
 //!
 //! The bridge compares names in native ids and planned properties, and calls no provider. Unmanaged contents are therefore
 //! not listed.
@@ -20,10 +20,13 @@ impl Bridge {
     }
 }
 
-/// Each object comes with its provider's name for its type.
+/// The remaining objects inside each deleted container. Each object comes with its provider's name for its type.
 fn contents(objects: &[(&str, &ManagedObject)]) -> Vec<Contents> {
     let with_fate = |fate: Fate, types: &'static [&'static str]| {
-        objects.iter().enumerate().filter(move |(_, (kind, it))| it.fate == fate && is_one_of(kind, types))
+        objects
+            .iter()
+            .enumerate()
+            .filter(move |(_, (kind, object))| object.fate == fate && is_one_of(kind, types))
     };
     let mut all = Vec::new();
     for container in CONTAINER_KINDS {
@@ -56,7 +59,9 @@ impl ContainerKind {
 }
 
 fn is_one_of(kind: &str, types: &[&str]) -> bool {
-    types.iter().any(|it| if it.ends_with('_') { kind.starts_with(it) } else { kind == *it })
+    types
+        .iter()
+        .any(|pattern| if pattern.ends_with('_') { kind.starts_with(pattern) } else { kind == *pattern })
 }
 
 /// A member of an object's identity or, if it has none, a part of its `id`.
@@ -85,7 +90,7 @@ mod tests {
         };
         let managed: Vec<ManagedObject> = objects.iter().enumerate().map(object).collect();
         let typed: Vec<_> = objects.iter().map(|(kind, _)| *kind).zip(&managed).collect();
-        contents(&typed).into_iter().flat_map(|it| it.managed).collect()
+        contents(&typed).into_iter().flat_map(|found| found.managed).collect()
     }
 
     #[test]

@@ -1,16 +1,17 @@
 //! Finds a short declaration that plans no change for an existing object.
 //!
 //! A state does not say which of its values were declared, and declaring all of them is usually invalid. So the search
-//! proposes a configuration, lets the provider judge it, and repairs what the provider names.
+//! proposes a configuration, has the provider validate and plan it, and repairs the attributes that the provider
+//! names.
 
-use crate::calls::Session;
+use crate::calls::ProviderSession;
 use crate::failure::Failure;
 use crate::naming::LIFECYCLE_KEY;
 use crate::object::Object;
 use crate::schema::{Attribute, AttributeKind, Block, Type};
 use crate::value::changes::changes;
 use crate::value::ignore::{Ignored, map_objects};
-use crate::value::paths::{Hidden, Pattern, pattern};
+use crate::value::paths::{Pattern, SecretPatterns, pattern};
 use crate::value::stand_ins::with_stand_ins;
 use crate::value::{Value, nested};
 use formwork_model::Path;
@@ -18,11 +19,12 @@ use formwork_plugin::PropertyProblem;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most rounds of repairs, and the most attempts at shortening the result.
-const MOST_REPAIRS: usize = 25;
-const MOST_TRIMS: usize = 100;
+const MAX_REPAIRS: usize = 25;
+const MAX_TRIMS: usize = 100;
 /// The block with the time limits of an object's calls. Changing it plans nothing.
 const TIMEOUTS: &str = "timeouts";
 
+/// The result of the search.
 pub(super) struct Declaration {
     pub(super) config: Value,
     /// The attributes whose values the provider does not accept back, such as digests. Their changes must be ignored.
@@ -31,10 +33,12 @@ pub(super) struct Declaration {
     pub(super) warning: Option<String>,
 }
 
+/// Repairs a configuration until it plans no change, and then shortens it.
+///
 /// `earlier` is the stored state from which `object` was read, if there was one. Other resources declare the
 /// members named in `delegated`.
 pub(super) async fn search(
-    session: &mut Session,
+    session: &mut ProviderSession,
     object: &Object,
     earlier: &Value,
     delegated: &[&str],
@@ -42,26 +46,26 @@ pub(super) async fn search(
 ) -> Result<Declaration, Failure> {
     let kind = session.kind.clone();
     let block = &kind.schema.block;
-    let mut choice = Choice::first(block, &object.state, earlier, delegated);
-    let mut best: Option<(Choice, Verdict)> = None;
-    for _ in 0..MOST_REPAIRS {
-        let verdict = judge(session, object, &choice).await?;
-        let next = choice.repaired(block, &object.state, &verdict);
-        if best.as_ref().is_none_or(|(_, best)| verdict.badness() < best.badness()) {
-            best = Some((choice.clone(), verdict));
+    let mut choice = MemberChoice::first(block, &object.state, earlier, delegated);
+    let mut best: Option<(MemberChoice, TrialResult)> = None;
+    for _ in 0..MAX_REPAIRS {
+        let result = try_choice(session, object, &choice).await?;
+        let next = choice.repaired(block, &object.state, &result);
+        if best.as_ref().is_none_or(|(_, best)| result.badness() < best.badness()) {
+            best = Some((choice.clone(), result));
         }
         let Some(next) = next else { break };
         choice = next;
     }
-    let (mut choice, verdict) = best.unwrap_or((choice, Verdict::Differs(Vec::new())));
-    let warning = verdict.warning();
+    let (mut choice, result) = best.unwrap_or((choice, TrialResult::Differs(Vec::new())));
+    let warning = result.warning();
     if warning.is_none() {
         let defaults = defaults(session, &choice, &object.state).await;
         let trims = choice.trims(block, &object.state, &[target, &defaults]);
         choice = trimmed(session, object, choice, trims).await?;
         let config = choice.config(block, &object.state);
         let blank = block.blocks.keys().filter(|name| is_blank(config.get(name)));
-        let trims = blank.map(|name| (vec![name.clone()], Rule::Drop)).collect();
+        let trims = blank.map(|name| (vec![name.clone()], MemberRule::Drop)).collect();
         choice = trimmed(session, object, choice, trims).await?;
     }
     let ignored = choice.ignored().cloned().collect();
@@ -70,16 +74,17 @@ pub(super) async fn search(
 
 /// A choice with each of the trims after which it still plans no change.
 async fn trimmed(
-    session: &mut Session,
+    session: &mut ProviderSession,
     object: &Object,
-    mut choice: Choice,
-    trims: Vec<(Pattern, Rule)>,
-) -> Result<Choice, Failure> {
+    mut choice: MemberChoice,
+    trims: Vec<(Pattern, MemberRule)>,
+) -> Result<MemberChoice, Failure> {
     let kind = session.kind.clone();
-    let config = |choice: &Choice| choice.config(&kind.schema.block, &object.state);
-    for (pattern, rule) in trims.into_iter().take(MOST_TRIMS) {
+    let config = |choice: &MemberChoice| choice.config(&kind.schema.block, &object.state);
+    for (pattern, rule) in trims.into_iter().take(MAX_TRIMS) {
         let shorter = choice.with(pattern, rule);
-        if config(&shorter) != config(&choice) && judge(session, object, &shorter).await?.badness() == 0 {
+        if config(&shorter) != config(&choice) && try_choice(session, object, &shorter).await?.badness() == 0
+        {
             choice = shorter;
         }
     }
@@ -93,12 +98,12 @@ fn is_blank(value: &Value) -> bool {
 
 /// The state that a create would plan without the computed attributes. Providers mark an attribute with a default as
 /// computed too, and this shows those defaults. Null if the provider refuses.
-async fn defaults(session: &mut Session, choice: &Choice, state: &Value) -> Value {
+async fn defaults(session: &mut ProviderSession, choice: &MemberChoice, state: &Value) -> Value {
     let kind = session.kind.clone();
     let block = &kind.schema.block;
     let mut bare = choice.clone();
     let computed = block.attributes.iter().filter(|(_, attribute)| attribute.computed);
-    bare.0.extend(computed.map(|(name, _)| (vec![name.clone()], Rule::Drop)));
+    bare.0.extend(computed.map(|(name, _)| (vec![name.clone()], MemberRule::Drop)));
     let config = with_stand_ins(block, &bare.config(block, state), &mut Vec::new());
     let planned = async {
         session.validate(&config).await?;
@@ -107,7 +112,8 @@ async fn defaults(session: &mut Session, choice: &Choice, state: &Value) -> Valu
     planned.await.map(|planned| planned.object.state).unwrap_or_default()
 }
 
-enum Verdict {
+/// The provider's response to one proposed configuration.
+enum TrialResult {
     Rejected(Vec<PropertyProblem>),
     /// Declaring these attributes with their own values plans other values.
     Alters(Vec<String>),
@@ -115,7 +121,8 @@ enum Verdict {
     Differs(Vec<Path>),
 }
 
-impl Verdict {
+impl TrialResult {
+    /// Orders the results: 0 is success, and a rejection is worse than any plan.
     fn badness(&self) -> usize {
         match self {
             Self::Rejected(problems) => usize::MAX / 2 + problems.len(),
@@ -157,7 +164,12 @@ fn altered(block: &Block, state: &Value, config: &Value, planned: &Value) -> Vec
     found.map(|(name, _)| name.clone()).collect()
 }
 
-async fn judge(session: &mut Session, object: &Object, choice: &Choice) -> Result<Verdict, Failure> {
+/// Has the provider validate and plan the configuration of a choice.
+async fn try_choice(
+    session: &mut ProviderSession,
+    object: &Object,
+    choice: &MemberChoice,
+) -> Result<TrialResult, Failure> {
     let kind = session.kind.clone();
     let block = &kind.schema.block;
     let config = choice.config(block, &object.state);
@@ -173,28 +185,28 @@ async fn judge(session: &mut Session, object: &Object, choice: &Choice) -> Resul
     if let Ok(planned) = &planned {
         let names = altered(block, &object.state, &config, &planned.object.state);
         if !names.is_empty() {
-            return Ok(Verdict::Alters(names));
+            return Ok(TrialResult::Alters(names));
         }
     }
     match planned {
         // All else follows from a replacement.
-        Ok(planned) if !planned.replace_paths.is_empty() => Ok(Verdict::Differs(planned.replace_paths)),
+        Ok(planned) if !planned.replace_paths.is_empty() => Ok(TrialResult::Differs(planned.replace_paths)),
         Ok(planned) => {
-            let found = changes(block, &object.state, &planned.object.state, &Hidden::default());
+            let found = changes(block, &object.state, &planned.object.state, &SecretPatterns::default());
             // Unknown outputs and respellings follow from the other changes, if there are any.
             let rank = |found: &crate::value::changes::Change| (found.is_respelling, found.change.unknown);
             let least = found.iter().map(rank).min();
             let causes = found.into_iter().filter(|found| Some(rank(found)) == least);
-            Ok(Verdict::Differs(causes.map(|found| found.change.path).collect()))
+            Ok(TrialResult::Differs(causes.map(|found| found.change.path).collect()))
         }
-        Err(Failure::Rejected(problems)) => Ok(Verdict::Rejected(problems)),
+        Err(Failure::Rejected(problems)) => Ok(TrialResult::Rejected(problems)),
         Err(failure) => Err(failure),
     }
 }
 
-/// An exception to the usual choice of what to declare.
+/// An exception to the usual choice of the members to declare.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Rule {
+enum MemberRule {
     Keep,
     Drop,
     /// Declare a collection of objects without their zero members.
@@ -203,7 +215,7 @@ enum Rule {
     Ignore,
 }
 
-impl Rule {
+impl MemberRule {
     fn declares(self) -> bool {
         matches!(self, Self::Keep | Self::Thin)
     }
@@ -211,12 +223,12 @@ impl Rule {
 
 /// Which attributes and blocks of a state are declared.
 #[derive(Clone, Default)]
-struct Choice(BTreeMap<Pattern, Rule>);
+struct MemberChoice(BTreeMap<Pattern, MemberRule>);
 
-impl Choice {
-    /// Leaves out what only the provider or other resources have set: `id`, `arn`, `tags_all`, and computed collections that were
-    /// empty when the object was written, such as the routes that separate resources add to a table. So are the
-    /// `delegated` members and generated names.
+impl MemberChoice {
+    /// The first choice to try. It leaves out the values that only the provider or other resources have set: `id`,
+    /// `arn`, `tags_all`, the `delegated` members, generated names, and computed collections that were empty when the
+    /// object was written, such as the routes that separate resources add to a table.
     fn first(block: &Block, state: &Value, earlier: &Value, delegated: &[&str]) -> Self {
         let dropped = state.members().filter(|(name, value)| {
             let attribute = block.attributes.get(*name);
@@ -229,14 +241,14 @@ impl Choice {
         });
         let mut dropped: Vec<Pattern> = dropped.map(|(name, _)| vec![name.clone()]).collect();
         add_generated_names(block, state, &[], &mut dropped);
-        Self(dropped.into_iter().map(|at| (at, Rule::Drop)).collect())
+        Self(dropped.into_iter().map(|at| (at, MemberRule::Drop)).collect())
     }
 
     fn ignored(&self) -> impl Iterator<Item = &String> {
-        self.0.iter().filter(|(_, rule)| **rule == Rule::Ignore).filter_map(|(at, _)| at.first())
+        self.0.iter().filter(|(_, rule)| **rule == MemberRule::Ignore).filter_map(|(at, _)| at.first())
     }
 
-    fn with(&self, pattern: Pattern, rule: Rule) -> Self {
+    fn with(&self, pattern: Pattern, rule: MemberRule) -> Self {
         let mut next = self.clone();
         next.0.insert(pattern, rule);
         next
@@ -254,11 +266,11 @@ impl Choice {
                 (Some(attribute), _) if attribute.required => true,
                 (Some(attribute), _) if !attribute.optional || attribute.write_only => false,
                 (Some(attribute), _) => {
-                    rule.map_or(!attribute.deprecated && !value.is_zero(), Rule::declares)
+                    rule.map_or(!attribute.deprecated && !value.is_zero(), MemberRule::declares)
                 }
                 (None, Some(inner)) if inner.min_items > 0 => true,
                 (None, inner) => {
-                    rule.map_or(inner.is_some_and(|inner| !inner.block.deprecated), Rule::declares)
+                    rule.map_or(inner.is_some_and(|inner| !inner.block.deprecated), MemberRule::declares)
                 }
             };
             let declared = match (nested(block, name), block.blocks.get(name)) {
@@ -267,7 +279,7 @@ impl Choice {
                 (Some(inner), _) => {
                     map_objects(inner, value, &mut |object| self.object(&inner.block, object, &here))
                 }
-                (None, _) if rule == Some(Rule::Thin) => thinned(value),
+                (None, _) if rule == Some(MemberRule::Thin) => thinned(value),
                 (None, _) => value.clone(),
             };
             (name.clone(), declared)
@@ -276,30 +288,30 @@ impl Choice {
     }
 
     /// The next choice to try; `None` if there is nothing to repair, or no way to.
-    fn repaired(&self, block: &Block, state: &Value, verdict: &Verdict) -> Option<Self> {
+    fn repaired(&self, block: &Block, state: &Value, result: &TrialResult) -> Option<Self> {
         let declared = declared_members(block, &self.config(block, state));
         let known = declared_members(block, state);
         let mut next = self.clone();
-        match verdict {
-            Verdict::Rejected(problems) => {
-                let named = |at: &Pattern| problems.iter().any(|problem| names(problem, at));
+        match result {
+            TrialResult::Rejected(problems) => {
+                let named = |at: &Pattern| problems.iter().any(|problem| is_about(problem, at));
                 let droppable = declared.iter().filter(|(at, member)| !member.is_required && named(at));
                 // Computed ones first; among them the innermost, since dropping a whole block loses most.
                 if let Some((at, _)) =
                     droppable.max_by_key(|(at, member)| (member.is_computed, at.len(), at.last().cloned()))
                 {
-                    next.0.insert(at.clone(), Rule::Drop);
+                    next.0.insert(at.clone(), MemberRule::Drop);
                 } else {
                     let missing = known
                         .keys()
                         .find(|at| named(at) && !declared.contains_key(*at) && !self.0.contains_key(*at));
-                    next.0.insert(missing?.clone(), Rule::Keep);
+                    next.0.insert(missing?.clone(), MemberRule::Keep);
                 }
             }
-            Verdict::Alters(names) => {
-                next.0.extend(names.iter().map(|name| (vec![name.clone()], Rule::Ignore)));
+            TrialResult::Alters(names) => {
+                next.0.extend(names.iter().map(|name| (vec![name.clone()], MemberRule::Ignore)));
             }
-            Verdict::Differs(paths) => {
+            TrialResult::Differs(paths) => {
                 for path in paths {
                     let at = member_at(block, path);
                     let below =
@@ -311,17 +323,17 @@ impl Choice {
                     let was_filled =
                         at.len() == 1 && block.blocks.contains_key(&at[0]) && !declared.contains_key(&at);
                     if was_filled && known.contains_key(&at) {
-                        next.0.insert(at, Rule::Keep);
+                        next.0.insert(at, MemberRule::Keep);
                     } else if !missing.is_empty() {
-                        next.0.extend(missing.into_iter().map(|inner| (inner.clone(), Rule::Keep)));
+                        next.0.extend(missing.into_iter().map(|inner| (inner.clone(), MemberRule::Keep)));
                     } else if declared.get(&at).is_some_and(|member| !member.is_required) {
-                        next.0.insert(at, Rule::Drop);
+                        next.0.insert(at, MemberRule::Drop);
                     } else {
                         // Declaring a block gives its members their defaults, which the object may not have.
                         let mut outer = (1..at.len()).rev().map(|length| at[..length].to_vec());
                         let is_droppable =
-                            |outer: &Pattern| declared.get(outer).is_some_and(|it| !it.is_required);
-                        next.0.extend(outer.find(is_droppable).map(|outer| (outer, Rule::Drop)));
+                            |outer: &Pattern| declared.get(outer).is_some_and(|member| !member.is_required);
+                        next.0.extend(outer.find(is_droppable).map(|outer| (outer, MemberRule::Drop)));
                     }
                 }
             }
@@ -329,20 +341,23 @@ impl Choice {
         (next.0 != self.0).then_some(next)
     }
 
-    /// What may be superfluous: defaults, secrets, `implied` values, and zero members of objects. Other computed
-    /// values stay, because dropping them never plans a change and would lose what the author declared.
-    fn trims(&self, block: &Block, state: &Value, implied: &[&Value]) -> Vec<(Pattern, Rule)> {
+    /// The rules that may shorten the declaration. They drop defaults, secrets, `implied` values, and zero members of
+    /// objects. Other computed values stay: dropping them never plans a change, and would lose values that the author
+    /// declared.
+    fn trims(&self, block: &Block, state: &Value, implied: &[&Value]) -> Vec<(Pattern, MemberRule)> {
         let mut trims = Vec::new();
         for (at, member) in declared_members(block, &self.config(block, state)) {
             let is_implied =
                 at.len() == 1 && implied.iter().any(|values| values.get(&at[0]) == state.get(&at[0]));
-            let is_doubtful =
-                !member.is_computed || member.is_secret || is_implied || self.0.get(&at) == Some(&Rule::Keep);
+            let is_doubtful = !member.is_computed
+                || member.is_secret
+                || is_implied
+                || self.0.get(&at) == Some(&MemberRule::Keep);
             if member.holds_objects {
-                trims.push((at.clone(), Rule::Thin));
+                trims.push((at.clone(), MemberRule::Thin));
             }
             if member.is_attribute && !member.is_required && is_doubtful && at[0] != TIMEOUTS {
-                trims.push((at, Rule::Drop));
+                trims.push((at, MemberRule::Drop));
             }
         }
         trims
@@ -359,8 +374,11 @@ fn add_generated_names(block: &Block, object: &Value, at: &[String], found: &mut
                 add_generated_names(&inner.block, object, &here, found);
             }
         }
-        let is_computed = block.attributes.get(name).is_some_and(|it| it.computed);
-        let Some(text) = value.as_str().filter(|_| is_computed) else { continue };
+        let is_computed = block.attributes.get(name).is_some_and(|attribute| attribute.computed);
+        if !is_computed {
+            continue;
+        }
+        let Some(text) = value.as_str() else { continue };
         let has_prefix = [format!("{name}_prefix"), format!("generate_{name}")].iter().any(|key| {
             let prefix = object.get(key).as_str().unwrap_or_default();
             !prefix.is_empty() && text.len() > prefix.len() && text.starts_with(prefix)
@@ -377,7 +395,7 @@ fn add_generated_names(block: &Block, object: &Value, at: &[String], found: &mut
 
 /// The schema's facts about an attribute or block that has a value.
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
-struct Member {
+struct MemberFacts {
     is_attribute: bool,
     is_required: bool,
     is_computed: bool,
@@ -387,13 +405,13 @@ struct Member {
 }
 
 /// The settable attributes that are not null and the blocks that are not empty, at any depth.
-fn declared_members(block: &Block, value: &Value) -> BTreeMap<Pattern, Member> {
+fn declared_members(block: &Block, value: &Value) -> BTreeMap<Pattern, MemberFacts> {
     let mut found = BTreeMap::new();
     collect_members(block, value, &[], &mut found);
     found
 }
 
-fn collect_members(block: &Block, object: &Value, at: &[String], found: &mut BTreeMap<Pattern, Member>) {
+fn collect_members(block: &Block, object: &Value, at: &[String], found: &mut BTreeMap<Pattern, MemberFacts>) {
     for (name, value) in object.members().filter(|(_, value)| !value.is_null()) {
         let attribute = block.attributes.get(name);
         if attribute.map_or(value.is_empty(), |attribute| !attribute.is_settable()) {
@@ -405,7 +423,7 @@ fn collect_members(block: &Block, object: &Value, at: &[String], found: &mut BTr
                 collect_members(&inner.block, object, &here, found);
             }
         }
-        let member = Member {
+        let member = MemberFacts {
             is_attribute: attribute.is_some(),
             is_required: attribute.map_or(block.blocks.get(name).is_some_and(|inner| inner.min_items > 0), |found| found.required),
             is_computed: attribute.is_some_and(|attribute| attribute.computed),
@@ -424,7 +442,7 @@ fn member_at(block: &Block, path: &Path) -> Pattern {
     let mut at = Vec::new();
     for key in pattern(path) {
         let Some(current) = block else { break };
-        // The key of a map of blocks is no member.
+        // The key of a map of blocks is not a member.
         if current.attributes.contains_key(&key) || current.blocks.contains_key(&key) {
             block = nested(current, &key).map(|inner| &inner.block);
             at.push(key);
@@ -434,7 +452,7 @@ fn member_at(block: &Block, path: &Path) -> Pattern {
 }
 
 /// Whether an error is about a member: by its path, or by a word of its text.
-fn names(problem: &PropertyProblem, at: &Pattern) -> bool {
+fn is_about(problem: &PropertyProblem, at: &Pattern) -> bool {
     let path = pattern(&problem.path);
     let mut words = problem.message.split(|character: char| !character.is_alphanumeric() && character != '_');
     let is_near = path.is_empty() || at.starts_with(&path[..path.len() - 1]);

@@ -1,10 +1,10 @@
-//! Creates that take over an object which exists. Rolling one back must not delete that object.
+//! Detects a create that takes over an existing object. Rolling one back must not delete that object.
 //!
 //! The protocol does not say which creates do that. An identity that consists of declared properties is always looked up
 //! (`jobs.rs`). This file lists the other types that are known to, with the way to find their objects.
 
 use super::Bridge;
-use crate::calls::{Planned, Session};
+use crate::calls::{Planned, ProviderSession};
 use crate::naming::TypeKind;
 use crate::object::{ImportKey, Object};
 use crate::object_names::{FILENAME, usual_type};
@@ -15,7 +15,7 @@ use std::io::ErrorKind;
 
 /// The way to find out whether the object of a create exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Probe {
+pub(super) enum ExistenceProbe {
     /// It is the file at its `filename`.
     File,
     /// A read finds it by its declared attributes. Its id is its `name`, if it has one.
@@ -26,7 +26,7 @@ pub(super) enum Probe {
     DataSource(&'static str),
     /// An import finds it by these attributes, joined by the separator.
     Import(&'static [&'static str], &'static str),
-    /// There is none.
+    /// There is no way to find out.
     Impossible,
 }
 
@@ -38,7 +38,7 @@ const PRIVILEGES: &str = "privileges";
 const IDEMPOTENT_ENDINGS: [&str; 7] =
     ["_grant", "_grants", "_iam_member", "_iam_binding", "_iam_policy", "_membership", "_policy_attachment"];
 
-impl Probe {
+impl ExistenceProbe {
     /// The probe for a type whose create is known to take over an object.
     pub(super) fn of(provider_type: &str) -> Option<Self> {
         Some(match &*usual_type(provider_type) {
@@ -75,7 +75,7 @@ impl Probe {
         })
     }
 
-    /// Whether the lookup of a declared identity makes it needless.
+    /// Whether the lookup of a declared identity makes this probe unnecessary.
     pub(super) fn yields_to_identity(self) -> bool {
         matches!(self, Self::Import(..) | Self::Impossible)
     }
@@ -85,29 +85,31 @@ impl Bridge {
     /// Whether the object of a planned create exists; `None` if that cannot be found out.
     pub(super) async fn exists(
         &self,
-        probe: Probe,
-        session: &Session,
+        probe: ExistenceProbe,
+        session: &ProviderSession,
         planned: &Planned,
         target_config: &Secret<Json>,
     ) -> Option<bool> {
         // A session of its own, so that the probe's warnings are not shown.
         let mut session = session.clone();
         match probe {
-            Probe::File => self.is_file(planned, target_config),
-            Probe::Read => Some(session.read(&declared_object(planned, None)).await.ok()?.is_some()),
-            Probe::Privileges => {
+            ExistenceProbe::File => self.is_file(planned, target_config),
+            ExistenceProbe::Read => Some(session.read(&declared_object(planned, None)).await.ok()?.is_some()),
+            ExistenceProbe::Privileges => {
                 let found = session.read(&declared_object(planned, Some(PRIVILEGES))).await.ok()?;
                 Some(found.is_some_and(|object| !object.state.get(PRIVILEGES).is_zero()))
             }
-            Probe::DataSource(argument) => {
+            ExistenceProbe::DataSource(argument) => {
                 Some(self.is_found_by_data_source(&session.kind.name, argument, planned, target_config).await)
             }
-            Probe::Import(attributes, separator) => match import_id(planned, attributes, separator) {
-                Some(id) => Some(session.import(ImportKey::Id(id)).await.ok()?.is_some()),
-                // The provider generates the name.
-                None => Some(false),
-            },
-            Probe::Impossible => None,
+            ExistenceProbe::Import(attributes, separator) => {
+                match import_id(planned, attributes, separator) {
+                    Some(id) => Some(session.import(ImportKey::Id(id)).await.ok()?.is_some()),
+                    // The provider generates the name.
+                    None => Some(false),
+                }
+            }
+            ExistenceProbe::Impossible => None,
         }
     }
 
@@ -190,13 +192,17 @@ mod tests {
 
     #[test]
     fn only_a_type_whose_create_may_take_over_an_object_is_probed() {
-        assert_eq!(Probe::of("local_sensitive_file"), Some(Probe::File));
-        assert_eq!(Probe::of("aws_s3_bucket_object"), Probe::of("aws_s3_object"));
+        assert_eq!(ExistenceProbe::of("local_sensitive_file"), Some(ExistenceProbe::File));
+        assert_eq!(ExistenceProbe::of("aws_s3_bucket_object"), ExistenceProbe::of("aws_s3_object"));
         for provider_type in ["mysql_grant", "google_project_iam_member", "aws_iam_policy_attachment"] {
-            assert_eq!(Probe::of(provider_type), Some(Probe::Impossible), "{provider_type}");
+            assert_eq!(
+                ExistenceProbe::of(provider_type),
+                Some(ExistenceProbe::Impossible),
+                "{provider_type}"
+            );
         }
         for provider_type in ["aws_iam_policy", "aws_instance", "random_id"] {
-            assert_eq!(Probe::of(provider_type), None, "{provider_type}");
+            assert_eq!(ExistenceProbe::of(provider_type), None, "{provider_type}");
         }
     }
 }

@@ -1,7 +1,8 @@
-//! Objects that end by themselves, such as a rotation period or a token. Their providers then report them as gone, so that
-//! they are created again. Nobody deleted them, so the bridge reports them as present and plans their replacement.
+//! Handles objects that expire, such as a rotation period or a token. Their providers then report them as gone, so
+//! that they are created again. They were not deleted, so the bridge reports them as present and plans their
+//! replacement.
 
-use crate::calls::Session;
+use crate::calls::ProviderSession;
 use crate::failure::Failure;
 use crate::object::Object;
 use crate::schema::Block;
@@ -10,23 +11,25 @@ use formwork_model::Path;
 use jiff::Timestamp;
 
 /// The attributes in which providers state when an object ends.
-const ENDS: [&str; 6] =
+const EXPIRY_ATTRIBUTES: [&str; 6] =
     ["rotation_rfc3339", "expires_at", "expiration", "expiration_time", "expire_time", "expiry"];
 
-/// The attribute that says that an object's time is over. Both the provider and users must be able to set it. A date that only
+/// The attribute whose expiry time has passed, if any.
+///
+/// Both the provider and users must be able to set it. A date that only
 /// users set may be no more than a label. One that only the provider sets may have moved since it was stored, as that of a
 /// certificate which renews itself does, and would then hide a deletion.
-pub(super) fn passed_end(block: &Block, state: &Value, now: Timestamp) -> Option<&'static str> {
-    ENDS.into_iter().find(|name| {
+pub(super) fn expired_attribute(block: &Block, state: &Value, now: Timestamp) -> Option<&'static str> {
+    EXPIRY_ATTRIBUTES.into_iter().find(|name| {
         let end = state.get(name).as_str().and_then(|text| text.parse::<Timestamp>().ok());
         end.is_some_and(|end| end <= now)
-            && block.attributes.get(*name).is_some_and(|it| it.computed && it.optional)
+            && block.attributes.get(*name).is_some_and(|attribute| attribute.computed && attribute.optional)
     })
 }
 
 /// The path that forces the replacement of an object which has ended.
-pub(super) async fn ended(session: &Session, object: &Object) -> Result<Option<Path>, Failure> {
-    let Some(name) = passed_end(&session.kind.schema.block, &object.state, Timestamp::now()) else {
+pub(super) async fn ended(session: &ProviderSession, object: &Object) -> Result<Option<Path>, Failure> {
+    let Some(name) = expired_attribute(&session.kind.schema.block, &object.state, Timestamp::now()) else {
         return Ok(None);
     };
     // A session of its own, so that the read's warnings are not shown again.
@@ -41,18 +44,18 @@ mod tests {
 
     #[test]
     fn only_a_past_time_that_both_users_and_the_provider_can_set_is_an_end() {
-        let ended = |name: &str, (optional, computed): (bool, bool), time: &str| {
+        let ended = |name: &str, optional: bool, computed: bool, time: &str| {
             let attribute = json!({"kind": {"plain": "string"}, "optional": optional, "computed": computed});
             let block: Block =
                 serde_json::from_value(json!({"attributes": {name: attribute}})).expect("a block");
             let state = Value::Map([(name.to_owned(), Value::text(time))].into());
-            passed_end(&block, &state, "2030-01-01T00:00:00Z".parse().expect("a time")).is_some()
+            expired_attribute(&block, &state, "2030-01-01T00:00:00Z".parse().expect("a time")).is_some()
         };
-        let both = (true, true);
-        assert!(ended("expires_at", both, "2030-01-01T00:59:00+01:00"));
-        assert!(!ended("expires_at", both, "2030-01-01T00:00:01Z") && !ended("expires_at", both, "never"));
-        assert!(!ended("expires_at", (true, false), "2020-01-01T00:00:00Z"));
-        assert!(!ended("expire_time", (false, true), "2020-01-01T00:00:00Z"));
-        assert!(!ended("created_at", both, "2020-01-01T00:00:00Z"));
+        assert!(ended("expires_at", true, true, "2030-01-01T00:59:00+01:00"));
+        assert!(!ended("expires_at", true, true, "2030-01-01T00:00:01Z"));
+        assert!(!ended("expires_at", true, true, "never"));
+        assert!(!ended("expires_at", true, false, "2020-01-01T00:00:00Z"));
+        assert!(!ended("expire_time", false, true, "2020-01-01T00:00:00Z"));
+        assert!(!ended("created_at", true, true, "2020-01-01T00:00:00Z"));
     }
 }

@@ -1,4 +1,5 @@
-//! The names by which the host finds two resources that have one object. No provider is called.
+//! Reports the identifying attributes of resources, so that Formwork can detect two resources that declare the same
+//! object. No provider is called.
 
 use super::Bridge;
 use crate::naming::{TypeKind, WORKING_DIRECTORY_KEY};

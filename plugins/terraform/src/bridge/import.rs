@@ -1,4 +1,4 @@
-//! Importing an object: by id, by identity, from Terraform's state, or again for its declaration.
+//! Imports an object by id, by identity or from Terraform's state, and finds a declaration for it on request.
 
 use super::Bridge;
 use super::declaration::search;
@@ -13,6 +13,7 @@ use formwork_plugin::{ImportRequest, ImportSource, Imported};
 use formwork_secret::hex;
 
 impl Bridge {
+    /// The object that a request names; `None` if it does not exist.
     pub(super) async fn import_object(&self, request: &ImportRequest) -> Result<Option<Imported>, Failure> {
         let mut session = self.session(self.kind(&request.resource_type)?, &request.target_config).await?;
         let schema = &session.kind.schema;

@@ -1,14 +1,17 @@
-//! Runs each change in a task of its own, under its receipt, so that it outlives the call and even the host.
+//! Runs each create, update or delete in a task of its own, so that it outlives the call and even the host.
+//!
+//! A *receipt* is a local file that records the start and the outcome of a change under its client token. A repeated
+//! call finds the receipt, and so does not send the change again.
 
 use super::Bridge;
 use super::change::{Change, claim_leftover, failed};
 use super::existing::step_of;
-use crate::calls::{Applied, Planned, Session};
+use crate::calls::{Applied, Planned, ProviderSession};
 use crate::failure::Failure;
 use crate::object::{ImportKey, Object};
-use crate::provider::Wanted;
+use crate::provider::ChangeRegistration;
 use crate::provider::pool::lock;
-use crate::receipts::{Found, Outcome, Receipt, Receipts, Start};
+use crate::receipts::{ChangeOutcome, ChangeStart, Receipt, ReceiptState, Receipts};
 use formwork_model::{ClientToken, Json, OperationErrorCode as Code, OperationId, Secret, TypeName};
 use formwork_plugin::{CallContext, Operation, OperationStatus, ProgressResult, StatusRequest};
 use std::collections::HashMap;
@@ -22,22 +25,23 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 const FIRST_WAIT: Duration = Duration::from_secs(2);
 /// How long a status call waits for the outcome.
 const STATUS_WAIT: Duration = Duration::from_secs(10);
-/// How often the receipt of another process is looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How often the receipt of another process is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a stopped provider may take to answer before it is killed.
 const STOP_GRACE: Duration = Duration::from_secs(30);
 
 /// The changes that run in this process.
 #[derive(Default)]
 pub(super) struct Jobs {
-    running: Mutex<HashMap<ClientToken, Handle>>,
+    running: Mutex<HashMap<ClientToken, JobHandle>>,
     /// Once set, no further change is sent to a provider.
     closing: watch::Sender<bool>,
-    turns: Mutex<HashMap<String, Weak<tokio::sync::Mutex<()>>>>,
+    /// A lock for each identity that is being created.
+    identity_locks: Mutex<HashMap<String, Weak<tokio::sync::Mutex<()>>>>,
 }
 
 #[derive(Clone)]
-struct Handle {
+struct JobHandle {
     progress: watch::Receiver<Progress>,
     canceled: watch::Sender<bool>,
 }
@@ -46,7 +50,7 @@ struct Handle {
 enum Progress {
     Waiting,
     Started,
-    Over(Box<Outcome>),
+    Over(Box<ChangeOutcome>),
 }
 
 /// One change, as its task sees it.
@@ -67,15 +71,15 @@ pub(super) struct Job {
 
 impl Jobs {
     /// Waits until no other create with this identity runs.
-    pub(super) async fn turn_for(
+    pub(super) async fn lock_identity(
         &self,
         type_name: &str,
         identity: Option<&Json>,
     ) -> Option<OwnedMutexGuard<()>> {
         let turn = {
-            let mut turns = lock(&self.turns);
-            turns.retain(|_, turn| turn.strong_count() > 0);
-            let slot = turns.entry(format!("{type_name} {}", identity?)).or_default();
+            let mut identity_locks = lock(&self.identity_locks);
+            identity_locks.retain(|_, turn| turn.strong_count() > 0);
+            let slot = identity_locks.entry(format!("{type_name} {}", identity?)).or_default();
             let turn = slot.upgrade().unwrap_or_default();
             *slot = Arc::downgrade(&turn);
             turn
@@ -92,7 +96,7 @@ impl Jobs {
     /// Lets the changes that have started end, and drops the others.
     pub(super) async fn finish(&self) {
         self.closing.send_replace(true);
-        let running: Vec<Handle> = lock(&self.running).values().cloned().collect();
+        let running: Vec<JobHandle> = lock(&self.running).values().cloned().collect();
         for mut handle in running {
             let _ = handle.progress.wait_for(|progress| matches!(progress, Progress::Over(_))).await;
         }
@@ -105,12 +109,12 @@ impl Job {
     /// `start.absent` comes in as the identity to be created, and stays only if no such object exists yet.
     pub(super) async fn apply(
         &self,
-        session: &mut Session,
+        session: &mut ProviderSession,
         prior: &Object,
         planned: &Planned,
-        mut start: Start,
-    ) -> Result<(Start, Result<Applied, Failure>), Failure> {
-        let wanted = self.want(session).await?;
+        mut start: ChangeStart,
+    ) -> Result<(ChangeStart, Result<Applied, Failure>), Failure> {
+        let wanted = self.register_with_process(session).await?;
         let process = Arc::clone(&session.process);
         let mut canceled = self.canceled.subscribe();
         let mut closing = self.bridge.0.jobs.closing.subscribe();
@@ -135,6 +139,7 @@ impl Job {
         self.record_start(start.clone()).await.map_err(|error| unwritable(&self.receipts, &error))?;
         self.progress.send_replace(Progress::Started);
         let limit = self.bridge.0.options.limits.change();
+        // A cancel or the time limit stops the provider. The call is still awaited, since it may return a state.
         let interrupt = async {
             let _ = tokio::time::timeout(limit, canceled.wait_for(|canceled| *canceled)).await;
             drop(wanted);
@@ -150,13 +155,16 @@ impl Job {
 
     /// Registers the change with a process, to which the session moves. If the session's own was retired since the plan,
     /// a cancel may have stopped it, so another is started.
-    async fn want(&self, session: &mut Session) -> Result<Wanted, Failure> {
+    async fn register_with_process(
+        &self,
+        session: &mut ProviderSession,
+    ) -> Result<ChangeRegistration, Failure> {
         let pool = &self.bridge.0.pool;
         let key = self.bridge.target(&self.target_config)?.key;
-        let mut found = pool.want(key, &session.process, self.operation.as_ref());
+        let mut found = pool.register_change(key, &session.process, self.operation.as_ref());
         if found.is_none() {
             let other = self.bridge.session(Arc::clone(&session.kind), &self.target_config).await?;
-            found = pool.want(key, &other.process, self.operation.as_ref());
+            found = pool.register_change(key, &other.process, self.operation.as_ref());
         }
         let (process, wanted) = found.ok_or_else(|| {
             Failure::Unavailable(
@@ -167,7 +175,7 @@ impl Job {
         Ok(wanted)
     }
 
-    async fn record_start(&self, start: Start) -> io::Result<()> {
+    async fn record_start(&self, start: ChangeStart) -> io::Result<()> {
         let written = async {
             self.receipt.write_start(start)?;
             let receipt = Arc::clone(&self.receipt);
@@ -177,12 +185,14 @@ impl Job {
         written.await.inspect_err(|_| drop(self.receipt.clear()))
     }
 
+    /// Runs `flush` on a blocking thread, if this job's receipt must reach the disk.
     async fn durably(&self, flush: impl FnOnce() -> io::Result<()> + Send + 'static) -> io::Result<()> {
         if self.is_durable { tokio::task::spawn_blocking(flush).await? } else { Ok(()) }
     }
 
+    /// Applies the change, records its outcome in the receipt, and publishes it to the waiting calls.
     async fn run(self, change: Change) {
-        let made = self.bridge.make(&self, &change).await;
+        let made = self.bridge.apply_change(&self, &change).await;
         let is_dropped = made.is_err() && *self.bridge.0.jobs.closing.borrow();
         // Nothing was sent, so no code may suggest an effect.
         let outcome = made
@@ -207,7 +217,7 @@ impl Job {
 
 impl Bridge {
     /// Starts a change, or finds the one that has its token.
-    pub(super) async fn submit(&self, context: &CallContext, change: Change) -> Outcome {
+    pub(super) async fn submit(&self, context: &CallContext, change: Change) -> ChangeOutcome {
         let operation = change.operation();
         let token = context.token.unwrap_or_else(random_token);
         let soon = Instant::now() + FIRST_WAIT;
@@ -219,29 +229,33 @@ impl Bridge {
         };
         let receipt = loop {
             match receipts.find(token, true) {
-                Ok(Found::Unsent(receipt)) => break receipt,
+                Ok(ReceiptState::Unsent(receipt)) => break receipt,
                 // A new apply has the token of an earlier one that failed without an object.
-                Ok(Found::Over(outcome, Some(receipt))) if context.attempt <= 1 && left_nothing(&outcome) => {
+                Ok(ReceiptState::Over(outcome, Some(receipt)))
+                    if context.attempt <= 1 && left_nothing(&outcome) =>
+                {
                     match receipt.clear() {
                         Ok(()) => break receipt,
                         Err(_) => return *outcome,
                     }
                 }
-                Ok(Found::Over(outcome, _)) => return *outcome,
-                Ok(Found::Abandoned(_)) if operation == Operation::Delete && Instant::now() < latest => {
+                Ok(ReceiptState::Over(outcome, _)) => return *outcome,
+                Ok(ReceiptState::Abandoned(_))
+                    if operation == Operation::Delete && Instant::now() < latest =>
+                {
                     receipts.remove(token);
-                    sleep(LOOK_EVERY).await;
+                    sleep(POLL_INTERVAL).await;
                 }
-                Ok(Found::Abandoned(start)) => {
-                    let (type_name, target_config) = change.place();
+                Ok(ReceiptState::Abandoned(start)) => {
+                    let (type_name, target_config) = change.type_and_target();
                     return self.recover(operation, token, &start, type_name, target_config).await;
                 }
-                Ok(Found::Running { has_started })
+                Ok(ReceiptState::Running { has_started })
                     if Instant::now() >= if has_started { soon } else { latest } =>
                 {
                     return in_progress(operation, token);
                 }
-                Ok(Found::Running { .. }) => sleep(LOOK_EVERY).await,
+                Ok(ReceiptState::Running { .. }) => sleep(POLL_INTERVAL).await,
                 // An earlier attempt may have been sent.
                 Err(error) if context.attempt > 1 => {
                     return failed(
@@ -253,7 +267,7 @@ impl Bridge {
                 Err(error) => return unsent(unwritable(&receipts, &error).to_string()),
             }
         };
-        let mut progress = self.spawn((token, context), receipts, receipt, change);
+        let mut progress = self.spawn(token, context, receipts, receipt, change);
         // A change that still waits for its turn gets no request id: after a crash it is then sent again, and not polled.
         let _ =
             timeout_at(latest, progress.wait_for(|progress| !matches!(progress, Progress::Waiting))).await;
@@ -262,7 +276,8 @@ impl Bridge {
 
     fn spawn(
         &self,
-        (token, context): (ClientToken, &CallContext),
+        token: ClientToken,
+        context: &CallContext,
         receipts: Arc<Receipts>,
         receipt: Receipt,
         change: Change,
@@ -271,7 +286,7 @@ impl Bridge {
             token,
             step: step_of(context),
             operation: context.operation.clone(),
-            target_config: change.place().1.clone(),
+            target_config: change.type_and_target().1.clone(),
             bridge: self.clone(),
             receipts,
             receipt: Arc::new(receipt),
@@ -281,13 +296,13 @@ impl Bridge {
         };
         let progress = job.progress.subscribe();
         lock(&self.0.jobs.running)
-            .insert(token, Handle { progress: progress.clone(), canceled: job.canceled.clone() });
+            .insert(token, JobHandle { progress: progress.clone(), canceled: job.canceled.clone() });
         tokio::spawn(job.run(change));
         progress
     }
 
     /// Waits a while for the outcome of a change that answered `IN_PROGRESS`.
-    pub(super) async fn poll(&self, request: &StatusRequest) -> Outcome {
+    pub(super) async fn poll(&self, request: &StatusRequest) -> ChangeOutcome {
         let operation = Operation::CheckStatus;
         let unknown = |reason: &str| failed(operation, Code::InternalFailure, reason.to_owned());
         let (Ok(token), Ok(receipts)) = (request.request_id.parse(), self.receipts()) else {
@@ -302,19 +317,19 @@ impl Bridge {
         }
         loop {
             return match receipts.find(token, false) {
-                Ok(Found::Over(outcome, _)) => *outcome,
-                Ok(Found::Unsent(_)) => failed(
+                Ok(ReceiptState::Over(outcome, _)) => *outcome,
+                Ok(ReceiptState::Unsent(_)) => failed(
                     operation,
                     Code::InvalidRequest,
                     "Formwork stopped before it was sent; apply again".to_owned(),
                 ),
-                Ok(Found::Abandoned(start)) => {
+                Ok(ReceiptState::Abandoned(start)) => {
                     self.recover(operation, token, &start, &request.resource_type, &request.target_config)
                         .await
                 }
-                Ok(Found::Running { .. }) if Instant::now() >= until => in_progress(operation, token),
-                Ok(Found::Running { .. }) => {
-                    sleep_until(until.min(Instant::now() + LOOK_EVERY)).await;
+                Ok(ReceiptState::Running { .. }) if Instant::now() >= until => in_progress(operation, token),
+                Ok(ReceiptState::Running { .. }) => {
+                    sleep_until(until.min(Instant::now() + POLL_INTERVAL)).await;
                     continue;
                 }
                 Err(error) if error.kind() == io::ErrorKind::NotFound => unknown(NO_RECEIPT),
@@ -328,10 +343,10 @@ impl Bridge {
         &self,
         operation: Operation,
         token: ClientToken,
-        start: &Start,
+        start: &ChangeStart,
         type_name: &TypeName,
         target_config: &Secret<Json>,
-    ) -> Outcome {
+    ) -> ChangeOutcome {
         let message = "the provider's plugin was killed before the provider answered";
         let leftover = async {
             start.absent.as_ref()?;
@@ -344,7 +359,8 @@ impl Bridge {
 
 const NO_RECEIPT: &str = "this machine has no receipt for the change";
 
-async fn outcome_by(mut progress: watch::Receiver<Progress>, deadline: Instant) -> Option<Outcome> {
+/// The outcome of a job, if it ends before the deadline.
+async fn outcome_by(mut progress: watch::Receiver<Progress>, deadline: Instant) -> Option<ChangeOutcome> {
     let over =
         timeout_at(deadline, progress.wait_for(|progress| matches!(progress, Progress::Over(_)))).await;
     match &*over.ok()?.ok()? {
@@ -353,13 +369,13 @@ async fn outcome_by(mut progress: watch::Receiver<Progress>, deadline: Instant) 
     }
 }
 
-fn left_nothing(outcome: &Outcome) -> bool {
+fn left_nothing(outcome: &ChangeOutcome) -> bool {
     let result = &outcome.result;
     result.operation_status == OperationStatus::Failure && result.error_code == Some(Code::InvalidRequest)
 }
 
-fn in_progress(operation: Operation, token: ClientToken) -> Outcome {
-    Outcome { result: ProgressResult::in_progress(operation, token.to_string(), None), stored: None }
+fn in_progress(operation: Operation, token: ClientToken) -> ChangeOutcome {
+    ChangeOutcome { result: ProgressResult::in_progress(operation, token.to_string(), None), stored: None }
 }
 
 fn unwritable(receipts: &Receipts, error: &io::Error) -> Failure {

@@ -1,10 +1,10 @@
-//! Discovery: a type's native ids, a page at a time.
+//! Lists the native ids of a type for discovery, a page at a time.
 //!
 //! A provider streams the whole list at once, so the bridge does the paging. A listed identity can be spelled differently
 //! from the one that a read gives (a DNS name's final dot), so each is read once before it is reported.
 
 use super::Bridge;
-use crate::calls::Session;
+use crate::calls::ProviderSession;
 use crate::failure::Failure;
 use crate::object::{ImportKey, identity_id};
 use crate::provider::pool::{Key, lock};
@@ -14,8 +14,8 @@ use futures_util::future::join_all;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Mutex;
 
-const USUAL_PAGE: usize = 100;
-const LARGEST_PAGE: usize = 500;
+const DEFAULT_PAGE_SIZE: usize = 100;
+const MAX_PAGE_SIZE: usize = 500;
 
 /// The last listing of each type and target: the listed ids, each with its spelling in a read once that is known.
 #[derive(Default)]
@@ -37,8 +37,8 @@ impl Bridge {
             listings.insert(key.clone(), ids.map(|id| (id.clone(), earlier.remove(&id).flatten())).collect());
         }
         let size = match request.page_size as usize {
-            0 => USUAL_PAGE,
-            size => size.min(LARGEST_PAGE),
+            0 => DEFAULT_PAGE_SIZE,
+            size => size.min(MAX_PAGE_SIZE),
         };
         let is_later = |id: &NativeId| request.page_token.as_deref().is_none_or(|last| id.as_str() > last);
         let mut page: Vec<(NativeId, Option<NativeId>)> = {
@@ -61,7 +61,7 @@ impl Bridge {
 }
 
 /// The native id that a read of a listed object gives; `None` if it cannot be read now.
-async fn as_read(mut session: Session, listed: &NativeId) -> Option<NativeId> {
+async fn as_read(mut session: ProviderSession, listed: &NativeId) -> Option<NativeId> {
     let key = ImportKey::of(&session.kind.schema, listed.as_str());
     let object = session.import(key).await.ok()??;
     identity_id(&session.kind.schema, &object.identity)

@@ -1,4 +1,6 @@
-//! The bridge as a plugin: Formwork's calls, each answered with a few of the provider's.
+//! The *bridge*: a Formwork plugin that answers each of Formwork's calls with a few calls to a Terraform provider.
+//!
+//! A *target* is a provider configuration. Each distinct one has a provider process of its own.
 
 mod change;
 mod contents;
@@ -17,10 +19,10 @@ mod recent_plans;
 mod scope;
 mod validation;
 
-use crate::calls::{Session, Target};
+use crate::calls::{ProviderSession, Target};
 use crate::failure::Failure;
 use crate::installed::{Installed, InstalledError, Settings};
-use crate::kinds::{Kind, Kinds};
+use crate::kinds::{LoadedType, LoadedTypes};
 use crate::options::{Options, duration};
 use crate::provider::Launch;
 use crate::provider::pool::{Pool, lock};
@@ -43,7 +45,7 @@ struct Shared {
     installed: Arc<Installed>,
     options: Options,
     host: HostPaths,
-    kinds: Kinds,
+    kinds: LoadedTypes,
     provider_block: OnceLock<Result<Arc<Block>, Failure>>,
     targets: Mutex<Vec<(Secret<Json>, Arc<Target>)>>,
     pool: Pool,
@@ -58,7 +60,7 @@ impl Bridge {
     pub fn open(directory: &Path, options: Options) -> Result<Self, InstalledError> {
         Ok(Self(Arc::new(Shared {
             installed: Arc::new(Installed::open(directory)?),
-            kinds: Kinds::default(),
+            kinds: LoadedTypes::default(),
             provider_block: OnceLock::new(),
             targets: Mutex::default(),
             pool: Pool::new(duration(options.limits.idle_seconds), duration(options.limits.renew_seconds)),
@@ -71,12 +73,12 @@ impl Bridge {
         })))
     }
 
-    /// Which provider it serves.
+    /// The address and version of the provider that it serves.
     pub fn settings(&self) -> &Settings {
         &self.0.installed.settings
     }
 
-    fn kind(&self, type_name: &TypeName) -> Result<Arc<Kind>, Failure> {
+    fn kind(&self, type_name: &TypeName) -> Result<Arc<LoadedType>, Failure> {
         self.0.kinds.get(&self.0.installed, type_name)
     }
 
@@ -91,6 +93,7 @@ impl Bridge {
         self.0.provider_block.get_or_init(read).clone()
     }
 
+    /// Parses and checks a target's configuration, or finds it among the recent ones.
     fn target(&self, config: &Secret<Json>) -> Result<Arc<Target>, Failure> {
         let mut recent = lock(&self.0.targets);
         if let Some((_, target)) = recent.iter().find(|(known, _)| known.expose() == config.expose()) {
@@ -112,16 +115,20 @@ impl Bridge {
     /// A [session](Self::session) for a call with declared properties, which must name none of Formwork's own files.
     async fn session_for(
         &self,
-        kind: Arc<Kind>,
+        kind: Arc<LoadedType>,
         target_config: &Secret<Json>,
         properties: &Json,
-    ) -> Result<Session, Failure> {
+    ) -> Result<ProviderSession, Failure> {
         private_files::check(&self.0.host, &self.directory(&*self.target(target_config)?), properties)?;
         self.session(kind, target_config).await
     }
 
     /// A session with the provider of a target, which is started if necessary.
-    async fn session(&self, kind: Arc<Kind>, target_config: &Secret<Json>) -> Result<Session, Failure> {
+    async fn session(
+        &self,
+        kind: Arc<LoadedType>,
+        target_config: &Secret<Json>,
+    ) -> Result<ProviderSession, Failure> {
         let target = self.target(target_config)?;
         let limit = self.0.options.limits.call();
         let installed = Arc::clone(&self.0.installed);
@@ -132,7 +139,7 @@ impl Bridge {
         };
         let process = self.0.pool.get(target.key, start).await?;
         let directory = self.directory(&target);
-        Ok(Session {
+        Ok(ProviderSession {
             installed,
             kind,
             process,

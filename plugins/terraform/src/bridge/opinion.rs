@@ -1,15 +1,16 @@
-//! The provider's opinion of a declaration.
+//! Has the provider plan a declaration. The result is an [`Opinion`]: the changed properties, the paths that force a
+//! replacement, and warnings.
 
 use super::{Bridge, expiry};
-use crate::calls::{Planned, Session};
-use crate::declared::Declared;
+use crate::calls::{Planned, ProviderSession};
+use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::naming::DEPENDS_ON_KEY;
 use crate::object::Object;
 use crate::schema::{AttributeKind, Block, Type};
 use crate::value::Value;
 use crate::value::changes::{Change, changes, same};
-use crate::value::paths::{Hidden, is_write_only};
+use crate::value::paths::{SecretPatterns, is_write_only};
 use formwork_model::{Json, Path};
 use formwork_plugin::{Opinion, PlanChangeRequest, PropertyChange};
 
@@ -20,7 +21,8 @@ impl Bridge {
     pub(super) async fn opinion(&self, request: &PlanChangeRequest) -> Result<Opinion, Failure> {
         let kind = self.kind(&request.resource_type)?;
         let properties = request.properties.expose();
-        let declared = Declared::new(&kind, properties, &request.unknown_paths, &request.secret_paths)?;
+        let declared =
+            CheckedDeclaration::new(&kind, properties, &request.unknown_paths, &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, properties).await?;
         session.conceal(properties, &request.secret_paths);
         let mut opinion = Opinion::default();
@@ -34,7 +36,7 @@ impl Bridge {
             None => Object::default(),
         };
         let (mut planned, replace_paths) = plan_with_guesses(&mut session, &prior, &declared).await?;
-        doubt_dynamic_outputs(&session.kind.schema.block, &mut planned);
+        mark_dynamic_outputs_unknown(&session.kind.schema.block, &mut planned);
         opinion.replace_paths = replace_paths;
         let mut hidden = declared.notes(&planned.object.state).hidden;
         hidden.extend(&prior.notes.hidden);
@@ -57,9 +59,9 @@ impl Bridge {
 /// Terraform knows the type of each unknown value, and some providers rely on that inside dynamic attributes. A reference
 /// comes here without one. Most are strings, so that is tried first.
 async fn plan_with_guesses(
-    session: &mut Session,
+    session: &mut ProviderSession,
     prior: &Object,
-    declared: &Declared,
+    declared: &CheckedDeclaration,
 ) -> Result<(Planned, Vec<Path>), Failure> {
     if !declared.config.is_known() && session.kind.value_type.has_dynamic() {
         match plan_or_replace(session, prior, declared, Some(&Type::String)).await {
@@ -72,7 +74,7 @@ async fn plan_with_guesses(
 
 /// While a dynamic input is partly unknown, so are the dynamic outputs. A provider may plan their old values, which the
 /// plan with final values would then contradict.
-fn doubt_dynamic_outputs(block: &Block, planned: &mut Planned) {
+fn mark_dynamic_outputs_unknown(block: &Block, planned: &mut Planned) {
     let dynamic =
         || block.attributes.iter().filter(|(_, found)| found.kind == AttributeKind::Plain(Type::Dynamic));
     if let Value::Map(state) = &mut planned.object.state
@@ -85,9 +87,9 @@ fn doubt_dynamic_outputs(block: &Block, planned: &mut Planned) {
 
 /// The plan, and the paths that force a replacement. The new object of a replacement is planned like any create.
 async fn plan_or_replace(
-    session: &mut Session,
+    session: &mut ProviderSession,
     prior: &Object,
-    declared: &Declared,
+    declared: &CheckedDeclaration,
     guess: Option<&Type>,
 ) -> Result<(Planned, Vec<Path>), Failure> {
     let mut planned = plan(session, prior, declared, guess).await?;
@@ -101,9 +103,9 @@ async fn plan_or_replace(
 /// Validates a declaration and plans it: as an update of `prior`, or as a create if that is null. `guess` is the type of
 /// unknown values inside dynamic ones.
 pub(super) async fn plan(
-    session: &mut Session,
+    session: &mut ProviderSession,
     prior: &Object,
-    declared: &Declared,
+    declared: &CheckedDeclaration,
     guess: Option<&Type>,
 ) -> Result<Planned, Failure> {
     let config = guess.map_or_else(|| declared.config.clone(), |guess| declared.config.guessing(guess));
@@ -114,7 +116,9 @@ pub(super) async fn plan(
         session.validate(&config).await?;
     }
     let mut planned = session.plan_ignoring(prior, config, &declared.ignored).await?;
-    if let Some(name) = missing.first().filter(|_| !same(&prior.state, &planned.object.state)) {
+    if let Some(name) = missing.first()
+        && !same(&prior.state, &planned.object.state)
+    {
         return Err(Failure::rejected(format!(
             "the object cannot be changed without the write-only value `{name}`, which no state holds; declare it"
         )));
@@ -132,12 +136,14 @@ fn without_id(mut paths: Vec<Path>, config: &Value) -> Vec<Path> {
     paths
 }
 
+/// The changes that the plan shows.
+///
 /// The older SDK also turns nulls into zero values whenever it plans anything. That is noise beside a real change.
 fn shown_changes(
-    session: &Session,
+    session: &ProviderSession,
     prior: &Object,
     planned: &Planned,
-    hidden: &Hidden,
+    hidden: &SecretPatterns,
     replace_paths: &[Path],
 ) -> Vec<PropertyChange> {
     let mut found = changes(&session.kind.schema.block, &prior.state, &planned.object.state, hidden);
@@ -159,13 +165,17 @@ fn shown_changes(
 fn drop_default_tags(changes: &mut Vec<PropertyChange>, seen: Option<&Json>) {
     let own = Path::of(["tags"]);
     let all = Path::of(["tags_all"]);
-    let Some(seen) = seen.filter(|_| changes.iter().any(|it| all.contains(&it.path))) else { return };
-    let is_set = |value: &&Json| !value.is_null() && value.as_object().is_none_or(|it| !it.is_empty());
-    changes.retain(|it| {
-        !own.contains(&it.path)
-            || it.secret
-            || it.unknown
-            || it.path.get(seen).filter(is_set) != it.after.as_ref().filter(is_set)
+    let Some(seen) = seen else { return };
+    if !changes.iter().any(|change| all.contains(&change.path)) {
+        return;
+    }
+    let is_set =
+        |value: &&Json| !value.is_null() && value.as_object().is_none_or(|members| !members.is_empty());
+    changes.retain(|change| {
+        !own.contains(&change.path)
+            || change.secret
+            || change.unknown
+            || change.path.get(seen).filter(is_set) != change.after.as_ref().filter(is_set)
     });
 }
 
@@ -181,7 +191,7 @@ mod tests {
             let removal = |path: &[&str; 2]| PropertyChange::new(Path::of(*path), Some(json!("1")), None);
             let mut changes: Vec<_> = paths.iter().map(removal).collect();
             drop_default_tags(&mut changes, Some(&seen));
-            changes.iter().map(|it| it.path.to_string()).collect::<Vec<_>>().join(" ")
+            changes.iter().map(|change| change.path.to_string()).collect::<Vec<_>>().join(" ")
         };
         let all = [["tags", "release"], ["tags", "Name"], ["tags_all", "release"]];
         assert_eq!(kept(&all), "tags.Name tags_all.release");

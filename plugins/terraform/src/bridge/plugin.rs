@@ -1,11 +1,11 @@
-//! The plugin contract, as the bridge answers it.
+//! Implements [`ResourcePlugin`] for the [`Bridge`], by passing each call to the module that handles it.
 
 use super::change::Change;
 use super::{Bridge, process_records};
 use crate::failure::Failure;
 use crate::naming::TypeKind;
 use crate::provider::orphans;
-use crate::receipts::{self, Outcome};
+use crate::receipts::{self, ChangeOutcome};
 use async_trait::async_trait;
 use formwork_model::{ClientToken, LookupRule, OperationErrorCode, RetryRule, TypeCapabilities, TypeName};
 use formwork_plugin::{
@@ -21,14 +21,14 @@ use std::time::Duration;
 /// How much longer the host waits than the bridge, so that the bridge's more exact error arrives first.
 const HOST_MARGIN_MILLIS: u64 = 45_000;
 
-type Answer<T> = Result<T, PluginError>;
+type PluginResult<T> = Result<T, PluginError>;
 
-fn millis(time: Duration) -> u64 {
+fn host_timeout_millis(time: Duration) -> u64 {
     time.as_secs() * 1000 + HOST_MARGIN_MILLIS
 }
 
-impl From<Outcome> for WithPrivate<ProgressResult> {
-    fn from(Outcome { result, stored }: Outcome) -> Self {
+impl From<ChangeOutcome> for WithPrivate<ProgressResult> {
+    fn from(ChangeOutcome { result, stored }: ChangeOutcome) -> Self {
         Self::new(result, stored.map(|text| Private::new(text.into_bytes())))
     }
 }
@@ -58,7 +58,7 @@ impl ResourcePlugin for Bridge {
             // Providers retry by themselves, and their errors have no codes.
             retry: RetryRule::Never,
             lookup: LookupRule::Token,
-            timeout_millis: millis(self.0.options.limits.announced_call()),
+            timeout_millis: host_timeout_millis(self.0.options.limits.announced_call()),
             ..TypeCapabilities::of_plugin()
         };
         let types = self.0.installed.index.types.iter().map(|entry| PluginType {
@@ -87,16 +87,16 @@ impl ResourcePlugin for Bridge {
     }
 
     async fn call_limits(&self, _: &TypeName) -> CallLimits {
-        let poll_limit = millis(self.0.options.limits.change());
+        let poll_limit = host_timeout_millis(self.0.options.limits.change());
         // A receipt says whether an interrupted change still runs, so recovery need not wait.
         CallLimits::default().with_poll_limit_millis(poll_limit).with_orphan_millis(0)
     }
 
-    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Answer<Scope> {
+    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
         Ok(self.scope_of(&request.target_config).await?)
     }
 
-    async fn list_contents(&self, _: &CallContext, request: ContentsRequest) -> Answer<Vec<Contents>> {
+    async fn list_contents(&self, _: &CallContext, request: ContentsRequest) -> PluginResult<Vec<Contents>> {
         Ok(self.contents_of(&request.objects))
     }
 
@@ -104,27 +104,27 @@ impl ResourcePlugin for Bridge {
         &self,
         _: &CallContext,
         request: IdentifyRequest,
-    ) -> Answer<Vec<ObjectIdentity>> {
+    ) -> PluginResult<Vec<ObjectIdentity>> {
         Ok(self.identities_of(&request.resources))
     }
 
-    async fn create(&self, context: &CallContext, request: CreateRequest) -> Answer<ProgressResult> {
+    async fn create(&self, context: &CallContext, request: CreateRequest) -> PluginResult<ProgressResult> {
         Ok(self.create_with_private(context, request).await?.result)
     }
 
-    async fn read(&self, context: &CallContext, request: ReadRequest) -> Answer<ReadResult> {
+    async fn read(&self, context: &CallContext, request: ReadRequest) -> PluginResult<ReadResult> {
         Ok(self.read_with_private(context, request, None).await?.result)
     }
 
-    async fn update(&self, context: &CallContext, request: UpdateRequest) -> Answer<ProgressResult> {
+    async fn update(&self, context: &CallContext, request: UpdateRequest) -> PluginResult<ProgressResult> {
         Ok(self.update_with_private(context, request, None).await?.result)
     }
 
-    async fn delete(&self, context: &CallContext, request: DeleteRequest) -> Answer<ProgressResult> {
+    async fn delete(&self, context: &CallContext, request: DeleteRequest) -> PluginResult<ProgressResult> {
         Ok(self.delete_with_private(context, request, None).await?.result)
     }
 
-    async fn status(&self, context: &CallContext, request: StatusRequest) -> Answer<ProgressResult> {
+    async fn status(&self, context: &CallContext, request: StatusRequest) -> PluginResult<ProgressResult> {
         Ok(self.status_with_private(context, request).await?.result)
     }
 
@@ -132,7 +132,7 @@ impl ResourcePlugin for Bridge {
         &self,
         context: &CallContext,
         request: CreateRequest,
-    ) -> Answer<WithPrivate<ProgressResult>> {
+    ) -> PluginResult<WithPrivate<ProgressResult>> {
         Ok(self.submit(context, Change::Create(request)).await.into())
     }
 
@@ -141,7 +141,7 @@ impl ResourcePlugin for Bridge {
         _: &CallContext,
         request: ReadRequest,
         private: Option<Private>,
-    ) -> Answer<WithPrivate<ReadResult>> {
+    ) -> PluginResult<WithPrivate<ReadResult>> {
         let found = self.read_object(&request, private.as_ref()).await;
         let ReadRequest { resource_type, native_id, target_config, .. } = request;
         Ok(match found {
@@ -163,7 +163,7 @@ impl ResourcePlugin for Bridge {
         context: &CallContext,
         request: UpdateRequest,
         private: Option<Private>,
-    ) -> Answer<WithPrivate<ProgressResult>> {
+    ) -> PluginResult<WithPrivate<ProgressResult>> {
         Ok(self.submit(context, Change::Update(request, private)).await.into())
     }
 
@@ -172,7 +172,7 @@ impl ResourcePlugin for Bridge {
         context: &CallContext,
         request: DeleteRequest,
         private: Option<Private>,
-    ) -> Answer<WithPrivate<ProgressResult>> {
+    ) -> PluginResult<WithPrivate<ProgressResult>> {
         Ok(self.submit(context, Change::Delete(request, private)).await.into())
     }
 
@@ -180,16 +180,16 @@ impl ResourcePlugin for Bridge {
         &self,
         _: &CallContext,
         request: StatusRequest,
-    ) -> Answer<WithPrivate<ProgressResult>> {
+    ) -> PluginResult<WithPrivate<ProgressResult>> {
         Ok(self.poll(&request).await.into())
     }
 
-    async fn list(&self, _: &CallContext, request: ListRequest) -> Answer<ListResult> {
+    async fn list(&self, _: &CallContext, request: ListRequest) -> PluginResult<ListResult> {
         let page = self.list_page(&request).await;
         Ok(page.unwrap_or_else(|failure| ListResult::failure(failure.code(), failure.to_string())))
     }
 
-    async fn plan_change(&self, _: &CallContext, request: PlanChangeRequest) -> Answer<Opinion> {
+    async fn plan_change(&self, _: &CallContext, request: PlanChangeRequest) -> PluginResult<Opinion> {
         match self.opinion(&request).await {
             Err(Failure::Rejected(problems)) => Ok(problems
                 .into_iter()
@@ -198,7 +198,7 @@ impl ResourcePlugin for Bridge {
         }
     }
 
-    async fn validate(&self, request: ValidateRequest) -> Answer<Vec<PropertyProblem>> {
+    async fn validate(&self, request: ValidateRequest) -> PluginResult<Vec<PropertyProblem>> {
         match self.validation(&request).await {
             Ok(()) => Ok(Vec::new()),
             Err(Failure::Rejected(problems)) => Ok(problems),
@@ -206,18 +206,18 @@ impl ResourcePlugin for Bridge {
         }
     }
 
-    async fn import(&self, _: &CallContext, request: ImportRequest) -> Answer<Option<Imported>> {
+    async fn import(&self, _: &CallContext, request: ImportRequest) -> PluginResult<Option<Imported>> {
         Ok(self.import_object(&request).await?)
     }
 
-    async fn read_data(&self, _: &CallContext, request: DataRequest) -> Answer<DataResult> {
+    async fn read_data(&self, _: &CallContext, request: DataRequest) -> PluginResult<DataResult> {
         match self.read_data_source(&request).await {
             Err(Failure::Rejected(problems)) => Ok(DataResult::rejected(problems)),
             other => Ok(other?),
         }
     }
 
-    async fn attach_receipts(&self, given: Receipts) -> Answer<()> {
+    async fn attach_receipts(&self, given: Receipts) -> PluginResult<()> {
         let opened = receipts::Receipts::open(given.directory.clone(), given.key).map_err(|error| {
             Failure::Unavailable(format!("cannot open `{}`: {error}", given.directory.display()))
         })?;

@@ -18,10 +18,11 @@ pub(crate) fn check(host: &HostPaths, directory: &std::path::Path, declared: &Js
     let mut pending = vec![(Path::root(), false, declared)];
     while let Some((path, is_path, value)) = pending.pop() {
         match value {
-            Json::Object(members) => pending
-                .extend(members.iter().map(|(key, it)| (path.key(key.as_str()), holds_a_path(key), it))),
+            Json::Object(members) => pending.extend(
+                members.iter().map(|(key, member)| (path.key(key.as_str()), holds_a_path(key), member)),
+            ),
             Json::Array(items) => {
-                pending.extend(items.iter().enumerate().map(|(at, it)| (path.index(at), is_path, it)));
+                pending.extend(items.iter().enumerate().map(|(at, item)| (path.index(at), is_path, item)));
             }
             Json::String(text) if is_path && host.is_private(&directory.join(text)) => {
                 let message = "belongs to Formwork's own data directory, keys or configuration, which no target \

@@ -1,9 +1,11 @@
-//! Reading objects and data sources.
+//! Reads objects and data sources through the provider.
+//!
+//! An object's *private bytes* are the provider's state of it, which Formwork stores without looking inside.
 
 use super::Bridge;
 use super::existing::with_takeover;
-use super::expiry::passed_end;
-use crate::declared::Declared;
+use super::expiry::expired_attribute;
+use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::object::{Object, Stored};
 use crate::value::changes::{respelled_as, tagged_as};
@@ -26,8 +28,9 @@ impl Bridge {
             if let Some((receipts, token)) = self.0.receipts.get().zip(earlier.notes.token) {
                 receipts.remove(token);
             }
+            // An expired object counts as present, so that it is replaced and not reported as deleted.
             let fresh = session.read(&earlier).await?.or_else(|| {
-                passed_end(&session.kind.schema.block, &earlier.state, jiff::Timestamp::now())
+                expired_attribute(&session.kind.schema.block, &earlier.state, jiff::Timestamp::now())
                     .map(|_| earlier.clone())
             });
             (earlier, fresh)
@@ -54,15 +57,15 @@ impl Bridge {
 
     /// Whether an object is a file whose relative path starts in another directory than that of the target.
     pub(super) fn is_elsewhere(&self, target_config: &Secret<Json>, private: Option<&Private>) -> bool {
-        let (Ok(target), Some(Ok(stored))) = (self.target(target_config), private.map(Stored::parse)) else {
-            return false;
-        };
+        let Ok(target) = self.target(target_config) else { return false };
+        let Some(Ok(stored)) = private.map(Stored::parse) else { return false };
         stored.check_directory(&self.directory(&target)).is_err()
     }
 
     pub(super) async fn read_data_source(&self, request: &DataRequest) -> Result<DataResult, Failure> {
         let kind = self.kind(&request.resource_type)?;
-        let declared = Declared::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
+        let declared =
+            CheckedDeclaration::new(&kind, request.properties.expose(), &[], &request.secret_paths)?;
         let mut session = self.session_for(kind, &request.target_config, request.properties.expose()).await?;
         session.conceal(request.properties.expose(), &request.secret_paths);
         session.validate(&declared.config).await?;

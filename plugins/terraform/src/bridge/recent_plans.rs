@@ -3,8 +3,8 @@
 //! A plan is kept only if all values are known and there is no `depends_on`. It is used once, for the same configuration,
 //! by the process that made it.
 
-use crate::calls::{Planned, Session};
-use crate::declared::Declared;
+use crate::calls::{Planned, ProviderSession};
+use crate::declared::CheckedDeclaration;
 use crate::provider::Process;
 use crate::provider::pool::lock;
 use std::collections::HashMap;
@@ -14,14 +14,14 @@ use std::time::Duration;
 /// How long a plan is kept at most.
 const LIFETIME: Duration = Duration::from_secs(120);
 /// The most bytes of configuration whose plans are kept, and how many each plan counts for at least.
-const MOST_BYTES: usize = 16 * 1024 * 1024;
-const LEAST_BYTES: usize = 2048;
+const MAX_BYTES: usize = 16 * 1024 * 1024;
+const MIN_BYTES_PER_PLAN: usize = 2048;
 
 #[derive(Default)]
-pub(super) struct RecentPlans(Arc<Mutex<Kept>>);
+pub(super) struct RecentPlans(Arc<Mutex<PlanCache>>);
 
 #[derive(Default)]
-struct Kept {
+struct PlanCache {
     /// By type and digest of the configuration.
     plans: HashMap<(String, String), (Weak<Process>, Planned)>,
     /// The size of all that was added since the map was last emptied.
@@ -29,28 +29,28 @@ struct Kept {
 }
 
 impl RecentPlans {
-    pub(super) fn keep(&self, session: &Session, declared: &Declared, planned: Planned) {
+    pub(super) fn keep(&self, session: &ProviderSession, declared: &CheckedDeclaration, planned: Planned) {
         let mut kept = lock(&self.0);
         if kept.bytes == 0 {
             // Plans hold secrets, and most are never applied.
             let shared = Arc::clone(&self.0);
             tokio::spawn(async move {
                 tokio::time::sleep(LIFETIME).await;
-                *lock(&shared) = Kept::default();
+                *lock(&shared) = PlanCache::default();
             });
         }
-        kept.bytes = kept.bytes.saturating_add(declared.size.max(LEAST_BYTES));
-        if kept.bytes <= MOST_BYTES {
+        kept.bytes = kept.bytes.saturating_add(declared.size.max(MIN_BYTES_PER_PLAN));
+        if kept.bytes <= MAX_BYTES {
             kept.plans.insert(key(session, declared), (Arc::downgrade(&session.process), planned));
         }
     }
 
-    pub(super) fn take(&self, session: &Session, declared: &Declared) -> Option<Planned> {
+    pub(super) fn take(&self, session: &ProviderSession, declared: &CheckedDeclaration) -> Option<Planned> {
         let (process, planned) = lock(&self.0).plans.remove(&key(session, declared))?;
         (process.as_ptr() == Arc::as_ptr(&session.process)).then_some(planned)
     }
 }
 
-fn key(session: &Session, declared: &Declared) -> (String, String) {
+fn key(session: &ProviderSession, declared: &CheckedDeclaration) -> (String, String) {
     (session.kind.name.clone(), declared.digest.clone())
 }

@@ -1,4 +1,4 @@
-//! The scope of a target.
+//! Finds the *scope* of a target: the id of the account or cluster behind it.
 //!
 //! The protocol cannot name the account behind a configuration, and a region or host alone is no such name. Some
 //! providers have data sources that can. They are read through the configured provider, so it makes no difference
@@ -13,16 +13,16 @@ use formwork_model::{Json, Secret};
 use formwork_plugin::{DataRequest, Scope};
 
 /// The data sources that name the place behind a provider's targets.
-struct Recipe {
+struct ScopeRecipe {
     provider: &'static str,
     /// The key with which a configuration says that its endpoint has no accounts, as an S3-compatible store does.
     unless: Option<&'static str>,
     /// The whole place, and then the parts of it.
-    parts: &'static [Probe],
+    parts: &'static [ScopeProbe],
 }
 
 /// One value of a data source.
-struct Probe {
+struct ScopeProbe {
     data_source: &'static str,
     /// Its arguments, as JSON.
     arguments: &'static str,
@@ -32,19 +32,19 @@ struct Probe {
     undisclosed: &'static [&'static str],
 }
 
-const RECIPES: &[Recipe] = &[
-    Recipe {
+const RECIPES: &[ScopeRecipe] = &[
+    ScopeRecipe {
         provider: "aws",
         unless: Some("skip_requesting_account_id"),
         parts: &[
-            Probe {
+            ScopeProbe {
                 data_source: "aws_caller_identity",
                 arguments: "{}",
                 value: &["/account_id"],
                 undisclosed: &[],
             },
             // It is read from the provider's own table, which lacks the regions of other vendors.
-            Probe {
+            ScopeProbe {
                 data_source: "aws_region",
                 arguments: "{}",
                 value: &["/region", "/name"],
@@ -52,10 +52,10 @@ const RECIPES: &[Recipe] = &[
             },
         ],
     },
-    Recipe {
+    ScopeRecipe {
         provider: "kubernetes",
         unless: None,
-        parts: &[Probe {
+        parts: &[ScopeProbe {
             data_source: "kubernetes_namespace_v1",
             arguments: r#"{"metadata": {"name": "kube-system"}}"#,
             value: &["/metadata/uid"],
@@ -65,7 +65,7 @@ const RECIPES: &[Recipe] = &[
 ];
 
 impl Bridge {
-    /// The scope of a target; empty if it cannot be told.
+    /// The scope of a target; empty if it cannot be determined.
     pub(crate) async fn scope_of(&self, config: &Secret<Json>) -> Result<Scope, Failure> {
         let block = self.provider_block()?;
         let provider = self.settings().provider_name();
@@ -93,7 +93,7 @@ impl Bridge {
     }
 
     /// Reads a value; `None` if this version of the provider, or the target, does not have it.
-    async fn probe(&self, probe: &Probe, config: &Secret<Json>) -> Result<Option<String>, Failure> {
+    async fn probe(&self, probe: &ScopeProbe, config: &Secret<Json>) -> Result<Option<String>, Failure> {
         let Some(entry) = self.0.installed.provider_entry(TypeKind::DataSource, probe.data_source) else {
             return Ok(None);
         };

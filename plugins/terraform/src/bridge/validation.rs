@@ -1,8 +1,8 @@
 //! The provider's own validation of a declaration, in a process that is not configured and so contacts nothing.
 
 use super::{Bridge, private_files};
-use crate::calls::{Session, Target};
-use crate::declared::Declared;
+use crate::calls::{ProviderSession, Target};
+use crate::declared::CheckedDeclaration;
 use crate::failure::Failure;
 use crate::provider::Process;
 use crate::provider::pool::Key;
@@ -36,11 +36,11 @@ impl Bridge {
             return target.validate(&*self.unconfigured().await?, limit).await;
         }
         let kind = self.kind(&request.resource_type)?;
-        let declared = Declared::new(&kind, properties, &unknown, secret_paths)?;
+        let declared = CheckedDeclaration::new(&kind, properties, &unknown, secret_paths)?;
         let installed = Arc::clone(&self.0.installed);
         let process = self.unconfigured().await?;
         let mut session =
-            Session { installed, kind, process, directory, limit, secrets, warnings: Vec::new() };
+            ProviderSession { installed, kind, process, directory, limit, secrets, warnings: Vec::new() };
         // As in a plan, an unknown value inside a dynamic one is first taken for a string.
         if !unknown.is_empty()
             && session.kind.value_type.has_dynamic()
@@ -52,6 +52,7 @@ impl Bridge {
         session.validate_existing(&declared.config).await.map(drop)
     }
 
+    /// The provider process that has no configuration, which is started if necessary.
     async fn unconfigured(&self) -> Result<Arc<Process>, Failure> {
         let capabilities = self.0.installed.index.capabilities;
         let limit = self.0.options.limits.call();

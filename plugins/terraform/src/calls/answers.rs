@@ -1,4 +1,4 @@
-//! Reading a provider's answers: their values, diagnostics and errors.
+//! Decodes a provider's responses: their values, diagnostics and errors.
 
 use crate::failure::Failure;
 use crate::provider::{Process, ProviderError, printable};
@@ -12,13 +12,14 @@ use formwork_model::Path;
 use formwork_plugin::PropertyProblem;
 
 /// The most errors, and the most warnings, that are kept of one answer.
-const MOST_DIAGNOSTICS: usize = 50;
+const MAX_DIAGNOSTICS: usize = 50;
 
 pub(super) fn encode(value: &Value, value_type: &Type) -> Encoded {
     Encoded { msgpack: msgpack::encode(value, value_type), json: Vec::new() }
 }
 
-pub(super) struct Answers<'a> {
+/// Decodes responses, collects their warnings, and redacts the secrets in their messages.
+pub(super) struct ResponseReader<'a> {
     pub(super) process: &'a Process,
     /// The block that diagnostics' paths refer to.
     pub(super) block: &'a Block,
@@ -26,13 +27,13 @@ pub(super) struct Answers<'a> {
     pub(super) warnings: &'a mut Vec<String>,
 }
 
-impl Answers<'_> {
+impl ResponseReader<'_> {
     pub(super) fn broken(&self, error: &ProviderError) -> Failure {
         Failure::Broken(self.shown(&error.to_string()))
     }
 
     fn shown(&self, text: &str) -> String {
-        // Bounds the redactor's work. What is shown ends long before the cut.
+        // Bounds the redactor's work. The shown text ends long before the cut.
         let end = text.char_indices().nth(64 * 1024).map_or(text.len(), |(end, _)| end);
         printable(&self.secrets.redact(&text[..end]))
     }
@@ -62,7 +63,7 @@ impl Answers<'_> {
         };
         let of_severity = |is_error: bool| -> Vec<PropertyProblem> {
             let chosen = diagnostics.iter().filter(|diagnostic| diagnostic.is_error() == is_error);
-            chosen.take(MOST_DIAGNOSTICS).map(problem).collect()
+            chosen.take(MAX_DIAGNOSTICS).map(problem).collect()
         };
         let errors = of_severity(true);
         let warnings = of_severity(false);

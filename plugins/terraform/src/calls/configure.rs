@@ -1,7 +1,7 @@
 //! A target's configuration, and starting a provider with it.
 
 use super::CAPABILITIES;
-use super::answers::{Answers, encode};
+use super::answers::{ResponseReader, encode};
 use crate::failure::Failure;
 use crate::installed::Installed;
 use crate::naming::WORKING_DIRECTORY_KEY;
@@ -24,7 +24,7 @@ use std::time::Duration;
 /// The version of Terraform whose behaviour the bridge has. Providers turn features on by it.
 const TERRAFORM_VERSION: &str = "1.11.5";
 /// The most variables that a warning names.
-const MOST_NAMED: usize = 8;
+const MAX_NAMED: usize = 8;
 
 /// A target's configuration, checked against the provider's block.
 pub(crate) struct Target {
@@ -82,7 +82,8 @@ impl Target {
             return Err(Failure::Unavailable(match failure {
                 Failure::Rejected(_) => {
                     let reason = failure.to_string();
-                    // Whoever may plan sees the error. The server's variables are only its operator's business.
+                    // Every user who may plan sees the error, so the names of the server's variables go only to the
+                    // log.
                     let missed = missed_variables(installed.settings.provider_name(), &withheld, &reason);
                     if !missed.is_empty() {
                         tracing::warn!(
@@ -125,8 +126,8 @@ impl Target {
         Ok(process)
     }
 
-    fn answers<'a>(&'a self, process: &'a Process, warnings: &'a mut Vec<String>) -> Answers<'a> {
-        Answers { process, block: &self.block, secrets: &self.secrets, warnings }
+    fn answers<'a>(&'a self, process: &'a Process, warnings: &'a mut Vec<String>) -> ResponseReader<'a> {
+        ResponseReader { process, block: &self.block, secrets: &self.secrets, warnings }
     }
 
     /// Has the provider check the configuration, without using it.
@@ -134,7 +135,7 @@ impl Target {
         self.check(&mut self.answers(process, &mut Vec::new()), limit).await
     }
 
-    async fn check(&self, answers: &mut Answers<'_>, limit: Duration) -> Result<(), Failure> {
+    async fn check(&self, answers: &mut ResponseReader<'_>, limit: Duration) -> Result<(), Failure> {
         let request = ValidateProviderRequest { config: Some(self.encoded.clone()) };
         let call = answers.process.call::<_, ValidateProviderResponse>(
             Method::ValidateProvider,
@@ -145,7 +146,7 @@ impl Target {
         answers.check(&validated.diagnostics)
     }
 
-    async fn configure(&self, mut answers: Answers<'_>, limit: Duration) -> Result<(), Failure> {
+    async fn configure(&self, mut answers: ResponseReader<'_>, limit: Duration) -> Result<(), Failure> {
         let process = answers.process;
         self.check(&mut answers, limit).await?;
         let request = ConfigureRequest {
@@ -163,14 +164,15 @@ impl Target {
 /// Names the withheld variables that a provider may have missed: those in its error, or else those that are named after it
 /// or look like credentials.
 fn missed_variables(provider: &str, withheld: &[String], reason: &str) -> String {
-    let words: Vec<&str> = reason.split(|it: char| !it.is_ascii_alphanumeric() && it != '_').collect();
+    let words: Vec<&str> =
+        reason.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_').collect();
     let mut missed: Vec<&String> =
         withheld.iter().filter(|name| name.len() > 1 && words.contains(&name.as_str())).collect();
     if missed.is_empty() {
         let own = provider.to_ascii_uppercase().replace('-', "_");
         missed.extend(withheld.iter().filter(|name| name.contains(&own) || names_a_secret(name)));
     }
-    let names: Vec<String> = missed.iter().take(MOST_NAMED).map(|name| format!("`{name}`")).collect();
+    let names: Vec<String> = missed.iter().take(MAX_NAMED).map(|name| format!("`{name}`")).collect();
     printable(&names.join(", "))
 }
 

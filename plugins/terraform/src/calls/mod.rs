@@ -10,7 +10,7 @@ pub(crate) use planning::{Applied, Planned};
 
 use crate::failure::Failure;
 use crate::installed::Installed;
-use crate::kinds::Kind;
+use crate::kinds::LoadedType;
 use crate::object::{Object, Stored};
 use crate::provider::Process;
 use crate::secrets::Secrets;
@@ -18,7 +18,7 @@ use crate::value::Value;
 use crate::value::properties::{Rendered, View, render};
 use crate::wire::Method;
 use crate::wire::messages::{ClientCapabilities, Encoded, Identity};
-use answers::Answers;
+use answers::ResponseReader;
 use formwork_model::{Json, NativeId, Path};
 use formwork_plugin::Private;
 use prost::Message;
@@ -28,9 +28,9 @@ use std::time::Duration;
 
 /// A series of calls about one object. It remembers the secrets that pass through it.
 #[derive(Clone)]
-pub(crate) struct Session {
+pub(crate) struct ProviderSession {
     pub(crate) installed: Arc<Installed>,
-    pub(crate) kind: Arc<Kind>,
+    pub(crate) kind: Arc<LoadedType>,
     pub(crate) process: Arc<Process>,
     /// The directory at which the provider's relative paths start.
     pub(crate) directory: PathBuf,
@@ -41,9 +41,9 @@ pub(crate) struct Session {
     pub(crate) warnings: Vec<String>,
 }
 
-impl Session {
-    fn answers(&mut self) -> Answers<'_> {
-        Answers {
+impl ProviderSession {
+    fn answers(&mut self) -> ResponseReader<'_> {
+        ResponseReader {
             process: &self.process,
             block: &self.kind.schema.block,
             secrets: &self.secrets,
@@ -76,7 +76,10 @@ impl Session {
     }
 
     fn send_identity(&self, identity: &Value) -> Option<Identity> {
-        let schema = self.kind.schema.identity.as_ref().filter(|_| !identity.is_null())?;
+        if identity.is_null() {
+            return None;
+        }
+        let schema = self.kind.schema.identity.as_ref()?;
         Some(Identity { value: Some(answers::encode(identity, &schema.value_type())) })
     }
 

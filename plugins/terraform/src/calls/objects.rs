@@ -1,7 +1,7 @@
 //! The calls that change nothing and return objects: upgrade, read, import, list, and reading a data source.
 
 use super::answers::encode;
-use super::{CAPABILITIES, Session};
+use super::{CAPABILITIES, ProviderSession};
 use crate::failure::Failure;
 use crate::object::{ImportKey, Object, Stored};
 use crate::value::{Value, state_json};
@@ -15,9 +15,9 @@ use formwork_plugin::Private;
 use formwork_rules::without_id_suffix;
 
 /// The most objects that one listing may have.
-const MOST_LISTED: u32 = 200_000;
+const MAX_LISTED: u32 = 200_000;
 
-impl Session {
+impl ProviderSession {
     /// The object in private bytes; without any, the one that an import of the native id finds.
     pub(crate) async fn find(
         &mut self,
@@ -52,7 +52,7 @@ impl Session {
             return Err(self.too_new(&stored, "state", stored.schema_version, current));
         }
         if crate::module::short(&stored.address) == crate::module::short(&settings.address) {
-            crate::versions::demand_not_newer(&stored.version, settings)?;
+            crate::versions::check_not_newer(&stored.version, settings)?;
         }
         let is_own = (&stored.version, &stored.hash, stored.schema_version)
             == (&settings.version, &settings.hash, current);
@@ -83,9 +83,10 @@ impl Session {
     }
 
     async fn load_identity(&mut self, stored: &Stored) -> Result<Value, Failure> {
-        let Some(schema) = self.kind.schema.identity.as_ref().filter(|_| !stored.identity.is_null()) else {
+        let Some(schema) = &self.kind.schema.identity else { return Ok(Value::Null) };
+        if stored.identity.is_null() {
             return Ok(Value::Null);
-        };
+        }
         if stored.identity_version > schema.version {
             return Err(self.too_new(stored, "identity", stored.identity_version, schema.version));
         }
@@ -104,6 +105,7 @@ impl Session {
         UpgradeRequest { type_name: self.kind.name.clone(), version, raw }
     }
 
+    /// The error for a state or identity whose schema is newer than the installed provider's.
     fn too_new(&self, stored: &Stored, what: &str, theirs: i64, ours: i64) -> Failure {
         let settings = &self.installed.settings;
         let writer = if stored.version.is_empty() {
@@ -193,17 +195,17 @@ impl Session {
 
     /// The identities of all objects of the type. Providers ignore the limit or stop at it, so it is one more than is accepted.
     pub(crate) async fn list(&mut self) -> Result<Vec<Value>, Failure> {
-        let Some(arguments) = self.kind.schema.list.as_ref().filter(|_| self.kind.schema.is_discoverable())
-        else {
+        let Some(arguments) = &self.kind.schema.list else { return Ok(Vec::new()) };
+        if !self.kind.schema.is_discoverable() {
             return Ok(Vec::new());
-        };
+        }
         let arguments_type = arguments.value_type();
         let request = ListRequest {
             type_name: self.kind.name.clone(),
             config: Some(encode(&Value::empty_block(arguments), &arguments_type)),
-            limit: i64::from(MOST_LISTED) + 1,
+            limit: i64::from(MAX_LISTED) + 1,
         };
-        let events = self.process.collect(Method::List, request, MOST_LISTED as usize, self.limit).await;
+        let events = self.process.collect(Method::List, request, MAX_LISTED as usize, self.limit).await;
         let events: Vec<ListEvent> = events.map_err(|error| self.answers().broken(&error))?;
         let mut identities = Vec::new();
         for event in events {

@@ -1,6 +1,6 @@
 //! The calls that lead to a change: validate, plan and apply.
 
-use super::{CAPABILITIES, Session};
+use super::{CAPABILITIES, ProviderSession};
 use crate::failure::Failure;
 use crate::object::{Notes, Object};
 use crate::value::Value;
@@ -9,7 +9,7 @@ use crate::value::ignore::Ignored;
 use crate::value::paths::{declared_path, literal_path, value_at};
 use crate::value::proposed::proposed;
 use crate::value::stand_ins::with_stand_ins;
-use crate::value::write_only::{Novelty, Sent, WriteOnly};
+use crate::value::write_only::{Novelty, SentDigests, WriteOnly};
 use crate::wire::Method;
 use crate::wire::messages::{
     ApplyRequest, ApplyResponse, AttributePath, DiagnosticsResponse, PlanRequest, PlanResponse,
@@ -50,7 +50,7 @@ pub(crate) struct Applied {
     pub(crate) errors: Vec<PropertyProblem>,
 }
 
-impl Session {
+impl ProviderSession {
     pub(crate) async fn validate(&mut self, config: &Value) -> Result<(), Failure> {
         let (method, capabilities) = if self.kind.is_data_source {
             (Method::ValidateDataSource, None)
@@ -120,9 +120,11 @@ impl Session {
             ignored.restore_in_plan(&self.kind.schema.block, &prior.state, &mut state);
         }
         let mut replace_paths: Vec<Path> = Vec::new();
-        for path in response.requires_replace.iter().filter(|_| !prior.state.is_null()) {
-            let novelty = write_only.novelty_at(&literal_path(path), &sent);
-            replace_paths.extend(self.forcing(path, (&prior.state, &state), novelty));
+        if !prior.state.is_null() {
+            for path in &response.requires_replace {
+                let novelty = write_only.novelty_at(&literal_path(path), &sent);
+                replace_paths.extend(self.path_forcing_replacement(path, &prior.state, &state, novelty));
+            }
         }
         replace_paths.sort();
         replace_paths.dedup_by(|later, earlier| earlier.contains(later));
@@ -141,10 +143,11 @@ impl Session {
 
     /// A path for which the provider asks for a replacement, if its value changes: providers also name values that stay
     /// the same. `novelty` is set for a write-only value.
-    fn forcing(
+    fn path_forcing_replacement(
         &mut self,
         path: &AttributePath,
-        (before, after): (&Value, &Value),
+        before: &Value,
+        after: &Value,
         novelty: Option<Novelty>,
     ) -> Option<Path> {
         let declared = declared_path(&self.kind.schema.block, path);
@@ -196,12 +199,12 @@ impl Session {
 
 /// The write-only values that an object was sent, and whether only an earlier release's joint digest says that one of the
 /// `declared` values is new.
-fn sent_before(prior: &Object, declared: &WriteOnly) -> (Sent, bool) {
+fn sent_before(prior: &Object, declared: &WriteOnly) -> (SentDigests, bool) {
     if prior.state.is_null() {
-        return (Sent::nothing(), false);
+        return (SentDigests::nothing(), false);
     }
     match prior.notes.write_only.as_ref().and_then(|before| Some(*before == declared.joint_digest()?)) {
-        Some(true) => (declared.added_to(Sent::nothing()), false),
+        Some(true) => (declared.added_to(SentDigests::nothing()), false),
         is_same => (prior.notes.sent.clone(), is_same.is_some()),
     }
 }

@@ -1,7 +1,10 @@
-//! Declared properties as the arguments and nested blocks of a schema.
+//! Writes declared properties as the HCL arguments and nested blocks that a provider's schema has for them.
+//!
+//! A *leaf* of a declaration is a secret or a value computed from references. A *mark* is a path that Terraform treats
+//! as sensitive.
 
 use super::syntax::{Body, quoted};
-use super::values::{Owner, Slot, counterparts, elements};
+use super::values::{EnclosingBlock, Slot, counterparts, elements};
 use super::writer::Writer;
 use crate::schema::{Attribute, AttributeKind, Block, NestedBlock, Nesting, Type};
 use crate::value::properties::Shape;
@@ -22,15 +25,15 @@ pub(super) struct Object<'s> {
 
 impl<'s> Object<'s> {
     pub(super) fn root(block: &'s Block, declared: &'s Declaration, stored: &'s Json) -> Self {
-        Self { block, declared, stored, path: Path::root(), has_attribute_blocks: is_of_older_kind(block) }
+        Self { block, declared, stored, path: Path::root(), has_attribute_blocks: fits_legacy_sdk(block) }
     }
 }
 
 impl Writer<'_> {
-    /// A declaration whose outermost level is no leaf, since a block cannot be an expression.
-    pub(super) fn opened(
+    /// Replaces a leaf by its present value as a list or an object, since a block cannot be an expression.
+    pub(super) fn expand_leaf(
         &mut self,
-        owner: &Owner,
+        owner: &EnclosingBlock,
         path: &Path,
         declared: &Declaration,
         stored: &Json,
@@ -38,19 +41,21 @@ impl Writer<'_> {
         if matches!(declared, Declaration::Leaf(DeclaredLeaf::Computed(_))) {
             self.note_frozen(owner, path);
         }
-        taken_apart(declared, stored)
+        split_leaf(declared, stored)
     }
 
     /// Writes an object, and adds the paths that its code makes sensitive to `marks`.
     pub(super) fn body(
         &mut self,
-        owner: &mut Owner,
+        owner: &mut EnclosingBlock,
         object: &Object<'_>,
         marks: &mut BTreeSet<Path>,
     ) -> Body {
         let mut body = Body::default();
-        let members =
-            self.opened(owner, &object.path, object.declared, object.stored).members().unwrap_or_default();
+        let members = self
+            .expand_leaf(owner, &object.path, object.declared, object.stored)
+            .members()
+            .unwrap_or_default();
         for (name, declared) in &members {
             if declared.as_plain().is_some_and(Json::is_null) {
                 continue;
@@ -61,8 +66,12 @@ impl Writer<'_> {
                 _ => None,
             };
             if let Some(nested) = implied.as_ref().or_else(|| object.block.blocks.get(&**name)) {
-                let declared =
-                    self.opened(owner, &object.path.key(name.clone()), declared, &object.stored[&**name]);
+                let declared = self.expand_leaf(
+                    owner,
+                    &object.path.key(name.clone()),
+                    declared,
+                    &object.stored[&**name],
+                );
                 for Element { header, path, declared, stored } in blocks(object, name, nested, &declared) {
                     let inner = Object {
                         block: &nested.block,
@@ -85,7 +94,7 @@ impl Writer<'_> {
                 body.set(name, written.code);
             }
         }
-        // An imported object has only the version of a write-only value, and its provider demands both.
+        // An imported object has only the version of a write-only value, and its provider requires both.
         for (name, _) in object.block.attributes.iter().filter(|(_, attribute)| attribute.write_only) {
             let is_set = |wanted: &String| body.attributes.iter().any(|(own, _)| own == wanted);
             if is_set(&format!("{name}_version")) && !is_set(name) {
@@ -106,6 +115,7 @@ struct Element<'s> {
     stored: &'s Json,
 }
 
+/// The blocks of one nested kind, each with its part of the stored value.
 fn blocks<'s>(
     parent: &Object<'s>,
     name: &str,
@@ -140,7 +150,7 @@ fn blocks<'s>(
 }
 
 /// The present value of a leaf as a list or an object. Each part of a secret is a secret.
-fn taken_apart(declared: &Declaration, stored: &Json) -> Declaration {
+fn split_leaf(declared: &Declaration, stored: &Json) -> Declaration {
     let whole = match declared {
         Declaration::Leaf(DeclaredLeaf::Secret { value: Some(value), .. }) => value.expose(),
         Declaration::Leaf(DeclaredLeaf::Computed(computation)) => match &computation.sent {
@@ -182,9 +192,9 @@ fn as_blocks(attribute: &Attribute, declared: &Declaration) -> Option<NestedBloc
 }
 
 /// Whether a schema has nothing that only the newer SDK can declare.
-fn is_of_older_kind(block: &Block) -> bool {
+fn fits_legacy_sdk(block: &Block) -> bool {
     let is_older = |nested: &NestedBlock| {
-        matches!(nested.nesting, Nesting::List | Nesting::Set) && is_of_older_kind(&nested.block)
+        matches!(nested.nesting, Nesting::List | Nesting::Set) && fits_legacy_sdk(&nested.block)
     };
     block.attributes.values().all(|attribute| matches!(attribute.kind, AttributeKind::Plain(_)))
         && block.blocks.values().all(|nested| nested.nesting == Nesting::Single || is_older(nested))

@@ -1,12 +1,12 @@
-//! Module calls: their blocks, their objects in the state, and the files of local modules.
+//! Exports module calls: their blocks, their objects in the state, and the files of local modules.
 
 use super::installed::{Module, private_of, text_at};
 use super::paths::replace_in;
 use super::resources::unreadable;
 use super::syntax::{Body, Expression, quoted};
-use super::typed::Typed;
-use super::values::{Owner, Slot, elements};
-use super::writer::{Writer, Written, unsettled};
+use super::typed::TypedCode;
+use super::values::{EnclosingBlock, Slot, elements};
+use super::writer::{ExportedResource, Writer, unsettled};
 use crate::module::exported::{StoredCall, place_of};
 use crate::module::manifest::Manifest;
 use crate::schema::Type;
@@ -20,7 +20,7 @@ const MAIN: &str = "main";
 /// The directory into which `init` fetches modules.
 const FETCHED: &str = ".terraform/modules";
 /// The shortest secret that is looked for in a module's files, in bytes. A shorter one may be a common word.
-const SHORTEST_IN_FILE: usize = 12;
+const MIN_SECRET_BYTES_IN_FILE: usize = 12;
 
 /// A call that is being written.
 pub(super) struct Call<'c> {
@@ -35,6 +35,7 @@ pub(super) struct Call<'c> {
 }
 
 impl Writer<'_> {
+    /// Writes the `module` block of the resource at a position, and adds its objects to the state.
     pub(super) fn call(&mut self, position: usize, name: &str) -> Result<(), String> {
         let stack = self.stack;
         let catalog = self.catalog;
@@ -72,12 +73,12 @@ impl Writer<'_> {
         let call =
             Call { resource, name, target: &object.target, module, place: place_of(&checksum), directory };
         body.leading.extend(self.passed_providers(&call)?);
-        let mut owner = Owner {
+        let mut owner = EnclosingBlock {
             address: address.clone(),
             name: name.to_owned(),
             references: resource.references.clone(),
             is_call: true,
-            ..Owner::default()
+            ..EnclosingBlock::default()
         };
         self.inputs(&mut owner, resource, &stored.properties, &mut body);
         // `depends_on` defers a module's data sources, so it has only the declared dependencies.
@@ -93,6 +94,7 @@ impl Writer<'_> {
         Ok(())
     }
 
+    /// Adds a note for each way in which Terraform may treat the call differently from Formwork.
     fn note_differences(&mut self, call: &Call<'_>, address: &str, policy: DeletionPolicy) {
         let Call { resource, module, .. } = call;
         if policy != DeletionPolicy::Delete {
@@ -161,14 +163,14 @@ impl Writer<'_> {
 
     /// Makes the files of local modules secret if their names or their contents suggest it. Their code stays public.
     pub(super) fn hide_secret_module_files(&mut self) {
-        let mut telltales: Vec<&str> =
-            self.variables.secret_texts().filter(|text| text.len() >= SHORTEST_IN_FILE).collect();
-        telltales.push("PRIVATE KEY-----");
+        let mut secret_texts: Vec<&str> =
+            self.variables.secret_texts().filter(|text| text.len() >= MIN_SECRET_BYTES_IN_FILE).collect();
+        secret_texts.push("PRIVATE KEY-----");
         for file in &mut self.files {
             let name = file.path.rsplit('/').next().unwrap_or_default().to_ascii_lowercase();
             let is_code = name.split('.').skip(1).any(|ending| matches!(ending, "tf" | "tofu"));
             let content = String::from_utf8_lossy(file.content.expose());
-            if is_secret_name(&name) || !is_code && telltales.iter().any(|text| content.contains(text)) {
+            if is_secret_name(&name) || !is_code && secret_texts.iter().any(|text| content.contains(text)) {
                 file.is_secret = true;
                 self.notes.push(format!(
                     "`{}` may hold a secret, so `.gitignore` lists it and only you can read it. An archive of it has another checksum",
@@ -216,10 +218,16 @@ impl Writer<'_> {
     }
 
     /// Sets the module's variables. `applied` has the properties of the last run.
-    fn inputs(&mut self, owner: &mut Owner, resource: &SnapshotResource, applied: &Json, body: &mut Body) {
+    fn inputs(
+        &mut self,
+        owner: &mut EnclosingBlock,
+        resource: &SnapshotResource,
+        applied: &Json,
+        body: &mut Body,
+    ) {
         for (group, is_secret) in [("inputs", false), ("secretInputs", true)] {
             let declared = resource.declaration.at(&Path::of([group])).unwrap_or_default();
-            let inputs = self.opened(owner, &Path::of([group]), &declared, &applied[group]);
+            let inputs = self.expand_leaf(owner, &Path::of([group]), &declared, &applied[group]);
             for (name, mut input) in inputs.members().unwrap_or_default() {
                 let slot = Slot::untyped(Path::root().key(name.clone()), &applied[group][&*name]);
                 if is_ignored(resource, group, &name) {
@@ -299,7 +307,7 @@ impl Call<'_> {
 }
 
 /// The call as others refer to it.
-fn outputs(call: &Call<'_>, address: String, stored: &StoredCall) -> Written<'static> {
+fn outputs(call: &Call<'_>, address: String, stored: &StoredCall) -> ExportedResource<'static> {
     let moves = call.moved_directories(&address);
     let mut secret_outputs = BTreeSet::new();
     let mut inferred_outputs = BTreeSet::new();
@@ -314,15 +322,15 @@ fn outputs(call: &Call<'_>, address: String, stored: &StoredCall) -> Written<'st
         for (from, to) in &moves {
             replace_in(&mut value, from, to);
         }
-        let mut member = Typed::new(Expression::Code(String::new()), value).marked_if(is_declared);
+        let mut member = TypedCode::new(Expression::Code(String::new()), value).marked_if(is_declared);
         match &output.kind {
             Some(kind) if *kind != Type::Dynamic => member.kind.clone_from(kind),
             _ => _ = inferred_outputs.insert(name.clone()),
         }
         members.push((name.clone(), member));
     }
-    Written {
-        whole: Typed { code: Expression::Code(address.clone()), ..Typed::object(members) },
+    ExportedResource {
+        whole: TypedCode { code: Expression::Code(address.clone()), ..TypedCode::object(members) },
         address,
         block: None,
         secret_outputs,

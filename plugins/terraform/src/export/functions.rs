@@ -1,7 +1,9 @@
-//! Formwork's formulas as calls of Terraform's functions. Each is written only if it gives the same value there.
+//! Translates formulas, which compute a value from references, into calls of Terraform's functions.
+//!
+//! Each is written only if it gives the same value there.
 
 use super::syntax::{Expression, Piece, attribute_step};
-use super::typed::Typed;
+use super::typed::TypedCode;
 use crate::schema::Type;
 use formwork_model::{Formula, Function, Json, Segment, Term, as_text};
 
@@ -14,14 +16,15 @@ fn is_respelled(letter: char) -> bool {
 }
 
 /// The code of a term; `None` if Terraform has none that gives its value. An operand is `None` if it has no code.
-pub(super) fn translated(term: &Term, operands: &[Option<Typed>]) -> Option<Typed> {
+pub(super) fn translated(term: &Term, operands: &[Option<TypedCode>]) -> Option<TypedCode> {
     let (function, terms) = match term {
-        Term::Literal(value) => return Some(Typed::literal(value)),
+        Term::Literal(value) => return Some(TypedCode::literal(value)),
         Term::Operand(position) => return operands.get(*position)?.clone(),
         Term::Call(Function::OrElse, terms) => return or_else(terms, operands),
         Term::Call(function, terms) => (*function, terms),
     };
-    let arguments: Vec<Typed> = terms.iter().map(|term| translated(term, operands)).collect::<Option<_>>()?;
+    let arguments: Vec<TypedCode> =
+        terms.iter().map(|term| translated(term, operands)).collect::<Option<_>>()?;
     if let (Function::At, [whole, key]) = (function, arguments.as_slice()) {
         return at(whole, key);
     }
@@ -31,25 +34,25 @@ pub(super) fn translated(term: &Term, operands: &[Option<Typed>]) -> Option<Type
     )?;
     match function {
         Function::Text => joined(arguments, value),
-        Function::Array => Some(Typed::list(arguments)),
+        Function::Array => Some(TypedCode::list(arguments)),
         Function::Object => {
-            let member = |pair: &[Typed]| match pair {
+            let member = |pair: &[TypedCode]| match pair {
                 [key, member] if !key.is_marked() => Some((key.value.as_str()?.to_owned(), member.clone())),
                 _ => None,
             };
             // A key that is a reference would be written as its value.
             let has_plain_keys = terms.iter().step_by(2).all(|key| matches!(key, Term::Literal(_)));
             let members = arguments.chunks(2).map(member).collect::<Option<_>>()?;
-            has_plain_keys.then(|| Typed::object(members))
+            has_plain_keys.then(|| TypedCode::object(members))
         }
-        Function::Json if is_encoded_alike(&value) => Some(Typed::call("jsonencode", arguments, value)),
+        Function::Json if is_encoded_alike(&value) => Some(TypedCode::call("jsonencode", arguments, value)),
         Function::Json | Function::Yaml => document(function, terms.first()?, operands, value),
         _ => call(function, arguments, value),
     }
 }
 
 /// The call of the function of Terraform that gives `value` for these arguments.
-fn call(function: Function, mut arguments: Vec<Typed>, value: Json) -> Option<Typed> {
+fn call(function: Function, mut arguments: Vec<TypedCode>, value: Json) -> Option<TypedCode> {
     let subject = arguments.first()?.value.as_str().unwrap_or_default().to_owned();
     let operand = arguments.get(1).map(|argument| argument.value.clone()).unwrap_or_default();
     let pattern = operand.as_str().unwrap_or_default();
@@ -77,7 +80,7 @@ fn call(function: Function, mut arguments: Vec<Typed>, value: Json) -> Option<Ty
             "replace"
         }
         Function::ReplaceMatches => {
-            let slash = Typed::literal(&"/".into());
+            let slash = TypedCode::literal(&"/".into());
             let parts = vec![slash.clone(), arguments.get(1)?.clone(), slash];
             arguments[1] = joined(parts, format!("/{pattern}/").into())?;
             "replace"
@@ -85,16 +88,16 @@ fn call(function: Function, mut arguments: Vec<Typed>, value: Json) -> Option<Ty
         Function::FirstMatch => "regex",
         Function::ToUpperCase if subject.is_ascii() => "upper",
         Function::ToLowerCase if subject.is_ascii() => "lower",
-        Function::Take | Function::Drop => return cut(function, arguments, value),
+        Function::Take | Function::Drop => return take_or_drop(function, arguments, value),
         _ => return None,
     };
     if matches!(name, "split" | "join" | "regex") {
         arguments.reverse();
     }
     if matches!(name, "element" | "concat") {
-        arguments = arguments.into_iter().map(Typed::ordered).collect();
+        arguments = arguments.into_iter().map(TypedCode::ordered).collect();
     }
-    let mut result = Typed::call(name, arguments, value);
+    let mut result = TypedCode::call(name, arguments, value);
     match name {
         "split" | "sort" => result.kind = Type::List(Box::new(Type::String)),
         "jsondecode" => {}
@@ -104,9 +107,9 @@ fn call(function: Function, mut arguments: Vec<Typed>, value: Json) -> Option<Ty
 }
 
 /// The start or the rest of a string or a list.
-fn cut(function: Function, arguments: Vec<Typed>, value: Json) -> Option<Typed> {
-    let Ok([whole, count]) = <[Typed; 2]>::try_from(arguments) else { return None };
-    let number = |number: i8| Typed::literal(&number.into());
+fn take_or_drop(function: Function, arguments: Vec<TypedCode>, value: Json) -> Option<TypedCode> {
+    let Ok([whole, count]) = <[TypedCode; 2]>::try_from(arguments) else { return None };
+    let number = |number: i8| TypedCode::literal(&number.into());
     if let Some(text) = whole.value.as_str() {
         // Terraform counts graphemes.
         if !text.is_ascii() {
@@ -114,13 +117,13 @@ fn cut(function: Function, arguments: Vec<Typed>, value: Json) -> Option<Typed> 
         }
         let (offset, length) =
             if function == Function::Take { (number(0), count) } else { (count, number(-1)) };
-        return Some(Typed::call("substr", vec![whole, offset, length], value));
+        return Some(TypedCode::call("substr", vec![whole, offset, length], value));
     }
     let whole = whole.ordered();
-    let length = Typed::call("length", vec![whole.clone()], Json::Null);
-    let middle = Typed::call("min", vec![count, length.clone()], Json::Null);
+    let length = TypedCode::call("length", vec![whole.clone()], Json::Null);
+    let middle = TypedCode::call("min", vec![count, length.clone()], Json::Null);
     let (start, end) = if function == Function::Take { (number(0), middle) } else { (middle, length) };
-    Some(Typed { is_inferred: true, ..Typed::call("slice", vec![whole, start, end], value) })
+    Some(TypedCode { is_inferred: true, ..TypedCode::call("slice", vec![whole, start, end], value) })
 }
 
 fn evaluated(function: Function, arguments: Vec<Term>) -> Option<Json> {
@@ -145,7 +148,7 @@ fn is_encoded_alike(document: &Json) -> bool {
     is_alike
 }
 
-fn at(whole: &Typed, key: &Typed) -> Option<Typed> {
+fn at(whole: &TypedCode, key: &TypedCode) -> Option<TypedCode> {
     let segment = match &key.value {
         _ if key.is_marked() => return None,
         Json::String(name) => Segment::Key(name.as_str().into()),
@@ -154,8 +157,9 @@ fn at(whole: &Typed, key: &Typed) -> Option<Typed> {
     whole.step(&segment)
 }
 
-fn joined(parts: Vec<Typed>, value: Json) -> Option<Typed> {
-    let is_marked = parts.iter().any(Typed::is_marked);
+/// A string template of several parts; `None` if Terraform would spell one of them differently.
+fn joined(parts: Vec<TypedCode>, value: Json) -> Option<TypedCode> {
+    let is_marked = parts.iter().any(TypedCode::is_marked);
     let mut pieces = Vec::new();
     for part in parts {
         if part.is_primitive() {
@@ -166,23 +170,28 @@ fn joined(parts: Vec<Typed>, value: Json) -> Option<Typed> {
         if !is_encoded_alike(&encoded) || encoded != as_text(&part.value) {
             return None;
         }
-        pieces.push(Typed::call("jsonencode", vec![part], encoded));
+        pieces.push(TypedCode::call("jsonencode", vec![part], encoded));
     }
     pieces.retain(|piece| piece.value != "" || !matches!(piece.code, Expression::Template(_)));
     // A template of one value alone is that value, whatever its type.
-    Some(match <[Typed; 1]>::try_from(pieces) {
+    Some(match <[TypedCode; 1]>::try_from(pieces) {
         Ok([only]) if only.value.is_string() => only,
-        Ok([only]) => Typed::call("tostring", vec![only], value),
+        Ok([only]) => TypedCode::call("tostring", vec![only], value),
         Err(pieces) => {
             let code =
                 Expression::template(pieces.into_iter().map(|piece| Piece::Value(piece.code)).collect());
-            Typed::new(code, value).marked_if(is_marked)
+            TypedCode::new(code, value).marked_if(is_marked)
         }
     })
 }
 
 /// A document in Formwork's own spelling: a template with `jsonencode` for each computed value, which YAML reads too.
-fn document(function: Function, root: &Term, operands: &[Option<Typed>], value: Json) -> Option<Typed> {
+fn document(
+    function: Function,
+    root: &Term,
+    operands: &[Option<TypedCode>],
+    value: Json,
+) -> Option<TypedCode> {
     let mut computed = Vec::new();
     let outline = evaluated(function, vec![with_stand_ins(root, &mut computed)])?;
     let mut parts = Vec::new();
@@ -192,16 +201,16 @@ fn document(function: Function, root: &Term, operands: &[Option<Typed>], value: 
             // The quotes belong to the stand-ins on either side.
             let piece = if position > 0 { piece.strip_prefix('"')? } else { piece };
             let is_last = position / 2 == computed.len();
-            Typed::literal(&Json::from(if is_last { piece } else { piece.strip_suffix('"')? }))
+            TypedCode::literal(&Json::from(if is_last { piece } else { piece.strip_suffix('"')? }))
         } else {
             let inner = translated(computed.get(piece.parse::<usize>().ok()?)?, operands)?;
             let encoded = evaluated(Function::Json, vec![Term::Literal(inner.value.clone())])?;
             if is_encoded_alike(&encoded) {
-                Typed::call("jsonencode", vec![inner], encoded)
+                TypedCode::call("jsonencode", vec![inner], encoded)
             } else {
                 // Formwork writes these characters as they are.
                 let plain = Json::from(format!("\"{}\"", inner.value.as_str()?));
-                let quote = Typed::literal(&"\"".into());
+                let quote = TypedCode::literal(&"\"".into());
                 joined(vec![quote.clone(), inner, quote], plain)?
             }
         };
@@ -229,7 +238,7 @@ fn with_stand_ins(term: &Term, computed: &mut Vec<Term>) -> Term {
 }
 
 /// Terraform has `try` for a missing value, and `coalesce` for null, which also skips an empty string.
-fn or_else(terms: &[Term], operands: &[Option<Typed>]) -> Option<Typed> {
+fn or_else(terms: &[Term], operands: &[Option<TypedCode>]) -> Option<TypedCode> {
     let [first, fallback] = terms else { return None };
     let fallback = translated(fallback, operands)?;
     let (first, chosen) = match (translated(first, operands), first) {
@@ -241,17 +250,17 @@ fn or_else(terms: &[Term], operands: &[Option<Typed>]) -> Option<Typed> {
                 return None;
             }
             let value = fallback.value.clone();
-            return Some(Typed::call("coalesce", vec![first, fallback], value));
+            return Some(TypedCode::call("coalesce", vec![first, fallback], value));
         }
         (Some(first), _) => (first.code.clone(), first),
         (None, Term::Call(Function::At, selection)) => (missing_part(selection, operands)?, fallback.clone()),
         (None, _) => return None,
     };
-    Some(Typed { code: Expression::Call("try", vec![first, fallback.code]), ..chosen })
+    Some(TypedCode { code: Expression::Call("try", vec![first, fallback.code]), ..chosen })
 }
 
 /// The code of a member or an element that its value does not have.
-fn missing_part(selection: &[Term], operands: &[Option<Typed>]) -> Option<Expression> {
+fn missing_part(selection: &[Term], operands: &[Option<TypedCode>]) -> Option<Expression> {
     let [whole, Term::Literal(key)] = selection else { return None };
     let whole = translated(whole, operands)?;
     let step = match (&whole.value, key) {

@@ -41,6 +41,7 @@ pub(super) struct Module {
 }
 
 impl Catalog {
+    /// Fails if a provider or module of the stack is missing, or a provider is older than the one that wrote a state.
     pub(super) fn load(stack: &StackSnapshot, installations: &Installations) -> Result<Self, String> {
         let objects: Vec<&SnapshotObject> = stack
             .resources
@@ -50,7 +51,7 @@ impl Catalog {
         let chosen = chosen_versions(stack, installations);
         for stored in objects.iter().copied().filter_map(stored_state) {
             let source = short(&stored.address);
-            if chosen.get(&source).is_none_or(|(version, _)| *version < numbers(&stored.version)) {
+            if chosen.get(&source).is_none_or(|(version, _)| *version < version_numbers(&stored.version)) {
                 return Err(format!(
                     "The stack needs version {0} of the provider `{source}`. Run `formwork provider add {source}@{0}`.",
                     stored.version
@@ -105,11 +106,14 @@ fn chosen_versions<'i>(
         .filter_map(|directory| Some((Settings::read(directory).ok()?, directory)))
         .collect();
     installed.sort_by_cached_key(|(settings, _)| {
-        (stack.provider_versions.get(&settings.plugin) == Some(&settings.version), numbers(&settings.version))
+        (
+            stack.provider_versions.get(&settings.plugin) == Some(&settings.version),
+            version_numbers(&settings.version),
+        )
     });
     let mut chosen = BTreeMap::new();
     for (settings, directory) in installed {
-        chosen.insert(short(&settings.address), (numbers(&settings.version), directory));
+        chosen.insert(short(&settings.address), (version_numbers(&settings.version), directory));
     }
     chosen
 }
@@ -129,7 +133,7 @@ pub(super) fn text_at(declaration: &Declaration, key: &str) -> Option<String> {
     declaration.at(&Path::of([key]))?.into_plain()?.as_str().map(str::to_owned)
 }
 
-fn numbers(version: &str) -> Vec<u64> {
+fn version_numbers(version: &str) -> Vec<u64> {
     version.split(['.', '-', '+']).map_while(|number| number.parse().ok()).collect()
 }
 

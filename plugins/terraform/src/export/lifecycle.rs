@@ -1,4 +1,4 @@
-//! A resource's options as a `lifecycle` block.
+//! Exports a resource's options as a `lifecycle` block.
 
 use super::syntax::{Body, Expression, attribute_step, quoted};
 use super::values::elements;
@@ -31,7 +31,7 @@ pub(super) fn lifecycle(resource: &SnapshotResource, block: &Block, state: &Json
     if creates_first(resource) {
         body.set("create_before_destroy", yes());
     }
-    // Terraform cannot keep an object that it gives up, so a retained one is at least never deleted.
+    // Terraform cannot keep an object that it stops managing, so a retained one is at least never deleted.
     if resource.current.as_ref().is_some_and(|object| object.deletion_policy != DeletionPolicy::Delete) {
         body.set("prevent_destroy", yes());
     }
@@ -107,7 +107,9 @@ fn expand(selectors: &[Selector], value: &Json, kind: &Type, before: &str, found
             let mut keys: Vec<String> = present
                 .filter(|key| *first == Selector::Each || first.names_provider_key(key, false))
                 .collect();
-            if let (Selector::Name(key) | Selector::Key(key), true) = (first, keys.is_empty()) {
+            if keys.is_empty()
+                && let Selector::Name(key) | Selector::Key(key) = first
+            {
                 keys.push(key.to_string());
             }
             for key in keys {

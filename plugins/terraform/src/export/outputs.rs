@@ -1,13 +1,14 @@
-//! A stack's outputs: their blocks, and their values in the state.
+//! Exports a stack's outputs: their blocks, and their values in the state.
 
 use super::syntax::{Body, Expression, is_identifier, quoted};
-use super::values::{Owner, Slot};
+use super::values::{EnclosingBlock, Slot};
 use super::writer::Writer;
 use formwork_forma_model::export::{Declaration, DeclaredLeaf};
 use formwork_model::{Json, Path};
 use serde_json::{Map, json};
 
 impl Writer<'_> {
+    /// The `output` blocks, and the `outputs` member of the state.
     pub(super) fn outputs(&mut self) -> (Vec<String>, Map<String, Json>) {
         let mut outputs: Vec<_> = self.stack.outputs.iter().collect();
         outputs.sort_by_key(|(label, _)| !is_identifier(label));
@@ -22,8 +23,11 @@ impl Writer<'_> {
             if name != *label {
                 self.notes.push(format!("the output `{label}` is named `{name}`"));
             }
-            let mut owner =
-                Owner { address: format!("output.{name}"), name: name.clone(), ..Owner::default() };
+            let mut owner = EnclosingBlock {
+                address: format!("output.{name}"),
+                name: name.clone(),
+                ..EnclosingBlock::default()
+            };
             let slot = Slot::untyped(Path::of(["value"]), &Json::Null);
             let written = self.value(&mut owner, declared, &slot).with_certain_type();
             let is_sensitive = written.is_marked();

@@ -1,10 +1,10 @@
-//! Relative paths. Terraform starts them at the export's directory, so the files that they name have to be there.
+//! Finds the files that relative paths name, so that they are copied to the export's directory, where Terraform looks.
 //!
 //! Changing such a path would be a change of its object. Only `path.module` is rewritten, in the state, since the module
 //! computes it.
 
 use super::calls::Call;
-use super::values::Owner;
+use super::values::EnclosingBlock;
 use super::writer::Writer;
 use crate::bridge::private_files::holds_a_path;
 use formwork_forma_model::export::{FileCopy, SnapshotResource};
@@ -21,7 +21,7 @@ const LONGEST_PATH: usize = 1024;
 
 impl Writer<'_> {
     /// Asks for copies of the files that a block's arguments name.
-    pub(super) fn copy_named_files(&mut self, owner: &Owner, configuration: usize, is_secret: bool) {
+    pub(super) fn copy_named_files(&mut self, owner: &EnclosingBlock, configuration: usize, is_secret: bool) {
         let directory = self.configurations.directory(configuration).map(str::to_owned);
         for (path, text) in &owner.strings {
             let mut keys = path.segments().iter().filter(|segment| matches!(segment, Segment::Key(_)));
@@ -33,21 +33,21 @@ impl Writer<'_> {
                     directory.as_deref(),
                     text,
                     text,
-                    Need { is_secret, is_needed, is_archived: ARCHIVED.contains(&&**name) },
+                    CopyFlags { is_secret, is_needed, is_archived: ARCHIVED.contains(&&**name) },
                 );
             }
         }
     }
 
     /// Asks for copies of the files that a call's objects, inputs and code name.
-    pub(super) fn copy_files_of_call(&mut self, call: &Call<'_>, owner: &Owner, resources: &[Json]) {
+    pub(super) fn copy_files_of_call(&mut self, call: &Call<'_>, owner: &EnclosingBlock, resources: &[Json]) {
         let configurations = self.configurations.of_target(call.target);
         let directory = configurations
             .iter()
             .find_map(|(_, found)| self.configurations.directory(*found))
             .map(str::to_owned);
         let directory = directory.as_deref();
-        let guessed = Need { is_secret: false, is_needed: false, is_archived: false };
+        let guessed = CopyFlags { is_secret: false, is_needed: false, is_archived: false };
         for entry in resources {
             let moves = call.moved_directories(&crate::state_file::without_keys(
                 entry["module"].as_str().unwrap_or_default(),
@@ -58,7 +58,10 @@ impl Writer<'_> {
                 let is_secret = marks
                     .any(|mark| mark[0]["value"].as_str().is_some_and(|name| !attributes[name].is_null()));
                 for (name, value) in attributes.as_object().into_iter().flatten() {
-                    let (Some(from), true) = (value.as_str(), is_path_attribute(name)) else { continue };
+                    let Some(from) = value.as_str() else { continue };
+                    if !is_path_attribute(name) {
+                        continue;
+                    }
                     let mut to = value.clone();
                     for (old, new) in &moves {
                         replace_in(&mut to, old, new);
@@ -71,7 +74,11 @@ impl Writer<'_> {
                             directory,
                             from,
                             to,
-                            Need { is_secret, is_needed, is_archived: ARCHIVED.contains(&name.as_str()) },
+                            CopyFlags {
+                                is_secret,
+                                is_needed,
+                                is_archived: ARCHIVED.contains(&name.as_str()),
+                            },
                         );
                     } else if entry["mode"] == "managed"
                         && entry["type"].as_str().is_some_and(|kind| kind.starts_with("local_"))
@@ -103,16 +110,17 @@ impl Writer<'_> {
         }
     }
 
-    fn copy(&mut self, directory: Option<&str>, from: &str, to: &str, need: Need) {
+    /// Asks for a copy of a file, if `from` looks like a relative path.
+    fn copy(&mut self, directory: Option<&str>, from: &str, to: &str, flags: CopyFlags) {
         let is_relative = !from.starts_with(['/', '~']) && !from.contains("://");
         if is_relative && (1..=LONGEST_PATH).contains(&from.len()) && !from.contains(char::is_control) {
             let from = directory.map_or_else(|| from.to_owned(), |directory| format!("{directory}/{from}"));
             self.copies.insert(FileCopy {
                 from,
                 to: to.to_owned(),
-                is_secret: need.is_secret,
-                is_needed: need.is_needed,
-                is_archived: need.is_archived,
+                is_secret: flags.is_secret,
+                is_needed: flags.is_needed,
+                is_archived: flags.is_archived,
             });
         }
     }
@@ -127,8 +135,9 @@ impl Writer<'_> {
     }
 }
 
+/// The flags of a [`FileCopy`].
 #[derive(Clone, Copy)]
-struct Need {
+struct CopyFlags {
     is_secret: bool,
     is_needed: bool,
     is_archived: bool,

@@ -1,9 +1,10 @@
-//! Targets as `provider` blocks, and the providers' addresses in the configuration and in the state.
+//! Exports targets (Formwork's provider configurations) as `provider` blocks, and gives each provider its address in
+//! the configuration and in the state.
 
 use super::bodies::Object;
 use super::installed::{Catalog, text_at};
 use super::syntax::{Body, Expression, Names, quoted};
-use super::values::Owner;
+use super::values::EnclosingBlock;
 use super::writer::Writer;
 use crate::module::providers::HOSTS;
 use crate::naming::WORKING_DIRECTORY_KEY;
@@ -36,6 +37,7 @@ struct Requirement {
     source: String,
 }
 
+/// The provider configurations of an export. Each is identified by its position.
 #[derive(Default)]
 pub(super) struct Configurations {
     all: Vec<Configuration>,
@@ -191,8 +193,11 @@ impl Writer<'_> {
             let block = with_credentials_marked(&catalog.providers[*provider].block);
             let alias = alias.as_deref().map(|alias| ("alias".to_owned(), Expression::text(alias)));
             let declared = declared.clone();
-            let mut owner =
-                Owner { address: format!("provider {address}"), name: address, ..Owner::default() };
+            let mut owner = EnclosingBlock {
+                address: format!("provider {address}"),
+                name: address,
+                ..EnclosingBlock::default()
+            };
             let mut body =
                 self.body(&mut owner, &Object::root(&block, &declared, &Json::Null), &mut BTreeSet::new());
             body.leading.extend(alias);

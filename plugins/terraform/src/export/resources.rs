@@ -1,12 +1,14 @@
-//! A provider's resources and data sources: their blocks, and their entries in the state.
+//! Exports resources and data sources: their blocks, and their entries in the state.
+//!
+//! A *deposed* object has been replaced, but is not deleted yet.
 
 use super::bodies::Object;
 use super::installed::stored_state;
 use super::lifecycle::{creates_first, lifecycle};
 use super::syntax::{Expression, quoted};
-use super::typed::{Typed, concrete, placed, schema_marks};
-use super::values::Owner;
-use super::writer::{Writer, Written};
+use super::typed::{TypedCode, concrete, placed, schema_marks};
+use super::values::EnclosingBlock;
+use super::writer::{ExportedResource, Writer};
 use crate::naming::TypeKind;
 use crate::object::Stored;
 use formwork_forma_model::export::{SnapshotObject, SnapshotResource};
@@ -15,6 +17,7 @@ use serde_json::json;
 use std::collections::BTreeSet;
 
 impl Writer<'_> {
+    /// Writes the block of the resource at a position, and adds its objects to the state.
     pub(super) fn resource(&mut self, position: usize, name: &str) -> Result<(), String> {
         let stack = self.stack;
         let catalog = self.catalog;
@@ -33,6 +36,7 @@ impl Writer<'_> {
             "name": name,
             "provider": self.configurations.in_state(configuration),
         });
+        // A resource with only deposed objects gets no block, so that Terraform deletes them.
         if resource.current.is_none() {
             entry["instances"] = instances.into();
             self.state.push(entry);
@@ -40,16 +44,17 @@ impl Writer<'_> {
         }
 
         let stored = if is_data { data_values(object) } else { stored_state(object) };
-        let (Some(mut stored), true) = (stored, object.type_name == resource.type_name) else {
+        let Some(mut stored) = stored else { return Err(unreadable(resource, "its state")) };
+        if object.type_name != resource.type_name {
             return Err(unreadable(resource, "its state"));
-        };
+        }
         self.follow_moved_directories(resource, &mut stored.state);
         let (value, kind) = concrete(&stored.state, &block.value_type());
-        let mut owner = Owner {
+        let mut owner = EnclosingBlock {
             address: address.clone(),
             name: name.to_owned(),
             references: resource.references.clone(),
-            ..Owner::default()
+            ..EnclosingBlock::default()
         };
         let mut declared_marks = BTreeSet::new();
         let mut body =
@@ -82,8 +87,9 @@ impl Writer<'_> {
             self.note_conditions(resource, object, &address);
             in_state = BTreeSet::from([address.clone()]);
         }
-        let whole = Typed { code: Expression::Code(address.clone()), value, kind, marks, is_inferred: false };
-        let written = Written {
+        let whole =
+            TypedCode { code: Expression::Code(address.clone()), value, kind, marks, is_inferred: false };
+        let written = ExportedResource {
             address,
             whole,
             block: Some(block),
@@ -108,7 +114,7 @@ impl Writer<'_> {
             let can_be_deleted = object.type_name == resource.type_name
                 && object.target == first.target
                 && object.deletion_policy == DeletionPolicy::Delete;
-            if let (Some(stored), true) = (stored_state(object), can_be_deleted) {
+            if can_be_deleted && let Some(stored) = stored_state(object) {
                 let mut deposed = instance(object, stored);
                 deposed["deposed"] = format!("{:08x}", instances.len() + 1).into();
                 instances.push(deposed);
@@ -138,6 +144,7 @@ impl Writer<'_> {
     }
 }
 
+/// The error for a resource of which `part` cannot be read.
 pub(super) fn unreadable(resource: &SnapshotResource, part: &str) -> String {
     if resource.is_provisional {
         return format!(

@@ -1,4 +1,5 @@
-//! HCL's native syntax, laid out as `tofu fmt` leaves it. All text passes through here, so none of it is ever evaluated.
+//! Writes HCL's native syntax, laid out as `tofu fmt` leaves it. All text passes through here, so none of it is ever
+//! evaluated.
 
 use formwork_model::Json;
 use std::collections::BTreeSet;

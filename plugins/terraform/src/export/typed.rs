@@ -10,8 +10,9 @@ use formwork_model::{Json, Path, Segment};
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// An HCL expression with its value, its type and its sensitive paths.
 #[derive(Clone)]
-pub(super) struct Typed {
+pub(super) struct TypedCode {
     pub(super) code: Expression,
     /// It may hold secrets. It is null for a variable without a value.
     pub(super) value: Json,
@@ -22,8 +23,8 @@ pub(super) struct Typed {
     pub(super) is_inferred: bool,
 }
 
-impl Typed {
-    /// Code that gives what the literal of a value would.
+impl TypedCode {
+    /// Code that has the same type as the literal of its value.
     pub(super) fn new(code: Expression, value: Json) -> Self {
         Self { code, kind: implied_type(&value), value, marks: BTreeSet::new(), is_inferred: false }
     }

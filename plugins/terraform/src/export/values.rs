@@ -1,12 +1,15 @@
-//! Declared values as expressions: literals, references, computations and secrets.
+//! Exports declared values as HCL expressions: literals, references, computations and secrets.
+//!
+//! A secret, and a reference to a resource outside the export, become variables. A computation that no expression can
+//! repeat is *frozen*: it gets its present value.
 
 use super::functions::translated;
 use super::syntax::Expression;
-use super::typed::Typed;
+use super::typed::TypedCode;
 use super::variables::Variable;
 use super::writer::Writer;
 use crate::schema::Type;
-use crate::secrets::SHORTEST;
+use crate::secrets::MIN_SECRET_BYTES;
 use crate::value::properties::Shape;
 use formwork_forma_model::export::{Computation, Declaration, DeclaredLeaf, Reference};
 use formwork_model::module_call::OUTPUTS;
@@ -14,11 +17,11 @@ use formwork_model::{Formula, Function, Json, Operand, Path, Segment, Term, same
 use std::collections::BTreeSet;
 
 /// The shortest public value that may have been declared and is recognised in a secret text, in bytes.
-const SHORTEST_PUBLIC: usize = 10;
+const MIN_PUBLIC_BYTES: usize = 10;
 
-/// The block that is being written, and the facts that its values leave behind.
+/// The block that is being written, and the references and strings that have been found in its values.
 #[derive(Default)]
-pub(super) struct Owner {
+pub(super) struct EnclosingBlock {
     /// Its address, for messages.
     pub(super) address: String,
     /// The start of the names of its variables.
@@ -55,14 +58,21 @@ impl<'s> Slot<'s> {
 }
 
 impl Writer<'_> {
-    pub(super) fn value(&mut self, owner: &mut Owner, declared: &Declaration, slot: &Slot<'_>) -> Typed {
+    /// The expression of a declared value.
+    pub(super) fn value(
+        &mut self,
+        owner: &mut EnclosingBlock,
+        declared: &Declaration,
+        slot: &Slot<'_>,
+    ) -> TypedCode {
         if let Declaration::Leaf(leaf) = declared {
             return self.leaf(owner, leaf, slot);
         }
         if let Some(plain) = declared.as_plain().filter(|plain| slot.is_sensitive() && !is_empty(plain)) {
             // The literal of an object needs all of its type's members.
             let public = Slot { shape: Shape::Plain, ..slot.clone() };
-            let complete = self.value(&mut Owner::default(), &Declaration::Plain(plain.clone()), &public);
+            let complete =
+                self.value(&mut EnclosingBlock::default(), &Declaration::Plain(plain.clone()), &public);
             return self.secret(owner, Some(complete.value), slot);
         }
         let is_collection = matches!(slot.kind, Type::List(_) | Type::Set(_));
@@ -79,14 +89,14 @@ impl Writer<'_> {
             }
             if let (Type::Object(types), Shape::Plain | Shape::Secret) = (slot.kind, slot.shape) {
                 let missing = types.keys().filter(|key| members.iter().all(|(own, _)| **own != ***key));
-                written.extend(missing.map(|key| (key.clone(), Typed::literal(&Json::Null))));
+                written.extend(missing.map(|key| (key.clone(), TypedCode::literal(&Json::Null))));
             }
-            return Typed::object(written);
+            return TypedCode::object(written);
         }
         let Some(items) = elements(declared) else {
             let plain = declared.as_plain().unwrap_or(&Json::Null);
             owner.strings.extend(plain.as_str().map(|text| (slot.path.clone(), text.to_owned())));
-            return Typed::literal(plain);
+            return TypedCode::literal(plain);
         };
         let stored = counterparts(&items, slot.stored, matches!(slot.kind, Type::Set(_)));
         let mut written = Vec::new();
@@ -99,10 +109,11 @@ impl Writer<'_> {
             };
             written.push(self.value(owner, item, &below));
         }
-        Typed::list(written)
+        TypedCode::list(written)
     }
 
-    fn leaf(&mut self, owner: &mut Owner, leaf: &DeclaredLeaf, slot: &Slot<'_>) -> Typed {
+    /// The expression of a secret or a computed value.
+    fn leaf(&mut self, owner: &mut EnclosingBlock, leaf: &DeclaredLeaf, slot: &Slot<'_>) -> TypedCode {
         let stored = Some(slot.stored.clone()).filter(|stored| !stored.is_null());
         let computation = match leaf {
             DeclaredLeaf::Secret { value: Some(value), .. } => {
@@ -123,15 +134,25 @@ impl Writer<'_> {
         if owner.is_call { written.nonsensitive() } else { written }
     }
 
-    pub(super) fn secret(&mut self, owner: &Owner, value: Option<Json>, slot: &Slot<'_>) -> Typed {
+    pub(super) fn secret(
+        &mut self,
+        owner: &EnclosingBlock,
+        value: Option<Json>,
+        slot: &Slot<'_>,
+    ) -> TypedCode {
         self.variables.declare(variable_for(owner, slot, value, true))
     }
 
     /// The code of a computation; `None` if it has none.
-    fn computed(&mut self, owner: &mut Owner, computation: &Computation, slot: &Slot<'_>) -> Option<Typed> {
+    fn computed(
+        &mut self,
+        owner: &mut EnclosingBlock,
+        computation: &Computation,
+        slot: &Slot<'_>,
+    ) -> Option<TypedCode> {
         let Computation { term, operands, sent, is_secret } = computation;
         let is_reference = matches!(term, Term::Operand(_));
-        let mut codes: Vec<Option<Typed>> =
+        let mut codes: Vec<Option<TypedCode>> =
             operands.iter().map(|operand| self.referred(operand, is_reference)).collect();
         let is_exported = |operand: &Reference| {
             operand.resource.is_some_and(|position| self.written.contains_key(&position))
@@ -146,7 +167,7 @@ impl Writer<'_> {
             let value = if is_reference { sent.clone().or(stored).or(own) } else { own };
             if value.is_some() || is_reference {
                 codes[*position] =
-                    Some(Typed::new(Expression::Code(String::new()), value.clone().unwrap_or_default()));
+                    Some(TypedCode::new(Expression::Code(String::new()), value.clone().unwrap_or_default()));
             }
             values.push(value);
         }
@@ -182,13 +203,13 @@ impl Writer<'_> {
     /// A secret text. Its literal parts count as secret, so they go into a variable.
     fn secret_template(
         &mut self,
-        owner: &Owner,
+        owner: &EnclosingBlock,
         parts: &[Term],
-        codes: &[Option<Typed>],
+        codes: &[Option<TypedCode>],
         slot: &Slot<'_>,
-    ) -> Option<Typed> {
+    ) -> Option<TypedCode> {
         let whole = translated(&Term::Call(Function::Text, parts.to_vec()), codes)?;
-        let mut frame = Frame::default();
+        let mut frame = FormatArguments::default();
         for part in parts {
             match part {
                 Term::Literal(Json::String(text)) => frame.add_text(text),
@@ -200,7 +221,7 @@ impl Writer<'_> {
         Some(self.formatted(owner, frame, whole.value, slot))
     }
 
-    pub(super) fn note_frozen(&mut self, owner: &Owner, path: &Path) {
+    pub(super) fn note_frozen(&mut self, owner: &EnclosingBlock, path: &Path) {
         self.notes.push(format!(
             "`{path}` of `{}` has its present value, and does not follow its references: no expression gives the same",
             owner.address
@@ -210,14 +231,14 @@ impl Writer<'_> {
     /// The value of a computation that has no code.
     fn frozen(
         &mut self,
-        owner: &Owner,
+        owner: &EnclosingBlock,
         computation: &Computation,
         stored: Option<Json>,
         slot: &Slot<'_>,
-    ) -> Typed {
+    ) -> TypedCode {
         if let Some(sent) = &computation.sent {
             self.note_frozen(owner, &slot.path);
-            return self.value(&mut Owner::default(), &Declaration::Plain(sent.clone()), slot);
+            return self.value(&mut EnclosingBlock::default(), &Declaration::Plain(sent.clone()), slot);
         }
         let known = |operand: &Reference| match (&operand.value, self.referred(operand, true)) {
             (Some(value), _) => Operand::Known(value.expose().clone()),
@@ -234,11 +255,11 @@ impl Writer<'_> {
             && !references.is_empty()
             && value.as_ref().is_some_and(Json::is_string)
         {
-            let mut document = Owner {
+            let mut document = EnclosingBlock {
                 address: owner.address.clone(),
                 name: owner.name.clone(),
                 references,
-                ..Owner::default()
+                ..EnclosingBlock::default()
             };
             return self.secret_text(&mut document, value, slot);
         }
@@ -247,12 +268,16 @@ impl Writer<'_> {
             operand.is_secret || operand.value.is_none() && self.referred(operand, true).is_some()
         };
         let is_secret = computation.is_secret || computation.operands.iter().any(is_hidden);
-        if is_secret { self.secret(owner, value, slot) } else { Typed::literal(&value.unwrap_or_default()) }
+        if is_secret {
+            self.secret(owner, value, slot)
+        } else {
+            TypedCode::literal(&value.unwrap_or_default())
+        }
     }
 
     /// The code of a reference to an exported resource. Unless it is `alone`, a structure must have exactly the members
     /// that Formwork sees, since a function would write the others too.
-    fn referred(&self, reference: &Reference, is_alone: bool) -> Option<Typed> {
+    fn referred(&self, reference: &Reference, is_alone: bool) -> Option<TypedCode> {
         let written = self.written.get(&reference.resource?)?;
         let path = reference.path.as_ref()?;
         let mut part = if let Some(block) = written.block {
@@ -270,7 +295,7 @@ impl Writer<'_> {
         if let Some(inner) = &reference.json {
             if let Some(text) = part.value.as_str() {
                 let parsed = serde_json::from_str(text).ok()?;
-                part = Typed::call("jsondecode", vec![part], parsed);
+                part = TypedCode::call("jsondecode", vec![part], parsed);
             }
             part = part.select(Shape::Plain, inner)?;
         }
@@ -279,19 +304,19 @@ impl Writer<'_> {
         }
         let is_faithful = reference.value.as_ref().is_none_or(|seen| {
             same(seen.expose(), &part.value)
-                || is_alone && agrees(&Declaration::Plain(seen.expose().clone()), &part.value)
+                || is_alone && could_be_stored_as(&Declaration::Plain(seen.expose().clone()), &part.value)
         });
         is_faithful.then_some(part)
     }
 
     /// A secret that is known only from the state. It may be a text with references, whose parts Formwork does not store.
     /// The values of the resources that it was declared to refer to become references again.
-    fn secret_text(&mut self, owner: &mut Owner, value: Option<Json>, slot: &Slot<'_>) -> Typed {
+    fn secret_text(&mut self, owner: &mut EnclosingBlock, value: Option<Json>, slot: &Slot<'_>) -> TypedCode {
         let Some(text) = value.as_ref().and_then(Json::as_str) else {
             return self.secret(owner, value, slot);
         };
         let candidates = self.recognisable(&owner.references, text);
-        let mut frame = Frame::default();
+        let mut frame = FormatArguments::default();
         let mut rest = text;
         loop {
             let found = candidates.iter().filter_map(|(position, part)| {
@@ -322,12 +347,13 @@ impl Writer<'_> {
     }
 
     /// The attributes and outputs of these resources that occur in a text, and are too long to do so by chance.
-    fn recognisable(&self, references: &[usize], text: &str) -> Vec<(usize, Typed)> {
+    fn recognisable(&self, references: &[usize], text: &str) -> Vec<(usize, TypedCode)> {
         let mut found = Vec::new();
         for position in references {
             let Some(written) = self.written.get(position) else { continue };
             for (name, value) in written.whole.value.as_object().into_iter().flatten() {
-                let Some(own) = value.as_str().filter(|own| own.len() >= SHORTEST && text.contains(own))
+                let Some(own) =
+                    value.as_str().filter(|own| own.len() >= MIN_SECRET_BYTES && text.contains(own))
                 else {
                     continue;
                 };
@@ -337,7 +363,7 @@ impl Writer<'_> {
                     attribute.is_some_and(|attribute| name == "id" || !attribute.is_settable());
                 if written.secret_outputs.contains(name) {
                     found.push((*position, part.sensitive()));
-                } else if part.is_marked() || is_generated || own.len() >= SHORTEST_PUBLIC {
+                } else if part.is_marked() || is_generated || own.len() >= MIN_PUBLIC_BYTES {
                     found.push((*position, part));
                 }
             }
@@ -345,7 +371,14 @@ impl Writer<'_> {
         found
     }
 
-    fn formatted(&mut self, owner: &Owner, mut frame: Frame, value: Json, slot: &Slot<'_>) -> Typed {
+    /// A call of `format` whose pattern is in a secret variable.
+    fn formatted(
+        &mut self,
+        owner: &EnclosingBlock,
+        mut frame: FormatArguments,
+        value: Json,
+        slot: &Slot<'_>,
+    ) -> TypedCode {
         if frame.pattern == "%[1]s" && frame.arguments.len() == 1 {
             return frame.arguments.remove(0).sensitive();
         }
@@ -353,30 +386,30 @@ impl Writer<'_> {
         variable.name.push_str("_format");
         variable.description.insert_str(0, "the format of ");
         frame.arguments.insert(0, self.variables.declare(variable));
-        Typed::call("format", frame.arguments, value)
+        TypedCode::call("format", frame.arguments, value)
     }
 }
 
 /// The arguments of `format`.
 #[derive(Default)]
-struct Frame {
+struct FormatArguments {
     pattern: String,
-    arguments: Vec<Typed>,
+    arguments: Vec<TypedCode>,
 }
 
-impl Frame {
+impl FormatArguments {
     fn add_text(&mut self, text: &str) {
         self.pattern.push_str(&text.replace('%', "%%"));
     }
 
-    fn add_value(&mut self, value: Typed) {
+    fn add_value(&mut self, value: TypedCode) {
         self.arguments.push(value);
         let verb = format!("%[{}]s", self.arguments.len());
         self.pattern.push_str(&verb);
     }
 }
 
-fn variable_for(owner: &Owner, slot: &Slot<'_>, value: Option<Json>, is_secret: bool) -> Variable {
+fn variable_for(owner: &EnclosingBlock, slot: &Slot<'_>, value: Option<Json>, is_secret: bool) -> Variable {
     Variable {
         name: format!("{} {}", owner.name, slot.path),
         description: format!("{} of {}", slot.path, owner.address),
@@ -419,9 +452,11 @@ pub(super) fn counterparts<'s>(items: &[Declaration], stored: &'s Json, is_set: 
     let mut free: Vec<&Json> = stored.as_array().into_iter().flatten().collect();
     // An element with few candidates chooses first. Those that remain differ only in their secrets, and a set has no order.
     let mut order: Vec<usize> = (0..items.len()).collect();
-    order.sort_by_cached_key(|index| free.iter().filter(|element| agrees(&items[*index], element)).count());
+    order.sort_by_cached_key(|index| {
+        free.iter().filter(|element| could_be_stored_as(&items[*index], element)).count()
+    });
     for index in order {
-        if let Some(position) = free.iter().position(|element| agrees(&items[index], element)) {
+        if let Some(position) = free.iter().position(|element| could_be_stored_as(&items[index], element)) {
             found[index] = free.remove(position);
         }
     }
@@ -429,8 +464,8 @@ pub(super) fn counterparts<'s>(items: &[Declaration], stored: &'s Json, is_set: 
 }
 
 /// Whether a stored value can have come from a declared one. Providers add members, and convert between primitives.
-fn agrees(declared: &Declaration, stored: &Json) -> bool {
-    let known = |value: &Json| agrees(&Declaration::Plain(value.clone()), stored);
+fn could_be_stored_as(declared: &Declaration, stored: &Json) -> bool {
+    let known = |value: &Json| could_be_stored_as(&Declaration::Plain(value.clone()), stored);
     match (declared, stored) {
         (Declaration::Leaf(DeclaredLeaf::Secret { value, .. }), _) => {
             value.as_ref().is_none_or(|value| known(value.expose()))
@@ -441,11 +476,11 @@ fn agrees(declared: &Declaration, stored: &Json) -> bool {
         (Declaration::Plain(plain), _) if plain.is_null() || is_empty(plain) && is_empty(stored) => true,
         (_, Json::Array(all)) => elements(declared).is_some_and(|items| {
             items.len() == all.len()
-                && items.iter().all(|item| all.iter().any(|element| agrees(item, element)))
+                && items.iter().all(|item| all.iter().any(|element| could_be_stored_as(item, element)))
         }),
-        (_, Json::Object(_)) => declared
-            .members()
-            .is_some_and(|members| members.iter().all(|(key, member)| agrees(member, &stored[&**key]))),
+        (_, Json::Object(_)) => declared.members().is_some_and(|members| {
+            members.iter().all(|(key, member)| could_be_stored_as(member, &stored[&**key]))
+        }),
         (Declaration::Plain(plain), _) => formwork_model::as_text(plain) == formwork_model::as_text(stored),
         _ => false,
     }

@@ -1,7 +1,7 @@
 //! The variables that stand for secrets, and for values of resources that are not exported.
 
 use super::syntax::{Body, Expression, Names, aligned, quoted};
-use super::typed::Typed;
+use super::typed::TypedCode;
 use formwork_model::Json;
 
 /// The names that Terraform does not allow for a variable.
@@ -25,7 +25,7 @@ pub(super) struct Variables {
 
 impl Variables {
     /// Declares a variable, unless there is one with this description and value, and returns its code.
-    pub(super) fn declare(&mut self, mut variable: Variable) -> Typed {
+    pub(super) fn declare(&mut self, mut variable: Variable) -> TypedCode {
         let is_same = |known: &&Variable| {
             known.description == variable.description
                 && known.value == variable.value
@@ -39,7 +39,7 @@ impl Variables {
         variable.name = known.unwrap_or_else(|| self.names.claim("", &variable.name));
         let code = Expression::Code(format!("var.{}", variable.name));
         let typed =
-            Typed::new(code, variable.value.clone().unwrap_or_default()).marked_if(variable.is_secret);
+            TypedCode::new(code, variable.value.clone().unwrap_or_default()).marked_if(variable.is_secret);
         if is_new {
             self.all.push(variable);
         }

@@ -1,9 +1,9 @@
-//! Names and orders the resources, has each written, and assembles the files.
+//! Drives an export to Terraform: names and orders the resources, writes each, and assembles the files.
 
 use super::installed::Catalog;
 use super::providers::Configurations;
 use super::syntax::{Expression, Names, is_identifier};
-use super::typed::Typed;
+use super::typed::TypedCode;
 use super::variables::Variables;
 use crate::naming::TypeKind;
 use crate::schema::Block;
@@ -17,10 +17,10 @@ use std::collections::{BTreeMap, BTreeSet};
 const TERRAFORM_VERSION: &str = "1.5.7";
 
 /// A resource that has been written, as others refer to it.
-pub(super) struct Written<'a> {
+pub(super) struct ExportedResource<'a> {
     pub(super) address: String,
     /// The whole resource or module.
-    pub(super) whole: Typed,
+    pub(super) whole: TypedCode,
     /// Its schema; `None` for a module.
     pub(super) block: Option<&'a Block>,
     /// The outputs of a module that are secret without being declared sensitive.
@@ -39,7 +39,7 @@ pub(super) struct Writer<'a> {
     pub(super) catalog: &'a Catalog,
     pub(super) configurations: Configurations,
     /// The resources, by their positions in the snapshot.
-    pub(super) written: BTreeMap<usize, Written<'a>>,
+    pub(super) written: BTreeMap<usize, ExportedResource<'a>>,
     pub(super) variables: Variables,
     pub(super) names: Names,
     /// The directory of each local module, by checksum.
@@ -206,6 +206,7 @@ impl Writer<'_> {
     }
 }
 
+/// The error for a resource whose last change has an unknown outcome.
 pub(super) fn unsettled(label: &str) -> String {
     format!(
         "The outcome of the last change of `{label}` is not known, so an export might lose its object. Apply the stack first."

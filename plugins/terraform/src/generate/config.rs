@@ -1,4 +1,4 @@
-//! The module of a target's configuration.
+//! Generates the Pkl module with the class `Config`, which holds a provider's settings in a target.
 
 use super::model::{Classes, Member};
 use super::resource::Writer;
@@ -29,7 +29,9 @@ pub(super) fn module(settings: &Settings, classes: &Classes) -> String {
         let _ = writeln!(writer.source, "  hidden fixed type: String = {}", string(&settings.namespace));
     }
     // A key that cannot be written as a name cannot be written in Terraform either.
-    let members = || classes.members.iter().filter(|it| !it.key.is_empty() && it.key.chars().all(is_in_name));
+    let members = || {
+        classes.members.iter().filter(|member| !member.key.is_empty() && member.key.chars().all(is_in_name))
+    };
     for member in members() {
         writer.source.push('\n');
         writer.heading("  ", &member.doc, member.deprecation.as_deref());
@@ -42,7 +44,8 @@ pub(super) fn module(settings: &Settings, classes: &Classes) -> String {
             writer.property_type(member)
         );
     }
-    for (index, Member { key, name, .. }) in members().filter(|it| it.name != it.key).enumerate() {
+    for (index, Member { key, name, .. }) in members().filter(|member| member.name != member.key).enumerate()
+    {
         let gap = if index == 0 { "\n" } else { "" };
         let _ = writeln!(writer.source, "{gap}  fixed {} = {}", identifier(key), identifier(name));
     }

@@ -1,4 +1,6 @@
-//! The descriptors that `@formae/extractor.pkl` would find in the generated modules.
+//! Generates *descriptors*: the fields and hints of a type as JSON, which Formwork reads without evaluating any Pkl.
+//!
+//! They equal those that `@formae/extractor.pkl` would find in the generated modules.
 
 use super::config::is_place;
 use super::model::{Classes, Member, Presence, Secrecy, Shape};
@@ -11,8 +13,12 @@ pub(super) fn of_type(names: &TypeNames, classes: &Classes, discoverable: bool) 
         Hints { classes, is_full: classes.lists_nested_fields(), of_fields: Map::new(), in_maps: Map::new() };
     hints.add(&classes.members, "", false);
     let members = || classes.members.iter();
-    let outputs = classes.outputs.iter().map(|it| &it.key).filter(|key| members().all(|it| it.key != **key));
-    let documented = members().filter(|it| !it.doc.is_empty());
+    let outputs = classes
+        .outputs
+        .iter()
+        .map(|output| &output.key)
+        .filter(|key| members().all(|member| member.key != **key));
+    let documented = members().filter(|member| !member.doc.is_empty());
     json!({
         "Type": names.type_name,
         "Module": names.module,
@@ -29,10 +35,10 @@ pub(super) fn of_type(names: &TypeNames, classes: &Classes, discoverable: bool) 
             "ParentMappings": [],
         },
         "MemberHints": hints.in_maps,
-        "Names": members().map(|it| (it.key.clone(), json!(it.name))).collect::<Map<_, _>>(),
+        "Names": members().map(|member| (member.key.clone(), json!(member.name))).collect::<Map<_, _>>(),
         "Defaults": [],
         "Outputs": outputs.collect::<Vec<_>>(),
-        "Descriptions": documented.map(|it| (it.key.clone(), json!(it.doc))).collect::<Map<_, _>>(),
+        "Descriptions": documented.map(|member| (member.key.clone(), json!(member.doc))).collect::<Map<_, _>>(),
     })
 }
 
@@ -52,8 +58,8 @@ impl Hints<'_> {
             let nested =
                 member.shape.class().filter(|(index, _)| self.is_full || classes.nested[*index].holds_secret);
             if self.is_full || prefix.is_empty() || member.secrecy != Secrecy::Plain || nested.is_some() {
-                if is_in_map { &mut self.in_maps } else { &mut self.of_fields }
-                    .insert(path.clone(), hint(member));
+                let hints = if is_in_map { &mut self.in_maps } else { &mut self.of_fields };
+                hints.insert(path.clone(), hint(member));
             }
             if let Some((index, is_map)) = nested {
                 let prefix = if is_map { format!("{path}.*.") } else { format!("{path}.") };

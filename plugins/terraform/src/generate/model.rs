@@ -1,4 +1,4 @@
-//! The classes of one module: what is generated, apart from its syntax.
+//! Turns a provider's schema into the classes and properties of one Pkl module. The other files write their syntax.
 
 use super::syntax::{camel_case, description, pascal_case};
 use crate::naming::{DEPENDS_ON_KEY, LIFECYCLE_KEY, TypeKind, TypeNames, WORKING_DIRECTORY_KEY};
@@ -19,7 +19,7 @@ pub(super) const BASE_CLASSES: &[&str] =
 /// Words that make a string in a provider's configuration a secret. Providers often do not mark these.
 const SECRET_WORDS: &[&str] = &["credentials", "key", "passphrase", "password", "secret", "token"];
 /// The most dotted paths of a type that lists them all.
-const MOST_PATHS: usize = 1_000;
+const MAX_PATHS: usize = 1_000;
 
 /// The values of a property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -37,7 +37,7 @@ pub(super) enum Shape {
     Reference,
 }
 
-/// Who gives a property its value.
+/// Whether a property must be set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Presence {
     Required,
@@ -157,8 +157,9 @@ impl Classes {
         classes.members = classes.members_of(block, &property_names, class);
         if names.kind == TypeKind::Resource {
             // The old provider SDK makes these optional, although only the provider may set them.
-            let is_providers =
-                |it: &Member| it.presence == Presence::Defaulted && ["id", "tags_all"].contains(&&*it.key);
+            let is_providers = |member: &Member| {
+                member.presence == Presence::Defaulted && ["id", "tags_all"].contains(&&*member.key)
+            };
             classes.members.retain(|member| !is_providers(member));
         }
         classes.outputs = property_names.iter().filter_map(|(key, name)| output(block, key, name)).collect();
@@ -198,7 +199,7 @@ impl Classes {
 
     /// Whether the type's schema has every nested path. Some types have millions, and then have only those of secrets.
     pub(super) fn lists_nested_fields(&self) -> bool {
-        self.paths(&self.members) <= MOST_PATHS
+        self.paths(&self.members) <= MAX_PATHS
     }
 
     /// Whether the value of one of these members is or contains a secret.

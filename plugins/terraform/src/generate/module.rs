@@ -1,4 +1,4 @@
-//! The Pkl class of a Terraform module: a property for each variable, and a reference for each output.
+//! Generates the Pkl class of a Terraform module: a property for each variable, and a reference for each output.
 
 use super::model::{
     Classes, Member, NESTED_PROPERTIES, Presence, RESOURCE_PROPERTIES, Secrecy, Shape, property_names,
@@ -25,24 +25,27 @@ const LONGEST_DEFAULT: usize = 200;
 /// The name in Pkl of each variable.
 pub fn input_names(variables: &[Variable]) -> BTreeMap<&str, String> {
     let reserved = [RESOURCE_PROPERTIES, CALL_PROPERTIES].concat();
-    property_names(variables.iter().map(|it| it.name.as_str()), &reserved)
+    property_names(variables.iter().map(|variable| variable.name.as_str()), &reserved)
 }
 
 /// The name in Pkl of each output.
 pub fn output_names(outputs: &[Output]) -> BTreeMap<&str, String> {
-    property_names(outputs.iter().map(|it| it.name.as_str()), REFERENCE_PROPERTIES)
+    property_names(outputs.iter().map(|output| output.name.as_str()), REFERENCE_PROPERTIES)
 }
 
 /// The name in Pkl of each attribute of an object type.
 pub fn member_names(members: &[formwork_hcl::Member]) -> BTreeMap<&str, String> {
-    property_names(members.iter().map(|it| it.name.as_str()), NESTED_PROPERTIES)
+    property_names(members.iter().map(|member| member.name.as_str()), NESTED_PROPERTIES)
 }
 
 /// The source of the Pkl module with the class `Module`.
 pub fn class(manifest: &Manifest, checksum: &str, variables: &[Variable], outputs: &[Output]) -> String {
     let mut classes = Classes::named(CLASSES, &Block::default());
     let names = input_names(variables);
-    classes.members = variables.iter().map(|it| input(&mut classes, it, &names[it.name.as_str()])).collect();
+    classes.members = variables
+        .iter()
+        .map(|variable| input(&mut classes, variable, &names[variable.name.as_str()]))
+        .collect();
     let source =
         "import \"@formae/formae.pkl\"\nimport \"@formae/terraform.pkl\" as _terraform\n\n".to_owned();
     let mut writer = Writer { source, classes: &classes, hidden_base_class: "", allows_null: true };
@@ -66,10 +69,14 @@ pub fn class(manifest: &Manifest, checksum: &str, variables: &[Variable], output
         let _ = writeln!(writer.source, "  hidden {}: {kind}", identifier(&member.name));
     }
     for (property, secret) in [("inputs", false), ("secretInputs", true)] {
-        let chosen: Vec<&Variable> = variables.iter().filter(|it| is_secret(it) == secret).collect();
+        let chosen: Vec<&Variable> =
+            variables.iter().filter(|variable| is_secret(variable) == secret).collect();
         collect(&mut writer.source, property, &chosen, &names);
     }
-    let secret = variables.iter().filter(|it| is_secret(it)).map(|it| &names[it.name.as_str()]);
+    let secret = variables
+        .iter()
+        .filter(|variable| is_secret(variable))
+        .map(|variable| &names[variable.name.as_str()]);
     listing(&mut writer.source, "_secretNames", secret);
     listing(&mut writer.source, "protectedInModule", manifest.protected.iter());
     writer.source.push_str("}\n");
@@ -128,13 +135,13 @@ fn shape(classes: &mut Classes, kind: &Type, key: &str, owner: &str) -> Shape {
         Type::Tuple(_) => Shape::List(Shape::Any.into()),
         Type::Object(attributes) => {
             let names = member_names(attributes);
-            let member = |it: &formwork_hcl::Member| {
-                let doc = it.default.as_ref().map(default_note).unwrap_or_default();
-                let inner = shape(classes, &it.kind, &it.name, key);
+            let member = |attribute: &formwork_hcl::Member| {
+                let doc = attribute.default.as_ref().map(default_note).unwrap_or_default();
+                let inner = shape(classes, &attribute.kind, &attribute.name, key);
                 Member {
-                    presence: if it.is_optional { Presence::Optional } else { Presence::Required },
+                    presence: if attribute.is_optional { Presence::Optional } else { Presence::Required },
                     takes_reference: true,
-                    ..Member::optional(&it.name, &names[it.name.as_str()], &doc, inner)
+                    ..Member::optional(&attribute.name, &names[attribute.name.as_str()], &doc, inner)
                 }
             };
             let members = attributes.iter().map(member).collect();
@@ -153,14 +160,17 @@ fn collect(source: &mut String, property: &str, variables: &[&Variable], names: 
         let _ =
             writeln!(source, "    {}, {},", string(&variable.name), string(&names[variable.name.as_str()]));
     }
-    let required: Vec<String> =
-        variables.iter().filter(|it| it.is_required).map(|it| string(&it.name)).collect();
+    let required: Vec<String> = variables
+        .iter()
+        .filter(|variable| variable.is_required)
+        .map(|variable| string(&variable.name))
+        .collect();
     let _ = writeln!(source, "  ), List({}))", required.join(", "));
 }
 
 /// Writes a property with these strings, if there are any.
 fn listing<'a>(source: &mut String, property: &str, items: impl Iterator<Item = &'a String>) {
-    let items: Vec<String> = items.map(|it| string(it)).collect();
+    let items: Vec<String> = items.map(|item| string(item)).collect();
     if !items.is_empty() {
         let _ = writeln!(source, "\n  {property} = new Listing {{ {} }}", items.join("; "));
     }

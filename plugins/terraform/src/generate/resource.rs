@@ -1,4 +1,5 @@
-//! The module of a resource type or data source.
+//! Generates the Pkl module of a resource type or data source: its class, its nested classes, and the class of
+//! references to it (its *resolvable*).
 
 use super::REFERENCES;
 use super::model::{BASE_CLASSES, Classes, Member, Output, OutputKind, Presence, Secrecy, Shape};
@@ -98,7 +99,9 @@ impl Writer<'_> {
             ("writeOnly", member.secrecy == Secrecy::WriteOnly),
         ];
         let mut hints = Vec::new();
-        hints.extend((member.key != member.name).then(|| format!("outputField = {}", string(&member.key))));
+        if member.key != member.name {
+            hints.push(format!("outputField = {}", string(&member.key)));
+        }
         hints.extend(flags.iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| format!("{flag} = true")));
         hints.extend(member.shape.update_method().map(|method| format!("updateMethod = \"{method}\"")));
         if !hints.is_empty() {

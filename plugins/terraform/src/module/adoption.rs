@@ -1,4 +1,4 @@
-//! Cuts one module call out of a Terraform state.
+//! Extracts the objects of one module call from a Terraform state, so that Formwork can import them.
 
 use super::CALL;
 use crate::state_file::{ProviderConfig, selects, without_keys};
@@ -25,7 +25,9 @@ pub fn instance_of_call(
         let mut resource = resource.clone();
         resource["module"] = format!("{CALL}{rest}").into();
         let config = resource["provider"].as_str().and_then(ProviderConfig::parse);
-        if let Some((config, own)) = config.and_then(|it| passed.get(&it.to_string()).map(|own| (it, own))) {
+        if let Some(config) = config
+            && let Some(own) = passed.get(&config.to_string())
+        {
             let alias = own.find('.').map_or("", |at| &own[at..]);
             resource["provider"] = format!("provider[\"{}\"]{alias}", config.source).into();
         }

@@ -1,4 +1,4 @@
-//! The declaration of a call, and its inputs as expressions of Terraform's JSON syntax.
+//! The declaration of a call of a Terraform module, and its inputs as expressions in Terraform's JSON syntax.
 
 use crate::failure::Failure;
 use crate::secrets::Secrets;
@@ -38,18 +38,18 @@ impl Call {
 
     /// The checksum, which is safe to use as the name of a directory.
     pub(super) fn checksum(&self) -> Result<&str, Failure> {
-        let is_valid = |text: &&str| text.len() == 64 && text.bytes().all(|it| it.is_ascii_hexdigit());
+        let is_valid = |text: &&str| text.len() == 64 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
         let found = self.properties["checksum"].as_str().filter(is_valid);
         found.ok_or_else(|| problem(Path::of(["checksum"]), "must be 64 hexadecimal digits"))
     }
 
     pub(super) fn is_unknown_at(&self, path: &Path) -> bool {
-        self.unknown.iter().any(|it| it.contains(path) || path.contains(it))
+        self.unknown.iter().any(|unknown| unknown.contains(path) || path.contains(unknown))
     }
 
     pub(super) fn is_secret_at(&self, path: &Path) -> bool {
         Path::of([INPUTS[1]]).contains(path)
-            || self.secret.iter().any(|it| it.contains(path) || path.contains(it))
+            || self.secret.iter().any(|secret| secret.contains(path) || path.contains(secret))
     }
 
     pub(super) fn add_secrets(&self, secrets: &mut Secrets) {
@@ -87,9 +87,10 @@ impl Call {
         Ok(arguments)
     }
 
+    /// An input as an expression, in which secret parts are `sensitive` and unknown parts stay unknown in a plan.
     fn expression(&self, value: &Json, path: &mut Path) -> Json {
         let is_secret =
-            self.secret.iter().any(|it| it.contains(path)) || Path::of([INPUTS[1]]).contains(path);
+            self.secret.iter().any(|secret| secret.contains(path)) || Path::of([INPUTS[1]]).contains(path);
         if self.unknown.contains(path) {
             return if is_secret { format!("${{sensitive({UNKNOWN})}}") } else { format!("${{{UNKNOWN}}}") }
                 .into();
@@ -105,11 +106,11 @@ impl Call {
         };
         match value {
             Json::Array(items) => {
-                items.iter().enumerate().map(|(at, it)| below(Segment::Index(at), it)).collect()
+                items.iter().enumerate().map(|(at, item)| below(Segment::Index(at), item)).collect()
             }
             Json::Object(members) => members
                 .iter()
-                .map(|(key, it)| (text(key), below(Segment::Key(key.as_str().into()), it)))
+                .map(|(key, member)| (text(key), below(Segment::Key(key.as_str().into()), member)))
                 .collect(),
             Json::String(plain) => text(plain).into(),
             _ => value.clone(),
@@ -131,8 +132,8 @@ fn encoded(plain: &str) -> String {
 }
 
 pub(super) fn is_identifier(name: &str) -> bool {
-    name.starts_with(|it: char| it.is_alphabetic() || it == '_')
-        && name.chars().all(|it| it.is_alphanumeric() || it == '_' || it == '-')
+    name.starts_with(|first: char| first.is_alphabetic() || first == '_')
+        && name.chars().all(|letter| letter.is_alphanumeric() || letter == '_' || letter == '-')
 }
 
 fn problem(path: Path, message: &str) -> Failure {

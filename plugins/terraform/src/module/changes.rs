@@ -1,4 +1,5 @@
-//! The changes in the program's plan, as those of the call's properties. Nothing here does I/O.
+//! Converts the plan that `tofu` or `terraform` (the *program*) makes for a module call into changes of the call's
+//! properties, and checks a later plan against the approved changes. Nothing here does I/O.
 
 use super::call::{Call, INPUTS};
 use super::inner_address;
@@ -54,7 +55,7 @@ impl Change {
     }
 
     pub(super) fn shown(&self) -> PropertyChange {
-        let value = |value: &Json| Some(value.clone()).filter(|it| !it.is_null());
+        let value = |value: &Json| Some(value.clone()).filter(|value| !value.is_null());
         let change = if self.is_unknown {
             PropertyChange::unknown(self.path.clone(), value(&self.before))
         } else {
@@ -97,7 +98,12 @@ impl Values<'_> {
 
 /// The keys of some objects.
 fn keys<const N: usize>(objects: [&Json; N]) -> BTreeSet<&str> {
-    objects.into_iter().filter_map(Json::as_object).flat_map(|it| it.keys()).map(String::as_str).collect()
+    objects
+        .into_iter()
+        .filter_map(Json::as_object)
+        .flat_map(|object| object.keys())
+        .map(String::as_str)
+        .collect()
 }
 
 /// Whether the program marks any part of a value.
@@ -112,8 +118,8 @@ pub(super) fn has_any_mark(marks: &Json) -> bool {
 /// Whether the program marks a part of a value that is not blank.
 fn has_mark(marks: &Json, value: &Json) -> bool {
     match marks {
-        Json::Array(items) => items.iter().enumerate().any(|(at, it)| has_mark(it, &value[at])),
-        Json::Object(members) => members.iter().any(|(key, it)| has_mark(it, &value[key])),
+        Json::Array(items) => items.iter().enumerate().any(|(at, mark)| has_mark(mark, &value[at])),
+        Json::Object(members) => members.iter().any(|(key, mark)| has_mark(mark, &value[key])),
         _ => *marks == true && !is_blank(value),
     }
 }
@@ -165,8 +171,11 @@ pub(super) fn of_objects(
     block_of: impl Fn(&str, &str) -> Option<Arc<Block>>,
 ) -> Result<Vec<Change>, Failure> {
     let mut found = Vec::new();
-    for planned in
-        plan["resource_changes"].as_array().into_iter().flatten().filter(|it| it["mode"] == "managed")
+    for planned in plan["resource_changes"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|resource| resource["mode"] == "managed")
     {
         let Some(action) = action_of(planned)? else { continue };
         let text = |key: &str| planned[key].as_str().unwrap_or_default();
@@ -195,8 +204,10 @@ pub(super) fn of_objects(
             add_attribute(path.key(name), values, is_secret, &mut found);
         }
         let forcing: Vec<Json> =
-            change["replace_paths"].as_array().into_iter().flatten().map(|it| it[0].clone()).collect();
-        found.extend((!forcing.is_empty()).then(|| note(FORCED_BY, forcing.into())));
+            change["replace_paths"].as_array().into_iter().flatten().map(|steps| steps[0].clone()).collect();
+        if !forcing.is_empty() {
+            found.push(note(FORCED_BY, forcing.into()));
+        }
     }
     Ok(found)
 }
@@ -257,7 +268,8 @@ pub(super) fn of_outputs(
     let mut found = Vec::new();
     let none = Output::default();
     for name in stored.keys().chain(planned.keys()).collect::<BTreeSet<_>>() {
-        let [before, after] = [stored, planned].map(|it| it.get(name).unwrap_or(&none));
+        let before = stored.get(name).unwrap_or(&none);
+        let after = planned.get(name).unwrap_or(&none);
         let unknown = &plan["output_changes"][format!("{VALUE}{name}")]["after_unknown"];
         let values = Values { before: &before.value, after: &after.value, unknown };
         let path = Path::of([OUTPUTS, name.as_str()]);
@@ -319,7 +331,8 @@ pub(super) fn of_declaration(old: &Call, new: &Call) -> Vec<Change> {
         paths.extend(names.into_iter().map(|name| Path::of([group, name])));
     }
     let change = |path: Path| {
-        let [before, after] = [old, new].map(|it| path.get(&it.properties).cloned().unwrap_or_default());
+        let before = path.get(&old.properties).cloned().unwrap_or_default();
+        let after = path.get(&new.properties).cloned().unwrap_or_default();
         let is_unknown = new.is_unknown_at(&path);
         let is_secret = old.is_secret_at(&path) || new.is_secret_at(&path);
         let is_same =
@@ -335,13 +348,14 @@ pub(super) fn of_declaration(old: &Call, new: &Call) -> Vec<Change> {
 
 /// The addresses at which these changes create an object.
 pub(super) fn created(changes: &[Change]) -> BTreeSet<String> {
-    let creates = |it: &&Change| is_action(&it.path) && (it.after == "create" || it.after == "replace");
-    changes.iter().filter(creates).filter_map(|it| Some(inner_path(&it.path)?.0.to_owned())).collect()
+    let creates =
+        |change: &&Change| is_action(&change.path) && (change.after == "create" || change.after == "replace");
+    changes.iter().filter(creates).filter_map(|change| Some(inner_path(&change.path)?.0.to_owned())).collect()
 }
 
 /// Adds the secret strings that these changes send.
 pub(super) fn add_secrets(changes: &[Change], secrets: &mut Secrets) {
-    for text in changes.iter().filter(|it| it.is_secret).filter_map(|it| it.after.as_str()) {
+    for text in changes.iter().filter(|change| change.is_secret).filter_map(|change| change.after.as_str()) {
         secrets.add(text);
     }
 }
@@ -355,8 +369,8 @@ pub(super) fn unapproved(
     adopted: &BTreeMap<String, String>,
 ) -> Option<String> {
     let mut by_address: BTreeMap<&str, Vec<&Approved>> = BTreeMap::new();
-    for it in approved {
-        by_address.entry(inner_path(&it.path).map_or("", |(address, _)| address)).or_default().push(it);
+    for entry in approved {
+        by_address.entry(inner_path(&entry.path).map_or("", |(address, _)| address)).or_default().push(entry);
     }
     changes.iter().find_map(|change| {
         let (address, [Segment::Key(name), ..]) = inner_path(&change.path)? else { return None };
@@ -377,17 +391,19 @@ pub(super) fn unapproved(
 }
 
 fn is_approved(change: &Change, approved: &[&Approved]) -> bool {
-    let allows = |it: &&Approved| {
-        if it.is_open {
-            return it.path.contains(&change.path);
+    let allows = |approval: &&Approved| {
+        if approval.is_open {
+            return approval.path.contains(&change.path);
         }
         // A change that an unknown value caused may turn out to be smaller.
         let is_less = is_action(&change.path)
             && matches!(
-                (it.after.as_str(), change.after.as_str()),
+                (approval.after.as_str(), change.after.as_str()),
                 (Some("replace"), Some("update")) | (Some("replace" | "update"), Some("move"))
             );
-        it.path == change.path && !change.is_unknown && (is_less || same(&it.after, &change.after))
+        approval.path == change.path
+            && !change.is_unknown
+            && (is_less || same(&approval.after, &change.after))
     };
     approved.iter().any(allows)
         || !change.parts.is_empty() && change.parts.iter().all(|part| is_approved(part, approved))
@@ -405,7 +421,7 @@ mod tests {
     }
 
     fn approval(changes: &[Change]) -> Vec<Approved> {
-        let approved = |it: &Change| json!({ "path": it.path, "after": it.after, "is_open": it.is_unknown || it.is_secret });
+        let approved = |change: &Change| json!({ "path": change.path, "after": change.after, "is_open": change.is_unknown || change.is_secret });
         serde_json::from_value(changes.iter().map(approved).collect()).expect("they have that form")
     }
 

@@ -1,7 +1,9 @@
-//! What the host knows of the plugin without starting it. The Pkl classes are in `@formae/terraform.pkl`.
+//! Describes the plugin that runs Terraform modules, so that Formwork knows it without starting it.
+//!
+//! Its Pkl classes are in `@formae/terraform.pkl`.
 
 use super::proxy::Lifetime;
-use super::runner::{Runner, Surroundings};
+use super::runner::{HostEnvironment, Runner};
 use super::{ABOUT, TYPE};
 use formwork_forma_model::extract::{ConfigDescriptor, ResourceDescriptor};
 use formwork_model::Json;
@@ -36,9 +38,9 @@ pub fn files() -> Vec<(String, String)> {
     vec![("formae-plugin.pkl".to_owned(), text), ("schema/pkl/modules.pkl".to_owned(), schema)]
 }
 
-/// What the plugin's process announces, and the optional calls that it answers.
+/// The announcement of the plugin's process, and the optional calls that it answers.
 pub fn announcement() -> (Announcement, Description) {
-    let plugin = Runner::new(Surroundings::default(), None, Lifetime::default());
+    let plugin = Runner::new(HostEnvironment::default(), None, Lifetime::default());
     (Announcement::of(&plugin, ABOUT.name, ABOUT.version), Description::of(&plugin))
 }
 

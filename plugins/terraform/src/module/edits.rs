@@ -1,12 +1,15 @@
-//! The edits of a call's state: `state rm` and `state mv`. None runs the program or stores anything. The host commits the
-//! new states of both ends of a move together.
+//! Edits the state of a module call for `state rm` and `state mv`. No edit runs `tofu` or `terraform`, or stores
+//! anything: the host commits the new states of both ends of a move together.
+//!
+//! A *parcel* holds the objects that are moved, between the edit that takes them and the one that puts them. A *place*
+//! is the account or cluster that a provider configuration leads to.
 
 use super::call::Call;
 use super::changes::Change;
-use super::instances::{self, Arrival, Instance, parsed};
+use super::instances::{self, Instance, InstanceMove, parsed};
 use super::on_destroy::OnDestroy;
 use super::parcel::{Origin, Parcel, PlainResource};
-use super::providers::{Configured, Providers, key, short};
+use super::providers::{ConfiguredProvider, Providers, key, short};
 use super::proxy::Sharing;
 use super::root::{Module, working_directory};
 use super::runner::Runner;
@@ -16,7 +19,7 @@ use crate::directory::Directory;
 use crate::failure::Failure;
 use crate::secrets::Secrets;
 use crate::state_file::without_keys;
-use crate::versions::demand_not_newer;
+use crate::versions::check_not_newer;
 use formwork_model::module_edit::{EDIT, Edit, Edited, PARCEL};
 use formwork_model::{Json, NativeId, Path, Secret, canonical_bytes, sha256_hex};
 use formwork_plugin::{Imported, Private};
@@ -25,7 +28,7 @@ use serde::Deserialize as _;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The call that an edit is asked of.
+/// The call that an edit applies to.
 #[derive(Clone, Copy)]
 pub(super) struct EditRequest<'a> {
     pub(super) id: &'a NativeId,
@@ -37,7 +40,7 @@ pub(super) struct EditRequest<'a> {
 
 /// The result of an edit.
 #[derive(Default)]
-struct Outcome {
+struct EditOutcome {
     /// The call's new state, if it has one.
     stored: Option<Stored>,
     edited: Edited,
@@ -52,7 +55,7 @@ impl Runner {
         let edit = Edit::deserialize(&request.config.expose()[EDIT]).map_err(|_| unknown())?;
         let given = || Parcel::parse(&request.config.expose()[PARCEL]);
         let outcome = match &edit {
-            Edit::Remove(addresses) => Outcome { parcel: None, ..self.take(request, addresses)? },
+            Edit::Remove(addresses) => EditOutcome { parcel: None, ..self.take(request, addresses)? },
             Edit::Take(address) => self.take(request, std::slice::from_ref(address))?,
             Edit::Rename { from, to } => self.rename(request, from, to)?,
             Edit::Pack { type_name, secret_paths, is_tainted } => {
@@ -77,8 +80,8 @@ impl Runner {
         Ok(answer.with_declaration(Secret::new(result), Vec::new()))
     }
 
-    /// The change that makes a call run which a move has created, if its destroy depends on its module. Only a run stores which
-    /// module that is.
+    /// A change that forces the first run of a call which a move has created, if its destroy depends on its module's
+    /// code. Only a run stores which module the call has.
     pub(super) fn first_run(&self, stored: &Stored, call: &Call) -> Option<Change> {
         if stored.edited.is_empty() {
             return None;
@@ -120,19 +123,20 @@ impl Runner {
         let mut versions = parcel.writers.clone();
         for (address, version) in &mut versions {
             if let Some(settings) = chosen.get(address) {
-                demand_not_newer(version, settings)?;
+                check_not_newer(version, settings)?;
                 version.clone_from(&settings.version);
             }
         }
         Ok(versions)
     }
 
-    fn packed(&self, request: EditRequest<'_>, parcel: &Parcel) -> Outcome {
+    fn packed(&self, request: EditRequest<'_>, parcel: &Parcel) -> EditOutcome {
         let edited = parcel.described(&self.providers_for(request));
-        Outcome { stored: None, edited, parcel: Some(json!(parcel).to_string()) }
+        EditOutcome { stored: None, edited, parcel: Some(json!(parcel).to_string()) }
     }
 
-    fn take(&self, request: EditRequest<'_>, addresses: &[String]) -> Result<Outcome, Failure> {
+    /// Removes objects from the call's state, and packs them into a parcel.
+    fn take(&self, request: EditRequest<'_>, addresses: &[String]) -> Result<EditOutcome, Failure> {
         let mut stored = self.settled(request)?;
         let secrets = stored.secrets(&self.0.providers);
         let selectors = addresses.iter().map(|address| parsed(address)).collect::<Result<Vec<_>, _>>()?;
@@ -160,7 +164,7 @@ impl Runner {
 
         let mut outcome = self.packed(request, &parcel);
         outcome.edited.removed = parcel.instances.into_iter().map(|instance| instance.address).collect();
-        Ok(Outcome { stored: Some(stored), ..outcome })
+        Ok(EditOutcome { stored: Some(stored), ..outcome })
     }
 
     /// The addresses of the objects among these that a destroy of their call leaves.
@@ -170,7 +174,7 @@ impl Runner {
         addresses.filter(|address| kept.contains(&without_keys(address))).cloned().collect()
     }
 
-    fn rename(&self, request: EditRequest<'_>, from: &str, to: &str) -> Result<Outcome, Failure> {
+    fn rename(&self, request: EditRequest<'_>, from: &str, to: &str) -> Result<EditOutcome, Failure> {
         let mut stored = self.settled(request)?;
         let from = parsed(from)?;
         let mut state = stored.document();
@@ -180,22 +184,26 @@ impl Runner {
         edited.moved = instances::put(
             &mut state,
             taken,
-            Arrival { from: &from, to: &parsed(to)?, is_within_call: true },
+            InstanceMove { from: &from, to: &parsed(to)?, is_within_call: true },
         )?;
         if edited.moved.iter().all(|(new, old)| new == old) {
             return Err(Failure::rejected("it is at that address already"));
         }
         keep_on_destroy(&mut stored, &edited, &kept);
         save(&mut stored, state);
-        Ok(Outcome { stored: Some(stored), edited, parcel: None })
+        Ok(EditOutcome { stored: Some(stored), edited, parcel: None })
     }
 
-    async fn locate(&self, request: EditRequest<'_>, mut parcel: Parcel) -> Result<Outcome, Failure> {
+    /// Records the settings and the scope of each provider configuration in a parcel that moves to another target.
+    async fn locate(&self, request: EditRequest<'_>, mut parcel: Parcel) -> Result<EditOutcome, Failure> {
         let targets = self.0.providers.configured(request.config.expose(), &self.0.directory)?;
         let mut origins = BTreeMap::new();
         for name in parcel.instances.iter().filter_map(configuration_name) {
             let target = targets.iter().find(|target| target.key() == name && !target.provider.is_bare());
-            let Some(target) = target.filter(|_| !origins.contains_key(&name)) else { continue };
+            let Some(target) = target else { continue };
+            if origins.contains_key(&name) {
+                continue;
+            }
             let scope = target.scope(&self.0.directory).await?.to_string();
             if let Some(before) = parcel.places.get(&name).filter(|before| **before != scope) {
                 return Err(Failure::rejected(format!(
@@ -208,10 +216,16 @@ impl Runner {
         Ok(self.packed(request, &parcel))
     }
 
-    async fn put(&self, request: EditRequest<'_>, mut parcel: Parcel, to: &str) -> Result<Outcome, Failure> {
+    /// Adds the objects of a parcel to the call's state, at the address `to`.
+    async fn put(
+        &self,
+        request: EditRequest<'_>,
+        mut parcel: Parcel,
+        to: &str,
+    ) -> Result<EditOutcome, Failure> {
         let mut stored = if request.private.is_some() { self.settled(request)? } else { Stored::new() };
         if parcel.origins.is_some() {
-            let subject = self.subject(stored, request.config, Sharing::Alone).await?;
+            let subject = self.resolve_call(stored, request.config, Sharing::Alone).await?;
             self.choose_providers(&mut parcel, &subject.targets).await?;
             stored = subject.stored;
         } else {
@@ -231,16 +245,17 @@ impl Runner {
         if !state["resources"].is_array() {
             state = json!({ "version": 4, "terraform_version": "1.7.0", "serial": 0, "lineage": stored.run, "resources": [] });
         }
-        let arrival = Arrival { from: &parsed(&parcel.from)?, to: &parsed(to)?, is_within_call: false };
+        let arrival = InstanceMove { from: &parsed(&parcel.from)?, to: &parsed(to)?, is_within_call: false };
         let mut edited = Edited::default();
         edited.moved = instances::put(&mut state, parcel.instances, arrival)?;
         keep_on_destroy(&mut stored, &edited, &parcel.kept);
         save(&mut stored, state);
         stored.attempted_secrets.extend(parcel.secrets);
-        Ok(Outcome { stored: Some(stored), edited, parcel: None })
+        Ok(EditOutcome { stored: Some(stored), edited, parcel: None })
     }
 
-    async fn convert(&self, request: EditRequest<'_>, mut parcel: Parcel) -> Result<Outcome, Failure> {
+    /// Turns a parcel's only object into the form in which a plain resource imports it.
+    async fn convert(&self, request: EditRequest<'_>, mut parcel: Parcel) -> Result<EditOutcome, Failure> {
         let instance = parcel.to_plain(request.id.as_str())?;
         self.versions_for(request, &parcel)?;
         let targets = self.0.providers.configured(request.config.expose(), &self.0.directory)?;
@@ -249,11 +264,15 @@ impl Runner {
             let directory = Directory::of(&working_directory(&self.0.directory, &targets));
             directory.check_since(before, &parcel.attributes())?;
         }
-        Ok(Outcome { parcel: Some(instance.to_string()), ..Outcome::default() })
+        Ok(EditOutcome { parcel: Some(instance.to_string()), ..EditOutcome::default() })
     }
 
     /// Gives each object of a located parcel the configuration, among those of its new target, that leads to it.
-    async fn choose_providers(&self, parcel: &mut Parcel, targets: &[Configured]) -> Result<(), Failure> {
+    async fn choose_providers(
+        &self,
+        parcel: &mut Parcel,
+        targets: &[ConfiguredProvider],
+    ) -> Result<(), Failure> {
         let Some(origins) = &parcel.origins else { return Ok(()) };
         let mut chosen: BTreeMap<String, Option<String>> = BTreeMap::new();
         for instance in &mut parcel.instances {
@@ -265,7 +284,7 @@ impl Runner {
             let provider = short(&config.source);
             let name = key(&provider, config.alias.as_deref());
             if !chosen.contains_key(&name) {
-                let mut candidates: Vec<&Configured> =
+                let mut candidates: Vec<&ConfiguredProvider> =
                     targets.iter().filter(|target| target.provider.short() == provider).collect();
                 candidates.sort_by_key(|target| (target.alias != config.alias, target.alias.is_some()));
                 let alias = if self.0.providers.by_address(&config.source)?.is_bare() {
@@ -285,9 +304,9 @@ impl Runner {
     async fn leading_to<'c>(
         &self,
         origin: Option<&Origin>,
-        candidates: &[&'c Configured],
+        candidates: &[&'c ConfiguredProvider],
         provider: &str,
-    ) -> Result<&'c Configured, Failure> {
+    ) -> Result<&'c ConfiguredProvider, Failure> {
         let origin = origin.ok_or_else(|| {
             Failure::rejected(format!(
                 "its old target does not configure `{provider}`, so its place is unknown"
@@ -318,10 +337,12 @@ impl Runner {
 /// Makes an edited document the call's state.
 fn save(stored: &mut Stored, mut state: Json) {
     state["serial"] = (state["serial"].as_u64().unwrap_or_default() + 1).into();
-    let [before, after] = [&stored.document(), &state].map(|document| {
+    let current_addresses = |document: &Json| {
         let current = instances::addresses(document).into_iter().filter(|address| address.deposed.is_none());
         current.map(|address| address.to_string()).collect::<BTreeSet<_>>()
-    });
+    };
+    let before = current_addresses(&stored.document());
+    let after = current_addresses(&state);
     // An edit that undoes an earlier one leaves nothing to apply.
     stored.edited = &stored.edited ^ &(&before ^ &after);
     stored.state = state.to_string();
@@ -348,7 +369,7 @@ fn configuration_name(instance: &Instance) -> Option<String> {
     instance.provider_config().map(|config| key(&short(&config.source), config.alias.as_deref()))
 }
 
-fn settings_of(target: &Configured) -> String {
+fn settings_of(target: &ConfiguredProvider) -> String {
     sha256_hex(&canonical_bytes(target.declared.expose()))
 }
 

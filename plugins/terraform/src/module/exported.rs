@@ -1,4 +1,4 @@
-//! The parts of a call's private bytes that an export needs. It is the reverse of `adoption.rs`.
+//! Reads the parts of a module call's stored state that an export needs. It is the reverse of `adoption.rs`.
 
 use super::CALL;
 use super::root::VALUE;

@@ -13,7 +13,7 @@ use formwork_plugin::{AttributeRole, IdentifyingAttribute, ObjectIdentity, Resou
 const NAMES: [&str; 4] = ["name", "bucket", "filename", "identifier"];
 /// The attributes that identify an object that exists.
 const IDS: [&str; 2] = ["id", "arn"];
-/// The attributes that say what a name is unique in, beside those that end with `_id` or `_arn`.
+/// The attributes that name the parent in which a name is unique, beside those that end with `_id` or `_arn`.
 const PARENTS: [&str; 9] =
     ["key", "role", "user", "group", "namespace", "region", "database", "type", "set_identifier"];
 /// The attributes with the values of the `random` provider's objects.
@@ -28,7 +28,7 @@ pub(super) fn identify(resources: &[ResourceProperties]) -> Vec<ObjectIdentity> 
     let mut identities = Vec::new();
     for (index, resource) in resources.iter().enumerate() {
         if resource.resource_type.as_str() != TYPE {
-            let kind = Kind::of_resource_type(&resource.resource_type);
+            let kind = NormalisedType::of_resource_type(&resource.resource_type);
             identities.push(ProviderObject { kind, attributes: &resource.properties }.identity(index));
             continue;
         }
@@ -38,7 +38,8 @@ pub(super) fn identify(resources: &[ResourceProperties]) -> Vec<ObjectIdentity> 
             if is_state_only(address) {
                 continue;
             }
-            let object = ProviderObject { kind: Kind::of_provider_type(type_in(address)), attributes };
+            let object =
+                ProviderObject { kind: NormalisedType::of_provider_type(type_in(address)), attributes };
             let mut identity = object.identity(index);
             identity.address = Some(address.clone());
             identity.has_generated_name |= object.has_random_name(&random_values);
@@ -63,13 +64,13 @@ fn random_values(objects: &Json) -> Vec<&str> {
 
 /// A type in a spelling that is the same inside and outside a module.
 #[derive(Debug, PartialEq, Eq)]
-struct Kind {
+struct NormalisedType {
     provider: String,
     /// The rest of the type, without separators.
     name: String,
 }
 
-impl Kind {
+impl NormalisedType {
     /// `aws` and `s3bucket` for `aws_s3_bucket`.
     fn of_provider_type(provider_type: &str) -> Self {
         let (provider, rest) = provider_type.split_once('_').unwrap_or_default();
@@ -107,7 +108,7 @@ impl Kind {
 
 /// An object at a provider: that of a plain resource, or one of a module's.
 struct ProviderObject<'a> {
-    kind: Kind,
+    kind: NormalisedType,
     /// A value that is not known yet is null.
     attributes: &'a Json,
 }
@@ -224,7 +225,10 @@ mod tests {
             ("local_file.page", "TFLOCAL::File::File"),
             ("aws_iam_role_policy.inline", "TFAWS::Iam::RolePolicy"),
         ] {
-            assert_eq!(Kind::of_provider_type(type_in(address)), Kind::of_resource_type(&type_name.into()));
+            assert_eq!(
+                NormalisedType::of_provider_type(type_in(address)),
+                NormalisedType::of_resource_type(&type_name.into())
+            );
         }
     }
 

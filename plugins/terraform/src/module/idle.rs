@@ -1,21 +1,24 @@
-//! Plans that change nothing. The state has all that `show` would print for them, which saves a run.
+//! Recognises a module's plan that changes nothing (an *idle* plan). The state has all that `show` would print for
+//! such a plan, which saves a run.
 
 use formwork_model::Json;
 use serde_json::{Map, json};
 
-/// What the messages of `plan -json` have announced.
+/// Whether the messages of `plan -json` have had a summary, and any change.
 #[derive(Default)]
-pub(super) struct Activity {
+pub(super) struct PlanActivity {
     has_summary: bool,
     has_change: bool,
 }
 
-impl Activity {
+impl PlanActivity {
     pub(super) fn note(&mut self, message: &Json) {
         let members = |key: &str| message[key].as_object().into_iter().flat_map(Map::values);
         self.has_summary |= message["type"] == "change_summary";
         self.has_change |= match message["type"].as_str() {
-            Some("change_summary") => members("changes").any(|count| count.as_u64().is_some_and(|it| it > 0)),
+            Some("change_summary") => {
+                members("changes").any(|count| count.as_u64().is_some_and(|count| count > 0))
+            }
             Some("outputs") => members("outputs").any(|output| output["action"] != "noop"),
             Some(kind) => kind.starts_with("planned_") || kind.starts_with("deferred_"),
             None => true,
@@ -31,17 +34,20 @@ impl Activity {
 /// The plan that keeps a state as it is, in the form of `show -json`.
 pub(super) fn plan_of(state: &Json) -> Json {
     let mut objects = Vec::new();
-    for resource in state["resources"].as_array().into_iter().flatten().filter(|it| it["mode"] == "managed") {
+    for resource in
+        state["resources"].as_array().into_iter().flatten().filter(|resource| resource["mode"] == "managed")
+    {
         let address =
             ["module", "type", "name"].map(|key| resource[key].as_str().unwrap_or_default()).join(".");
         let instances = resource["instances"].as_array().into_iter().flatten();
-        objects.extend(
-            instances.map(|it| json!({ "address": address, "change": { "after": it["attributes"] } })),
-        );
+        objects
+            .extend(instances.map(
+                |instance| json!({ "address": address, "change": { "after": instance["attributes"] } }),
+            ));
     }
     let outputs = state["outputs"].as_object().into_iter().flatten();
     let outputs: Map<String, Json> =
-        outputs.map(|(name, it)| (name.clone(), json!({ "after": it["value"] }))).collect();
+        outputs.map(|(name, output)| (name.clone(), json!({ "after": output["value"] }))).collect();
     json!({ "format_version": "1.0", "resource_changes": objects, "output_changes": outputs })
 }
 
@@ -52,7 +58,7 @@ mod tests {
     #[test]
     fn only_a_plan_with_a_summary_and_no_change_of_any_kind_is_idle() {
         let is_idle = |messages: &[&Json]| {
-            let mut activity = Activity::default();
+            let mut activity = PlanActivity::default();
             for message in messages {
                 activity.note(message);
             }

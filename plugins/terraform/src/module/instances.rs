@@ -1,4 +1,4 @@
-//! Takes instances out of a module's state, and puts them in. Nothing here does I/O.
+//! Removes instances from a module's Terraform state, and inserts them at new addresses. Nothing here does I/O.
 
 use super::providers::short;
 use super::{CALL, inner_address};
@@ -11,7 +11,7 @@ use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most addresses that an error suggests.
-const MOST_SUGGESTED: usize = 5;
+const MAX_SUGGESTED: usize = 5;
 
 /// One object, apart from any state. All of it is secret.
 #[derive(Clone, Serialize, Deserialize)]
@@ -70,8 +70,7 @@ pub(super) fn addresses(state: &Json) -> Vec<ObjectAddress> {
 /// The error for an address that selects none of these objects.
 pub(super) fn not_found(selector: &ObjectAddress, all: &[ObjectAddress]) -> Failure {
     let is_near = |address: &&ObjectAddress| address.resource_type() == selector.resource_type();
-    let near: Vec<String> =
-        all.iter().filter(is_near).take(MOST_SUGGESTED).map(ToString::to_string).collect();
+    let near: Vec<String> = all.iter().filter(is_near).take(MAX_SUGGESTED).map(ToString::to_string).collect();
     let hint = if near.is_empty() {
         "`formwork state show` lists the call's objects".to_owned()
     } else {
@@ -109,7 +108,7 @@ pub(super) fn take(state: &mut Json, selectors: &[ObjectAddress]) -> Result<Vec<
 
 /// A move of objects into a state.
 #[derive(Clone, Copy)]
-pub(super) struct Arrival<'a> {
+pub(super) struct InstanceMove<'a> {
     /// The address that selected them.
     pub(super) from: &'a ObjectAddress,
     pub(super) to: &'a ObjectAddress,
@@ -117,7 +116,8 @@ pub(super) struct Arrival<'a> {
     pub(super) is_within_call: bool,
 }
 
-impl Arrival<'_> {
+impl InstanceMove<'_> {
+    /// The new address of the object that was at `old`.
     fn address_of(self, old: &ObjectAddress) -> Result<ObjectAddress, Failure> {
         let Self { from, to, .. } = self;
         if from.deposed.is_some() || to.deposed.is_some() {
@@ -148,7 +148,7 @@ impl Arrival<'_> {
 pub(super) fn put(
     state: &mut Json,
     instances: Vec<Instance>,
-    arrival: Arrival<'_>,
+    arrival: InstanceMove<'_>,
 ) -> Result<BTreeMap<String, String>, Failure> {
     let present = addresses(state);
     let mut moves = Vec::new();
@@ -203,6 +203,7 @@ fn follow_in_dependents(state: &mut Json, renamed: &BTreeMap<String, String>, pr
     }
 }
 
+/// Adds an instance to the resource at its address, which is created if the state has none.
 fn insert(state: &mut Json, instance: Instance, address: &ObjectAddress) -> Result<(), Failure> {
     let damaged = || Failure::Broken("the module's state has an unknown format".to_owned());
     let mut own = ObjectAddress { deposed: None, ..address.clone() };
@@ -266,7 +267,7 @@ mod tests {
         let mut moved = || {
             let from = parsed(from)?;
             let taken = take(state, std::slice::from_ref(&from))?;
-            put(state, taken, Arrival { from: &from, to: &parsed(to)?, is_within_call: true })
+            put(state, taken, InstanceMove { from: &from, to: &parsed(to)?, is_within_call: true })
         };
         moved().map_err(|failure| failure.to_string())
     }

@@ -1,9 +1,11 @@
-//! The runs that change objects. Each has a task of its own, so that it outlives the call and even the host.
+//! Runs `tofu` or `terraform` (the *program*) to apply or destroy a module call. Each run has a task of its own, so
+//! that it outlives the request and even the host.
 //!
 //! Whenever the program saves its state, the run's record is rewritten, and the next poll takes that state to the store.
 //!
 //! **Architecture invariant:** the program starts only after the run's first poll, which shows that the store has the
-//! objects that it will create. Whichever machine recovers the call thus knows what a lost run may have left behind.
+//! objects that it will create. Whichever machine recovers the call thus knows the objects that a lost run may have
+//! left behind.
 
 use super::LONGEST_RUN;
 use super::call::Call;
@@ -13,7 +15,7 @@ use super::on_destroy::{OnDestroy, SetAside};
 use super::program::Invocation;
 use super::proxy::Sharing;
 use super::root::{Module, Root};
-use super::runner::{QUIET, Runner, Subject};
+use super::runner::{QUIET, ResolvedCall, Runner};
 use super::stored::Stored;
 use super::unsaved::{self, Creates};
 use super::workspace::{PLAN, Workspace};
@@ -30,8 +32,8 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, sleep};
 
-/// How often a run's state, and a record, is looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How often a run's state file, and a record, is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a poll waits for news.
 const STATUS_WAIT: Duration = Duration::from_secs(10);
 /// How long a change waits for an earlier run of its call to end.
@@ -39,29 +41,31 @@ const LOCK_WAIT: Duration = Duration::from_secs(150);
 /// How long a run waits for its first poll.
 const FIRST_POLL_WAIT: Duration = Duration::from_secs(600);
 /// How many earlier runs a record names.
-const MOST_CONTINUED: usize = 64;
+const MAX_CONTINUED: usize = 64;
 /// How many runs change objects at once. Each has its own providers, and the program alone would make ten changes at once.
-const MOST_AT_ONCE: usize = 16;
+const MAX_CONCURRENT_RUNS: usize = 16;
 
-type Answer = WithPrivate<ProgressResult>;
+type RunProgress = WithPrivate<ProgressResult>;
 
-/// What a run is to do.
+/// The signal that starts or stops a run.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Order {
+enum RunSignal {
     Wait,
     Go,
     Stop,
 }
 
 /// Gives an order to a run that has not started.
-fn if_waiting(switch: &watch::Sender<Order>, order: Order) {
-    switch.send_if_modified(|it| *it == Order::Wait && std::mem::replace(it, order) != order);
+fn signal_if_waiting(switch: &watch::Sender<RunSignal>, order: RunSignal) {
+    switch.send_if_modified(|current| {
+        *current == RunSignal::Wait && std::mem::replace(current, order) != order
+    });
 }
 
 /// The runs of this process.
 pub(super) struct Jobs {
     /// The switches of those that have not ended, by token. Each task holds a receiver until it ends.
-    running: Mutex<HashMap<String, watch::Sender<Order>>>,
+    running: Mutex<HashMap<String, watch::Sender<RunSignal>>>,
     /// The calls whose runs' outcomes the host has been given, by token.
     reported: Mutex<HashMap<String, NativeId>>,
     turns: Semaphore,
@@ -69,23 +73,27 @@ pub(super) struct Jobs {
 
 impl Default for Jobs {
     fn default() -> Self {
-        Self { running: Mutex::default(), reported: Mutex::default(), turns: Semaphore::new(MOST_AT_ONCE) }
+        Self {
+            running: Mutex::default(),
+            reported: Mutex::default(),
+            turns: Semaphore::new(MAX_CONCURRENT_RUNS),
+        }
     }
 }
 
 impl Jobs {
     pub(super) fn cancel(&self, request_id: &str) {
         if let Some(switch) =
-            Ticket::parse(request_id).and_then(|it| lock(&self.running).get(&it.run).cloned())
+            RequestId::parse(request_id).and_then(|ticket| lock(&self.running).get(&ticket.run).cloned())
         {
-            switch.send_replace(Order::Stop);
+            switch.send_replace(RunSignal::Stop);
         }
     }
 
     /// Waits for a turn to run; `None` if the run is stopped first.
-    async fn turn(&self, orders: &mut watch::Receiver<Order>) -> Option<SemaphorePermit<'_>> {
+    async fn turn(&self, orders: &mut watch::Receiver<RunSignal>) -> Option<SemaphorePermit<'_>> {
         let stopped = async {
-            let _ = orders.wait_for(|order| *order == Order::Stop).await;
+            let _ = orders.wait_for(|order| *order == RunSignal::Stop).await;
         };
         tokio::select! {
             turn = self.turns.acquire() => turn.ok(),
@@ -97,7 +105,7 @@ impl Jobs {
     pub(super) async fn finish(&self) {
         let switches: Vec<_> = lock(&self.running).values().cloned().collect();
         for switch in &switches {
-            if_waiting(switch, Order::Stop);
+            signal_if_waiting(switch, RunSignal::Stop);
         }
         for switch in switches {
             switch.closed().await;
@@ -106,13 +114,13 @@ impl Jobs {
 }
 
 /// A request id. It changes with each save, which makes the engine store the state that comes with it.
-struct Ticket {
+struct RequestId {
     run: String,
     saves: u64,
     id: NativeId,
 }
 
-impl Ticket {
+impl RequestId {
     fn parse(text: &str) -> Option<Self> {
         let (run, rest) = text.split_once('/')?;
         let (saves, id) = rest.split_once('/')?;
@@ -147,7 +155,7 @@ struct Job {
 
 impl Runner {
     /// Starts a change, or finds the one that has its token. Its outcome always comes from a poll.
-    pub(super) async fn submit(&self, request: Request<'_>) -> Answer {
+    pub(super) async fn submit(&self, request: Request<'_>) -> RunProgress {
         let operation = request.operation;
         // Nothing was changed, so no code may suggest an effect.
         self.start(request).await.unwrap_or_else(|failure| {
@@ -155,7 +163,8 @@ impl Runner {
         })
     }
 
-    async fn start(&self, request: Request<'_>) -> Result<Answer, Failure> {
+    /// Takes the call's lock, prepares the run, writes its first record and spawns its task.
+    async fn start(&self, request: Request<'_>) -> Result<RunProgress, Failure> {
         let journal = self.journal()?;
         let latest = Instant::now() + LOCK_WAIT;
         let (held, earlier) = loop {
@@ -164,7 +173,7 @@ impl Runner {
             match (held, earlier) {
                 (_, Some(own)) if own.stored.run == request.run => return Ok(in_progress(&request.id, &own)),
                 (Some(held), earlier) => break (held, earlier),
-                (None, _) if Instant::now() < latest => sleep(LOOK_EVERY).await,
+                (None, _) if Instant::now() < latest => sleep(POLL_INTERVAL).await,
                 (None, _) => {
                     return Err(Failure::rejected(
                         "an earlier run of the module has not ended yet. Apply again when it has",
@@ -178,10 +187,10 @@ impl Runner {
         };
         // The store may still have any state that the earlier record continued.
         let mut continues = vec![stored.run.clone()];
-        let earlier = earlier.filter(|it| it.stored.run == stored.run);
-        continues.extend(earlier.into_iter().flat_map(|it| it.continues).take(MOST_CONTINUED));
+        let earlier = earlier.filter(|record| record.stored.run == stored.run);
+        continues.extend(earlier.into_iter().flat_map(|record| record.continues).take(MAX_CONTINUED));
         let adopted = self.adopted(&request, &stored)?;
-        let mut subject = self.subject(stored, request.config, Sharing::Alone).await?;
+        let mut subject = self.resolve_call(stored, request.config, Sharing::Alone).await?;
         subject.adopted = adopted;
         let mut job = match request.declared {
             Some((properties, secret)) => {
@@ -196,7 +205,7 @@ impl Runner {
         journal.write(&job.id, &job.record)?;
         journal.reset_tally(&job.id, false).unwrap_or_else(|failure| tracing::warn!("{failure}"));
         let answer = in_progress(&job.id, &job.record);
-        let (switch, orders) = watch::channel(Order::Wait);
+        let (switch, orders) = watch::channel(RunSignal::Wait);
         lock(&self.0.jobs.running).insert(request.run, switch);
         tokio::spawn(self.clone().work(job, held, orders));
         Ok(answer)
@@ -217,10 +226,11 @@ impl Runner {
         }
     }
 
+    /// Plans the call again, and fails if that plan has a change that was not approved.
     async fn prepare_apply(
         &self,
         request: &Request<'_>,
-        subject: Subject,
+        subject: ResolvedCall,
         properties: &Json,
         secret: &[Path],
     ) -> Result<Job, Failure> {
@@ -232,7 +242,7 @@ impl Runner {
         // Only a new call can be without a plan, and that can only create.
         let approved = approved.or_else(|| (request.operation != Operation::Create).then(Vec::new));
         if let Some(change) =
-            approved.and_then(|it| changes::unapproved(&planned.objects, &it, &subject.adopted))
+            approved.and_then(|approved| changes::unapproved(&planned.objects, &approved, &subject.adopted))
         {
             return Err(Failure::rejected(format!(
                 "the module would now {change}, which the plan did not show. None of its objects was touched. Plan again"
@@ -266,9 +276,11 @@ impl Runner {
         })
     }
 
+    /// Prepares a destroy.
+    ///
     /// The module's code matters to a destroy only for provisioners, `prevent_destroy` and its `lifecycle` settings. As in
     /// Terraform, they lapse once it is gone.
-    async fn prepare_destroy(&self, request: &Request<'_>, subject: Subject) -> Result<Job, Failure> {
+    async fn prepare_destroy(&self, request: &Request<'_>, subject: ResolvedCall) -> Result<Job, Failure> {
         let called = subject
             .stored
             .call
@@ -294,10 +306,12 @@ impl Runner {
         })
     }
 
-    async fn work(self, mut job: Job, held: Lock, mut orders: watch::Receiver<Order>) {
+    /// The task of one run: waits for the first poll and for a turn, runs the program, and records the outcome.
+    async fn work(self, mut job: Job, held: Lock, mut orders: watch::Receiver<RunSignal>) {
         let Ok(journal) = self.journal() else { return };
-        let _ = tokio::time::timeout(FIRST_POLL_WAIT, orders.wait_for(|it| *it != Order::Wait)).await;
-        let may_start = *orders.borrow() == Order::Go;
+        let _ =
+            tokio::time::timeout(FIRST_POLL_WAIT, orders.wait_for(|order| *order != RunSignal::Wait)).await;
+        let may_start = *orders.borrow() == RunSignal::Go;
         let turn = if may_start { self.0.jobs.turn(&mut orders).await } else { None };
         let outcome = if turn.is_some() {
             self.execute(&mut job, journal, orders.clone()).await
@@ -321,7 +335,9 @@ impl Runner {
         record.stored.saves += 1;
         // This is the only copy of the state, so it is kept until it can be written.
         let until = Instant::now() + LONGEST_RUN;
-        while let Some(failure) = journal.write(&id, &record).err().filter(|_| Instant::now() < until) {
+        while let Err(failure) = journal.write(&id, &record)
+            && Instant::now() < until
+        {
             tracing::error!("cannot save the state of a module, and will try again: {failure}");
             sleep(STATUS_WAIT).await;
         }
@@ -335,7 +351,7 @@ impl Runner {
         &self,
         job: &mut Job,
         journal: &Journal,
-        mut orders: watch::Receiver<Order>,
+        mut orders: watch::Receiver<RunSignal>,
     ) -> Result<(), Failure> {
         let Job { id, record, root, workspace, arguments, creates, set_aside, .. } = job;
         let program = self.program(&root.directory).await?;
@@ -350,8 +366,10 @@ impl Runner {
         };
         journal.reset_tally(id, true)?;
         let interrupt = async {
-            let _ = tokio::time::timeout(LONGEST_RUN, orders.wait_for(|it| *it == Order::Stop)).await;
+            let _ =
+                tokio::time::timeout(LONGEST_RUN, orders.wait_for(|order| *order == RunSignal::Stop)).await;
         };
+        // Copies the program's latest state into the record, and returns whether the record has changed.
         let catch_up = |record: &mut Record| {
             let mut creates = lock(creates);
             let mut has_news = std::mem::replace(&mut record.starts, creates.starts) != creates.starts;
@@ -375,7 +393,7 @@ impl Runner {
             loop {
                 tokio::select! {
                     report = &mut run => break report,
-                    () = sleep(LOOK_EVERY) => {}
+                    () = sleep(POLL_INTERVAL) => {}
                 }
                 if catch_up(record) || is_behind {
                     record.stored.saves += 1;
@@ -407,19 +425,19 @@ impl Runner {
     }
 
     /// Waits a while for a run to save or to end.
-    pub(super) async fn poll(&self, request_id: &str) -> Result<Answer, Failure> {
-        let ticket =
-            Ticket::parse(request_id).ok_or_else(|| Failure::rejected("the request id is not a module's"))?;
+    pub(super) async fn poll(&self, request_id: &str) -> Result<RunProgress, Failure> {
+        let ticket = RequestId::parse(request_id)
+            .ok_or_else(|| Failure::rejected("the request id is not a module's"))?;
         let journal = self.journal()?;
         let id = &ticket.id;
         let until = Instant::now() + STATUS_WAIT;
         if let Some(switch) = lock(&self.0.jobs.running).get(&ticket.run) {
-            if_waiting(switch, Order::Go);
+            signal_if_waiting(switch, RunSignal::Go);
         }
         loop {
             // The lock comes first: a run writes its outcome before it lets go.
             let is_running = journal.try_lock(id)?.is_none();
-            let Some(record) = journal.read(id)?.filter(|it| it.stored.run == ticket.run) else {
+            let Some(record) = journal.read(id)?.filter(|record| record.stored.run == ticket.run) else {
                 let message = "this machine has no record of the module's run, so its state is the last that was stored. \
                                Apply again on the machine that ran it, or else make sure that the run has ended";
                 return Ok(unfinished(id, message.to_owned(), None).into());
@@ -434,10 +452,11 @@ impl Runner {
             if Instant::now() >= until + STATUS_WAIT {
                 return Ok(in_progress(id, &record));
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
+    /// The result of a run that has ended or was killed.
     fn outcome(&self, id: &NativeId, record: &Record) -> ProgressResult {
         let message = match (&record.outcome, record.operation) {
             (Some(Ok(())), Operation::Delete) => return ProgressResult::deleted(id.clone()),
@@ -471,7 +490,7 @@ fn record(request: &Request<'_>, stored: Stored) -> Record {
     Record { operation: request.operation, continues: Vec::new(), stored, starts: 0, outcome: None }
 }
 
-fn in_progress(id: &NativeId, record: &Record) -> Answer {
+fn in_progress(id: &NativeId, record: &Record) -> RunProgress {
     let request_id = format!("{}/{}/{id}", record.stored.run, record.stored.saves);
     let result = ProgressResult::in_progress(record.operation, request_id, Some(id.clone()));
     WithPrivate::new(result, Some(record.stored.private()))
@@ -480,7 +499,7 @@ fn in_progress(id: &NativeId, record: &Record) -> Answer {
 /// The failure of a run that may have changed some objects. The call stays, and its next apply continues from its state; a
 /// new one is not replaced.
 fn unfinished(id: &NativeId, message: String, operation: Option<Operation>) -> ProgressResult {
-    let waits_again = operation.is_none_or(|it| it == Operation::Create);
+    let waits_again = operation.is_none_or(|operation| operation == Operation::Create);
     ProgressResult {
         native_id: Some(id.clone()),
         failure_code: Some(formwork_model::Failure::NOT_READY.to_owned()),

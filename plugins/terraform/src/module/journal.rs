@@ -1,7 +1,7 @@
 //! The record of a call's latest run: one encrypted file among the plugin's receipts, rewritten whenever the run saves.
 //!
-//! Whoever runs the call holds its lock. The record serves as the run's receipt, and it has any state that has not reached
-//! Formwork's store: because the host died, or gave up waiting.
+//! The process that runs the call holds its lock. The record serves as the run's receipt, and it has any state that
+//! has not reached Formwork's store: because the host died, or gave up waiting.
 //!
 //! A record lags behind its run. The run's *tally* has a byte for each change that the program began, and a line end once
 //! the program has ended. Another process writes it, so it shows whether a killed plugin had recorded them all.
@@ -34,7 +34,7 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// Whether it has a later form of a state. It has not if another machine has run the call since.
+    /// Whether its state is a later version of `stored`. That is false if another machine has run the call since.
     pub(super) fn supersedes(&self, stored: &Stored) -> bool {
         self.continues.contains(&stored.run)
             || self.stored.run == stored.run && self.stored.saves > stored.saves
@@ -74,7 +74,7 @@ impl Journal {
         Failure::Unavailable(format!("cannot use the records in `{}`: {error}", self.directory.display()))
     }
 
-    /// Takes a call's lock; `None` if somebody has it.
+    /// Takes a call's lock; `None` if it is held already.
     pub(super) fn try_lock(&self, id: &NativeId) -> Result<Option<Lock>, Failure> {
         let opened = OpenOptions::new().append(true).create(true).mode(0o600).open(self.path(id, "lock"));
         let file = opened.map_err(|error| self.unusable(&error))?;
@@ -92,10 +92,12 @@ impl Journal {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(self.unusable(&error)),
         };
-        let opened = Sealed::parse(text).ok().and_then(|it| self.key.open(id.as_str().as_bytes(), &it).ok());
+        let opened =
+            Sealed::parse(text).ok().and_then(|sealed| self.key.open(id.as_str().as_bytes(), &sealed).ok());
         let mut record: Option<Record> = opened.and_then(|plain| serde_json::from_slice(plain.expose()).ok());
-        if let Some(record) = record.as_mut().filter(|it| !it.stored.pending.is_empty())
-            && fs::read(self.tally(id)).is_ok_and(|it| it.len() == record.starts + 1 && it.ends_with(b"\n"))
+        if let Some(record) = record.as_mut().filter(|record| !record.stored.pending.is_empty())
+            && fs::read(self.tally(id))
+                .is_ok_and(|tally| tally.len() == record.starts + 1 && tally.ends_with(b"\n"))
         {
             record.stored.pending.clear();
             record.stored.saves += 1;
@@ -107,7 +109,7 @@ impl Journal {
         self.path(id, "tally")
     }
 
-    /// Makes the tally that of a program which began nothing: so far, if it `is_running`, or else for good.
+    /// Resets the tally to zero changes. Unless the program `is_running`, the tally also says that it has ended.
     pub(super) fn reset_tally(&self, id: &NativeId, is_running: bool) -> Result<(), Failure> {
         let content = if is_running { "" } else { "\n" };
         formwork_files::write(&self.tally(id), content.as_bytes(), Mode::Private, Flush::ContentsAndName)
@@ -130,7 +132,7 @@ impl Journal {
     /// Removes the record of a run whose outcome is in the store.
     pub(super) fn remove(&self, id: &NativeId, run: &str) {
         if let Ok(Some(_lock)) = self.try_lock(id)
-            && self.read(id).is_ok_and(|found| found.is_none_or(|it| it.stored.run == run))
+            && self.read(id).is_ok_and(|found| found.is_none_or(|record| record.stored.run == run))
         {
             for ending in ["run", "tally", "lock"] {
                 let _ = fs::remove_file(self.path(id, ending));

@@ -11,7 +11,7 @@ pub const FILES: &str = "files";
 /// The version of this layout.
 pub const FORMAT: u32 = 1;
 
-/// What it takes to run a module without reading its HCL.
+/// The facts that are needed to run a module without reading its HCL.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Manifest {

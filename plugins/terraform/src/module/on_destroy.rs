@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The events of an `action_trigger` that a destroy causes.
 const EVENTS: [&str; 2] = ["before_destroy", "after_destroy"];
 
-/// Those settings, by the addresses of resources without keys.
+/// The settings that change a destroy, by the addresses of resources without keys.
 #[derive(Clone, Default)]
 pub(super) struct OnDestroy {
     /// The resources whose objects stay.
@@ -25,12 +25,12 @@ pub(super) struct OnDestroy {
     has_undecided: bool,
 }
 
-/// The resources of a state that a destroy does not get to see.
+/// The resources that are taken out of a state before a destroy, so that their objects stay.
 #[derive(Default)]
 pub(super) struct SetAside(Vec<Json>);
 
 impl SetAside {
-    /// A state of the destroy with them, so that the call still has them if the destroy fails.
+    /// Adds them to a state that the destroy has saved, so that the call still has them if the destroy fails.
     pub(super) fn put_back(&self, state: String) -> String {
         if self.0.is_empty() {
             return state;
@@ -118,9 +118,9 @@ impl OnDestroy {
     /// module's code.
     pub(super) fn set_aside(&self, state: &str) -> (String, SetAside) {
         let mut document: Json = serde_json::from_str(state).unwrap_or_default();
-        let resources = document.get_mut("resources").and_then(Json::as_array_mut);
-        let Some(resources) = resources.filter(|_| !self.kept.is_empty()) else {
-            return (state.to_owned(), SetAside::default());
+        let resources = match document.get_mut("resources").and_then(Json::as_array_mut) {
+            Some(resources) if !self.kept.is_empty() => resources,
+            _ => return (state.to_owned(), SetAside::default()),
         };
         let (kept, others) = std::mem::take(resources).into_iter().partition(|resource: &Json| {
             let address = ["module", "type", "name"].map(|key| resource[key].as_str().unwrap_or_default());

@@ -69,7 +69,7 @@ fn reads_outside(text: &str, source: Option<&Source>, module: &Module) -> bool {
     text.match_indices('(').any(|(at, _)| {
         let name =
             text[..at].trim_end().rsplit(|character| !is_in_name(character)).next().unwrap_or_default();
-        // A minus before a call is no part of its name.
+        // A minus before a call is not part of its name.
         let name = name.trim_start_matches('-');
         if !FILE_FUNCTIONS.contains(&name) {
             return FUNCTIONS.contains(&name);

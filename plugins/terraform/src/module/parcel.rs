@@ -1,4 +1,5 @@
-//! Objects on their way between calls and plain resources, and their forms at both ends. Nothing here does I/O.
+//! A [`Parcel`] holds the objects that `state mv` moves between module calls and *plain* resources, which are those
+//! outside any module. This file converts them to and from the form of a plain resource. Nothing here does I/O.
 
 use super::instances::{Instance, parsed};
 use super::providers::{Providers, short};
@@ -8,7 +9,7 @@ use crate::naming::TypeKind;
 use crate::object::{self, HIDDEN_KEY};
 use crate::schema::Block;
 use crate::secrets::Secrets;
-use crate::value::paths::Hidden;
+use crate::value::paths::SecretPatterns;
 use crate::value::properties::Shape;
 use formwork_model::module_edit::Edited;
 use formwork_model::{Json, Path, Segment, TypeName};
@@ -169,7 +170,7 @@ impl Parcel {
         find_secrets(&instance.json["attributes"], &secrets, &Path::root(), &mut hidden);
         let mut json = instance.json.clone();
         json["address"] = format!("{origin} {}", instance.address).into();
-        json[HIDDEN_KEY] = json!(Hidden::of(&hidden));
+        json[HIDDEN_KEY] = json!(SecretPatterns::of(&hidden));
         Ok(json)
     }
 }
@@ -211,7 +212,9 @@ fn find_secrets(value: &Json, secrets: &Secrets, path: &Path, found: &mut Vec<Pa
         Json::Array(items) => items.iter().for_each(|item| find_secrets(item, secrets, path, found)),
         // Properties have such a value without its type.
         Json::Object(_) if dynamic_value(value).is_some() => {
-            found.extend(super::stored::repeats(secrets, value).then(|| path.clone()));
+            if super::stored::repeats(secrets, value) {
+                found.push(path.clone());
+            }
         }
         Json::Object(members) => {
             for (key, member) in members {

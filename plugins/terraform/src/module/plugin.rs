@@ -1,4 +1,4 @@
-//! The plugin contract, as the runner of modules answers it.
+//! Implements [`ResourcePlugin`] for the [`Runner`] of Terraform modules. Each module call is one resource.
 
 use super::call::Call;
 use super::changes::{self, Change};
@@ -6,7 +6,7 @@ use super::edits::EditRequest;
 use super::jobs::Request;
 use super::journal::Journal;
 use super::proxy::{self, Sharing};
-use super::runner::{LONGEST_CALL, Planned, Runner};
+use super::runner::{LONGEST_CALL, ModulePlan, Runner};
 use super::stored::Stored;
 use super::{LONGEST_RUN, TYPE, identity, workspace};
 use crate::failure::Failure;
@@ -26,10 +26,10 @@ use formwork_plugin::{
 use formwork_secret::{hex, random_bytes};
 use std::time::Duration;
 
-type Answer<T> = Result<T, PluginError>;
+type PluginResult<T> = Result<T, PluginError>;
 
 /// A limit for the host, which waits a little longer so that the plugin's more exact error arrives first.
-fn millis(time: Duration) -> u64 {
+fn host_timeout_millis(time: Duration) -> u64 {
     (time.as_secs() + 180) * 1000
 }
 
@@ -43,7 +43,7 @@ fn id_for(origin: &str) -> NativeId {
 }
 
 /// The change that hands the host the new values of secret outputs, with their marks, as far as a plan knows them.
-fn secret_outputs(stored: &Stored, planned: &Planned) -> Option<PropertyChange> {
+fn secret_outputs(stored: &Stored, planned: &ModulePlan) -> Option<PropertyChange> {
     let mut found = serde_json::Map::new();
     for (name, output) in &planned.outputs {
         let is_new = stored.outputs.get(name).is_none_or(|old| old.is_secret && old != output);
@@ -56,12 +56,13 @@ fn secret_outputs(stored: &Stored, planned: &Planned) -> Option<PropertyChange> 
 }
 
 impl Runner {
+    /// Plans a call, and returns the changes of its declaration, its objects and its outputs.
     async fn opinion(&self, context: &CallContext, request: &PlanChangeRequest) -> Result<Opinion, Failure> {
         let call = Call::new(request.properties.expose(), &request.unknown_paths, &request.secret_paths);
         let stored =
             request.native_id.as_ref().map(|id| self.latest(id, request.private.as_ref())).transpose()?;
         let mut subject = self
-            .subject(
+            .resolve_call(
                 stored.unwrap_or_else(Stored::new),
                 &request.target_config,
                 Sharing::of(context, &request.target_config),
@@ -103,7 +104,9 @@ impl Runner {
             opinion.changes.extend(secret_outputs(&subject.stored, &planned));
         }
         // A module's deprecations are not the user's to fix, so an empty plan stays quiet.
-        opinion.warnings.extend(planned.warnings.iter().filter(|_| !all.is_empty()).cloned());
+        if !all.is_empty() {
+            opinion.warnings.extend(planned.warnings.iter().cloned());
+        }
         Ok(opinion)
     }
 
@@ -119,7 +122,7 @@ impl Runner {
             return Ok(stored);
         }
         let mut subject = self
-            .subject(stored, &request.target_config, Sharing::of(context, &request.target_config))
+            .resolve_call(stored, &request.target_config, Sharing::of(context, &request.target_config))
             .await?;
         self.refresh(&mut subject).await?;
         Ok(subject.stored)
@@ -141,7 +144,7 @@ impl ResourcePlugin for Runner {
             list: false,
             retry: RetryRule::Never,
             lookup: LookupRule::Token,
-            timeout_millis: millis(LONGEST_CALL),
+            timeout_millis: host_timeout_millis(LONGEST_CALL),
             ..TypeCapabilities::of_plugin()
         };
         vec![PluginType { name: TYPE.into(), capabilities }]
@@ -153,11 +156,11 @@ impl ResourcePlugin for Runner {
 
     async fn call_limits(&self, _: &TypeName) -> CallLimits {
         // A run's lock says whether it still goes on, so recovery need not wait.
-        CallLimits::default().with_poll_limit_millis(millis(LONGEST_RUN)).with_orphan_millis(0)
+        CallLimits::default().with_poll_limit_millis(host_timeout_millis(LONGEST_RUN)).with_orphan_millis(0)
     }
 
     /// A target with several providers is where its first is, so that a call can move to it from that provider's own.
-    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Answer<Scope> {
+    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> PluginResult<Scope> {
         let targets = self.0.providers.configured(request.target_config.expose(), &self.0.directory)?;
         match targets.first() {
             Some(only) if only.is_borrowed => Ok(only.scope_once(&self.0.directory).await?),
@@ -166,23 +169,23 @@ impl ResourcePlugin for Runner {
         }
     }
 
-    async fn create(&self, context: &CallContext, request: CreateRequest) -> Answer<ProgressResult> {
+    async fn create(&self, context: &CallContext, request: CreateRequest) -> PluginResult<ProgressResult> {
         Ok(self.create_with_private(context, request).await?.result)
     }
 
-    async fn read(&self, context: &CallContext, request: ReadRequest) -> Answer<ReadResult> {
+    async fn read(&self, context: &CallContext, request: ReadRequest) -> PluginResult<ReadResult> {
         Ok(self.read_with_private(context, request, None).await?.result)
     }
 
-    async fn update(&self, context: &CallContext, request: UpdateRequest) -> Answer<ProgressResult> {
+    async fn update(&self, context: &CallContext, request: UpdateRequest) -> PluginResult<ProgressResult> {
         Ok(self.update_with_private(context, request, None).await?.result)
     }
 
-    async fn delete(&self, context: &CallContext, request: DeleteRequest) -> Answer<ProgressResult> {
+    async fn delete(&self, context: &CallContext, request: DeleteRequest) -> PluginResult<ProgressResult> {
         Ok(self.delete_with_private(context, request, None).await?.result)
     }
 
-    async fn status(&self, context: &CallContext, request: StatusRequest) -> Answer<ProgressResult> {
+    async fn status(&self, context: &CallContext, request: StatusRequest) -> PluginResult<ProgressResult> {
         Ok(self.status_with_private(context, request).await?.result)
     }
 
@@ -190,7 +193,7 @@ impl ResourcePlugin for Runner {
         &self,
         context: &CallContext,
         request: CreateRequest,
-    ) -> Answer<WithPrivate<ProgressResult>> {
+    ) -> PluginResult<WithPrivate<ProgressResult>> {
         let run = run_of(context);
         let declared = Some((&request.properties, &request.secret_paths[..]));
         let operation = Operation::Create;
@@ -204,7 +207,7 @@ impl ResourcePlugin for Runner {
         context: &CallContext,
         request: UpdateRequest,
         private: Option<Private>,
-    ) -> Answer<WithPrivate<ProgressResult>> {
+    ) -> PluginResult<WithPrivate<ProgressResult>> {
         let declared = Some((&request.desired_properties, &request.secret_paths[..]));
         let operation = Operation::Update;
         let id = request.native_id.clone();
@@ -217,7 +220,7 @@ impl ResourcePlugin for Runner {
         context: &CallContext,
         request: DeleteRequest,
         private: Option<Private>,
-    ) -> Answer<WithPrivate<ProgressResult>> {
+    ) -> PluginResult<WithPrivate<ProgressResult>> {
         let operation = Operation::Delete;
         let id = request.native_id.clone();
         let config = &request.target_config;
@@ -230,7 +233,7 @@ impl ResourcePlugin for Runner {
         &self,
         _: &CallContext,
         request: StatusRequest,
-    ) -> Answer<WithPrivate<ProgressResult>> {
+    ) -> PluginResult<WithPrivate<ProgressResult>> {
         Ok(self.poll(&request.request_id).await?)
     }
 
@@ -239,7 +242,7 @@ impl ResourcePlugin for Runner {
         context: &CallContext,
         request: ReadRequest,
         private: Option<Private>,
-    ) -> Answer<WithPrivate<ReadResult>> {
+    ) -> PluginResult<WithPrivate<ReadResult>> {
         let found = self.read_call(context, &request, private.as_ref()).await;
         let ReadRequest { resource_type, native_id, redact_sensitive, .. } = request;
         Ok(match found {
@@ -251,8 +254,9 @@ impl ResourcePlugin for Runner {
                 };
                 let mut properties = self.marked(&stored, properties);
                 // A run that still goes on will save its objects.
-                if let Some(members) = properties.as_object_mut().filter(|it| it.contains_key(UNSAVED))
-                    && matches!(self.journal().and_then(|it| it.try_lock(&native_id)), Ok(None))
+                if let Some(members) =
+                    properties.as_object_mut().filter(|members| members.contains_key(UNSAVED))
+                    && matches!(self.journal().and_then(|journal| journal.try_lock(&native_id)), Ok(None))
                 {
                     members.shift_remove(UNSAVED);
                 }
@@ -267,11 +271,11 @@ impl ResourcePlugin for Runner {
         })
     }
 
-    async fn plan_change(&self, context: &CallContext, request: PlanChangeRequest) -> Answer<Opinion> {
+    async fn plan_change(&self, context: &CallContext, request: PlanChangeRequest) -> PluginResult<Opinion> {
         match self.opinion(context, &request).await {
             Err(Failure::Rejected(problems)) => Ok(problems
                 .into_iter()
-                .fold(Opinion::default(), |opinion, it| opinion.reject(it.path, it.message))),
+                .fold(Opinion::default(), |opinion, problem| opinion.reject(problem.path, problem.message))),
             other => Ok(other?),
         }
     }
@@ -280,11 +284,11 @@ impl ResourcePlugin for Runner {
         &self,
         _: &CallContext,
         request: IdentifyRequest,
-    ) -> Answer<Vec<ObjectIdentity>> {
+    ) -> PluginResult<Vec<ObjectIdentity>> {
         Ok(identity::identify(&request.resources))
     }
 
-    async fn import(&self, context: &CallContext, request: ImportRequest) -> Answer<Option<Imported>> {
+    async fn import(&self, context: &CallContext, request: ImportRequest) -> PluginResult<Option<Imported>> {
         if let ImportSource::Known { native_id, private } = &request.source
             && !request.target_config.expose()[EDIT].is_null()
         {
@@ -324,7 +328,7 @@ impl ResourcePlugin for Runner {
         }))
     }
 
-    async fn attach_receipts(&self, given: Receipts) -> Answer<()> {
+    async fn attach_receipts(&self, given: Receipts) -> PluginResult<()> {
         workspace::sweep(&given.directory);
         orphans::end_all(&proxy::records(&given.directory)).await;
         self.0.journal.get_or_init(|| Journal::new(given.directory, given.key));

@@ -19,13 +19,13 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::process::{ChildStdout, Command};
 
 /// The most that a run may print, in bytes.
-const MOST_OUTPUT: u64 = 1 << 30;
+const MAX_OUTPUT: u64 = 1 << 30;
 /// The most of its standard error that is kept, in bytes.
-const MOST_ERROR_TEXT: u64 = 64 << 10;
+const MAX_ERROR_TEXT: u64 = 64 << 10;
 /// The most errors, and warnings, that are reported.
-const MOST_MESSAGES: usize = 10;
-/// The most that are kept until then. Many repeat each other.
-const MOST_DIAGNOSTICS: usize = 200;
+const MAX_MESSAGES: usize = 10;
+/// The most that are collected before repeats are removed. Many repeat each other.
+const MAX_DIAGNOSTICS: usize = 200;
 /// The errors for a provider that died during a call, which may have had an effect.
 const PROVIDER_DIED: [&str; 3] = ["Plugin did not respond", "Plugin error", "Request cancelled"];
 /// How long an interrupted run may take to save its state and stop.
@@ -75,11 +75,13 @@ impl Report {
     pub(super) fn into_result(self, root: &Root) -> Result<Vec<String>, Failure> {
         let texts = |diagnostics: &[Json]| {
             let mut texts: Vec<String> = Vec::new();
-            for text in diagnostics.iter().map(|it| described(it, root)) {
-                if texts.len() == MOST_MESSAGES {
+            for text in diagnostics.iter().map(|diagnostic| described(diagnostic, root)) {
+                if texts.len() == MAX_MESSAGES {
                     break;
                 }
-                texts.extend((!texts.contains(&text)).then_some(text));
+                if !texts.contains(&text) {
+                    texts.push(text);
+                }
             }
             texts
         };
@@ -94,7 +96,7 @@ impl Program {
     /// `directory` that it is started in.
     pub(super) async fn find(chosen: Option<&OsStr>, directory: &Path) -> Result<Self, Failure> {
         let candidates =
-            chosen.map_or_else(|| vec![OsStr::new("tofu"), OsStr::new("terraform")], |it| vec![it]);
+            chosen.map_or_else(|| vec![OsStr::new("tofu"), OsStr::new("terraform")], |path| vec![path]);
         let mut first_failure = None;
         for path in candidates {
             let mut command = Command::new(path);
@@ -138,7 +140,7 @@ impl Program {
         let kinds = [("OpenTofu v", HOSTS[0], (1, 7)), ("Terraform v", HOSTS[1], (1, 8))];
         let host = kinds.into_iter().find_map(|(name, host, oldest)| {
             let version = printed.lines().find_map(|line| line.strip_prefix(name))?;
-            let mut numbers = version.split('.').map(|it| it.parse::<u32>().ok());
+            let mut numbers = version.split('.').map(|number| number.parse::<u32>().ok());
             ((numbers.next()??, numbers.next()??) >= oldest).then_some(host)
         });
         let message = || {
@@ -168,10 +170,10 @@ impl Program {
                 return on_document(document);
             }
             let diagnostic = document["diagnostic"].take();
-            has_lost_provider |= PROVIDER_DIED.iter().any(|it| diagnostic["summary"] == *it);
+            has_lost_provider |= PROVIDER_DIED.iter().any(|summary| diagnostic["summary"] == *summary);
             let all =
                 if diagnostic["severity"] == "error" { &mut report.errors } else { &mut report.warnings };
-            if all.len() < MOST_DIAGNOSTICS {
+            if all.len() < MAX_DIAGNOSTICS {
                 all.push(diagnostic);
             }
         };
@@ -190,6 +192,7 @@ impl Program {
         report
     }
 
+    /// Starts the program in a watchdog's process group and waits for it. Returns its status and its standard error.
     async fn supervise(
         &self,
         workspace: &Workspace,
@@ -215,7 +218,7 @@ impl Program {
             None => stdout,
         };
         let lines = async {
-            let mut stdout = BufReader::new(stdout.take(MOST_OUTPUT));
+            let mut stdout = BufReader::new(stdout.take(MAX_OUTPUT));
             let mut line = Vec::new();
             while stdout.read_until(b'\n', &mut line).await.is_ok_and(|count| count > 0) {
                 on_line(&line);
@@ -224,7 +227,7 @@ impl Program {
         };
         let errors = async {
             let mut kept = Vec::new();
-            let _ = (&mut stderr).take(MOST_ERROR_TEXT).read_to_end(&mut kept).await;
+            let _ = (&mut stderr).take(MAX_ERROR_TEXT).read_to_end(&mut kept).await;
             let _ = tokio::io::copy(&mut stderr, &mut tokio::io::sink()).await;
             String::from_utf8_lossy(&kept).into_owned()
         };
@@ -241,7 +244,8 @@ impl Program {
             ended = ended => ended?,
             () = stop => return Err(io::Error::other("it did not stop when it was asked to, and was killed")),
         };
-        // A program that was killed leaves its providers behind. Otherwise, what a provisioner started may go on.
+        // A program that was killed leaves its providers behind. Otherwise, the processes that a provisioner started
+        // may go on.
         if matches!(status.code(), Some(0 | 1)) {
             watchdog.release().await;
         } else {
@@ -253,7 +257,8 @@ impl Program {
 
 /// The program's output after a shell has tallied it. The shell is in a group of its own, and ends when the program has.
 fn relayed(output: ChildStdout, tally: &Path) -> io::Result<ChildStdout> {
-    let (mut shell, input): (_, Stdio) = (Command::new("/bin/sh"), output.try_into()?);
+    let input: Stdio = output.try_into()?;
+    let mut shell = Command::new("/bin/sh");
     shell.args(["-c", RELAY, "sh"]).arg(tally).env_clear().process_group(0);
     let mut shell = shell.stdin(input).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
     shell.stdout.take().ok_or_else(|| io::ErrorKind::BrokenPipe.into())
@@ -262,10 +267,11 @@ fn relayed(output: ChildStdout, tally: &Path) -> io::Result<ChildStdout> {
 /// One of the program's errors or warnings as a line, with the place in the module that it is about.
 fn described(diagnostic: &Json, root: &Root) -> String {
     let part = |value: &Json| printable(&root.secrets.redact(value.as_str().unwrap_or_default()));
-    let address = diagnostic["address"].as_str().map(|it| format!("`{}`", printable(inner_address(it))));
+    let address =
+        diagnostic["address"].as_str().map(|address| format!("`{}`", printable(inner_address(address))));
     let mut parts: Vec<String> = address.into_iter().collect();
     parts.extend([part(&diagnostic["summary"]), part(&diagnostic["detail"])]);
-    parts.retain(|it| !it.is_empty());
+    parts.retain(|part| !part.is_empty());
     let mut text = parts.join(": ").replace(&format!("{CALL}."), "");
     // How to get past an unknown `count` differs here.
     if let Some(at) =
@@ -273,11 +279,16 @@ fn described(diagnostic: &Json, root: &Root) -> String {
     {
         text.truncate(at);
     }
-    if let Some(at) = text.find(" to be destroyed").filter(|_| text.contains("prevent_destroy")) {
+    if let Some(at) = text.find(" to be destroyed")
+        && text.contains("prevent_destroy")
+    {
         text.truncate(at);
         text.push_str(" to be destroyed. Revert the change, or first apply a version of the module without `prevent_destroy`");
     }
-    if ["Invalid count argument", "Invalid for_each argument"].iter().any(|it| diagnostic["summary"] == *it) {
+    if ["Invalid count argument", "Invalid for_each argument"]
+        .iter()
+        .any(|summary| diagnostic["summary"] == *summary)
+    {
         text.push_str(" If it depends on an input that is not known yet, first apply that input's resource with `--only`");
     }
     let range = &diagnostic["range"];
@@ -295,7 +306,7 @@ mod tests {
 
     #[test]
     fn only_a_recent_program_is_used() {
-        let host = |printed| Program::of(OsStr::new("it"), printed).ok().map(|it| it.host);
+        let host = |printed| Program::of(OsStr::new("it"), printed).ok().map(|program| program.host);
         assert_eq!(host("OpenTofu v1.11.5\non linux_amd64\n"), Some("registry.opentofu.org"));
         assert_eq!(host("Terraform v1.8.0-rc1\n"), Some("registry.terraform.io"));
         assert_eq!([host("Terraform v1.5.7\n"), host("hello\n")], [None, None]);

@@ -1,4 +1,4 @@
-//! The installed providers, and the targets that configure them.
+//! Finds the installed providers for a module's run, and reads their configurations from the call's *target*.
 
 use super::proxy::Schemas;
 use crate::Bridge;
@@ -40,7 +40,7 @@ pub(crate) fn short(address: &str) -> String {
 
 /// A provider as the host describes it.
 #[derive(Deserialize)]
-pub(super) struct Offered {
+pub(super) struct OfferedProvider {
     directory: PathBuf,
     environment: BTreeMap<String, String>,
     program: Installation,
@@ -49,7 +49,7 @@ pub(super) struct Offered {
     settings: OnceLock<Option<Settings>>,
 }
 
-impl Offered {
+impl OfferedProvider {
     fn settings(&self) -> Option<&Settings> {
         self.settings.get_or_init(|| Settings::read(&self.directory).ok()).as_ref()
     }
@@ -113,7 +113,7 @@ impl Provider {
         let provider = Arc::clone(self);
         let path = self.installed.binary();
         let checked = move || lock(&provider.installation).is_at(&provider.installed.binary());
-        let why = match tokio::task::spawn_blocking(checked).await.unwrap_or_else(|it| Err(it.into())) {
+        let why = match tokio::task::spawn_blocking(checked).await.unwrap_or_else(|error| Err(error.into())) {
             Ok(true) => return Ok(()),
             Ok(false) => "its checksum has changed since it was installed".to_owned(),
             Err(error) => error.to_string(),
@@ -135,16 +135,16 @@ impl Provider {
 }
 
 /// One configuration of a provider.
-pub(super) struct Configured {
+pub(super) struct ConfiguredProvider {
     pub(super) provider: Arc<Provider>,
     pub(super) alias: Option<String>,
     pub(super) target: Target,
-    /// Whether it is the provider's own target, and no entry of one with several providers.
+    /// Whether it is the provider's own target, and not an entry of one with several providers.
     pub(super) is_borrowed: bool,
     pub(super) declared: Secret<Json>,
 }
 
-impl Configured {
+impl ConfiguredProvider {
     /// Its name in a call's stored places.
     pub(super) fn key(&self) -> String {
         key(&self.provider.short(), self.alias.as_deref())
@@ -166,7 +166,9 @@ impl Configured {
         }
     }
 
-    /// The same from a process that ends with the answer. A plan asks once, before its runs need the memory.
+    /// Like [`Self::scope`], from a process that ends with the answer.
+    ///
+    /// A plan asks once, before its runs need the memory.
     pub(super) async fn scope_once(&self, directory: &Path) -> Result<Scope, Failure> {
         self.provider.check().await?;
         let bridge = self.open_bridge(directory)?;
@@ -190,7 +192,7 @@ pub(super) fn key(short: &str, alias: Option<&str>) -> String {
 /// The installed providers, each opened when it is first needed, with a choice among their versions.
 pub(super) struct Providers {
     /// Every version. The first of each plugin is used unless another is chosen.
-    offered: Arc<[Offered]>,
+    offered: Arc<[OfferedProvider]>,
     opened: Arc<Mutex<Vec<Arc<Provider>>>>,
     /// The chosen versions, by the names of their plugins.
     chosen: BTreeMap<String, String>,
@@ -202,7 +204,7 @@ fn unreadable(error: InstalledError) -> Failure {
 }
 
 impl Providers {
-    pub(super) fn new(offered: Vec<Offered>) -> Self {
+    pub(super) fn new(offered: Vec<OfferedProvider>) -> Self {
         Self { offered: offered.into(), opened: Arc::default(), chosen: BTreeMap::new() }
     }
 
@@ -234,7 +236,7 @@ impl Providers {
     }
 
     fn all(&self) -> impl Iterator<Item = &Settings> {
-        self.offered.iter().filter_map(Offered::settings)
+        self.offered.iter().filter_map(OfferedProvider::settings)
     }
 
     /// Whether this is the version of its plugin that is used.
@@ -252,15 +254,15 @@ impl Providers {
         all
     }
 
-    fn find(&self, is_it: impl Fn(&Settings) -> bool) -> Result<Option<Arc<Provider>>, Failure> {
-        let is_wanted = |settings: &Settings| is_it(settings) && self.is_chosen(settings);
+    fn find(&self, is_match: impl Fn(&Settings) -> bool) -> Result<Option<Arc<Provider>>, Failure> {
+        let is_wanted = |settings: &Settings| is_match(settings) && self.is_chosen(settings);
         let mut opened = lock(&self.opened);
         if let Some(found) = opened.iter().find(|provider| is_wanted(&provider.installed.settings)) {
             return Ok(Some(Arc::clone(found)));
         }
         let Some(offered) = self.offered.iter().find(|offered| offered.settings().is_some_and(is_wanted))
         else {
-            return match self.all().find(|settings| is_it(settings)) {
+            return match self.all().find(|settings| is_match(settings)) {
                 Some(other) => Err(self.not_installed(other)),
                 None => Ok(None),
             };
@@ -312,9 +314,13 @@ impl Providers {
     }
 
     /// The configurations in a call's target. Relative paths in them start at `directory`.
-    pub(super) fn configured(&self, config: &Json, directory: &Path) -> Result<Vec<Configured>, Failure> {
+    pub(super) fn configured(
+        &self,
+        config: &Json,
+        directory: &Path,
+    ) -> Result<Vec<ConfiguredProvider>, Failure> {
         let chosen = self.for_target(config);
-        let mut all: Vec<Configured> = Vec::new();
+        let mut all: Vec<ConfiguredProvider> = Vec::new();
         for (name, entry) in config["Targets"].as_object().into_iter().flatten() {
             let namespace = entry["Namespace"].as_str().unwrap_or_default();
             let provider = chosen.find(|settings| settings.namespace.eq_ignore_ascii_case(namespace))?;
@@ -331,7 +337,7 @@ impl Providers {
             let own: PathBuf = std::iter::once(directory).chain(target.directory.as_deref()).collect();
             private_files::check(&HostPaths::of_this_process(), &own, &declared)?;
             let alias = name.split_once('.').map(|(_, alias)| alias.to_owned());
-            let configured = Configured {
+            let configured = ConfiguredProvider {
                 provider,
                 alias,
                 target,
@@ -344,14 +350,16 @@ impl Providers {
             all.push(configured);
         }
         // The first is the one that says where the call is.
-        all.sort_by_cached_key(|it| (it.provider.is_bare(), it.alias.is_some(), it.key()));
+        all.sort_by_cached_key(|configured| {
+            (configured.provider.is_bare(), configured.alias.is_some(), configured.key())
+        });
         Ok(all)
     }
 
     /// Stops the providers that were started to ask for scopes.
     pub(super) async fn shut_down(&self) {
         let bridges: Vec<Bridge> =
-            lock(&self.opened).iter().filter_map(|it| lock(&it.bridge).take()).collect();
+            lock(&self.opened).iter().filter_map(|provider| lock(&provider.bridge).take()).collect();
         for bridge in bridges {
             bridge.shut_down().await;
         }

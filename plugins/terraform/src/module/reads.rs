@@ -17,7 +17,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The most bytes of encoded answers. They travel in one message with the module's state.
-const MOST_BYTES: usize = 4 << 20;
+const MAX_BYTES: usize = 4 << 20;
 /// The data sources whose answer describes a file that they write. An earlier answer could hide that the file has changed.
 const ALWAYS_FRESH: [&str; 1] = ["archive_file"];
 
@@ -34,7 +34,7 @@ pub(super) struct Reads {
     answers: BTreeMap<String, VecDeque<String>>,
 }
 
-/// Takes down the reads of a plan while it is made, and repeats those of an earlier one.
+/// Records the reads of a plan while it is made, and repeats those of an earlier one.
 pub(super) struct Recorder {
     earlier: Mutex<BTreeMap<String, VecDeque<String>>>,
     /// Whether the earlier plan was made in another directory, which has the files that its data sources wrote.
@@ -91,10 +91,10 @@ impl Recorder {
         STANDARD.decode(answer).ok().map(Bytes::from)
     }
 
-    /// Takes down an answer, unless there is no room for it.
+    /// Records an answer, unless there is no room for it.
     pub(super) fn note(&self, digest: String, answer: &[u8]) {
         let answer = STANDARD.encode(answer);
-        if self.bytes.fetch_add(answer.len(), Ordering::Relaxed) + answer.len() <= MOST_BYTES {
+        if self.bytes.fetch_add(answer.len(), Ordering::Relaxed) + answer.len() <= MAX_BYTES {
             lock(&self.reads).answers.entry(digest).or_default().push_back(answer);
         }
     }
@@ -109,7 +109,7 @@ impl Recorder {
     pub(super) fn warning(&self) -> Option<String> {
         let text = "the answers of its data sources are too large to be kept, so the apply may read some again. It fails \
                     if those have changed";
-        (self.bytes.load(Ordering::Relaxed) > MOST_BYTES).then(|| text.to_owned())
+        (self.bytes.load(Ordering::Relaxed) > MAX_BYTES).then(|| text.to_owned())
     }
 
     pub(super) fn reads(&self) -> Reads {
@@ -127,7 +127,7 @@ mod tests {
         let first = Recorder::new(None, home.path());
         first.note("a".to_owned(), b"one");
         first.note("a".to_owned(), b"two");
-        first.note("large".to_owned(), &vec![0; MOST_BYTES]);
+        first.note("large".to_owned(), &vec![0; MAX_BYTES]);
 
         let second = Recorder::new(Some(&first.reads()), home.path());
         let answers = ["a", "a", "a", "large"].map(|digest| second.take_earlier(digest));

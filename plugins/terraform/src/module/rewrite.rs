@@ -6,7 +6,7 @@
 //! `plantimestamp()` reads [`PLAN_TIME`] instead of the clock, so that a plan can be made again.
 
 use super::outside::FILE_FUNCTIONS;
-use super::tokens::{Kind, Token, scan};
+use super::tokens::{Token, TokenKind, scan};
 use std::ops::Range;
 
 /// The file in a workspace with the result of `plantimestamp()`.
@@ -100,9 +100,9 @@ impl<'t> Editor<'t> {
         for index in editor.siblings(0) {
             let last = editor.tokens[index].last;
             match editor.tokens[index].kind {
-                Kind::Word if keyword.is_none() => keyword = Some(editor.source(index)),
-                Kind::LineEnd => keyword = None,
-                Kind::Open if !keyword.is_some_and(|keyword| RESTRICTED_BLOCKS.contains(&keyword)) => {
+                TokenKind::Word if keyword.is_none() => keyword = Some(editor.source(index)),
+                TokenKind::LineEnd => keyword = None,
+                TokenKind::Open if !keyword.is_some_and(|keyword| RESTRICTED_BLOCKS.contains(&keyword)) => {
                     for inner in index..last {
                         editor.edit_at(inner);
                     }
@@ -123,7 +123,7 @@ impl<'t> Editor<'t> {
     /// The indices of a token and of those that follow it in the same brackets, without the nested ones.
     fn siblings(&self, mut index: usize) -> Vec<usize> {
         let mut found = Vec::new();
-        while let Some(token) = self.tokens.get(index).filter(|token| token.kind != Kind::Close) {
+        while let Some(token) = self.tokens.get(index).filter(|token| token.kind != TokenKind::Close) {
             found.push(index);
             index = token.last + 1;
         }
@@ -148,12 +148,12 @@ impl<'t> Editor<'t> {
     /// The expressions between the commas of a bracket.
     fn items(&self, bracket: usize) -> Vec<Vec<usize>> {
         let mut inside = self.siblings(bracket + 1);
-        inside.retain(|index| self.tokens[*index].kind != Kind::LineEnd);
+        inside.retain(|index| self.tokens[*index].kind != TokenKind::LineEnd);
         inside.split(|index| self.source(*index) == ",").map(<[usize]>::to_vec).collect()
     }
 
     fn edit_at(&mut self, index: usize) {
-        if self.tokens[index].kind != Kind::Word {
+        if self.tokens[index].kind != TokenKind::Word {
             return;
         }
         if self.source(index + 1).starts_with('(') {
@@ -163,6 +163,7 @@ impl<'t> Editor<'t> {
         }
     }
 
+    /// Edits a call of `plantimestamp`, or of a function that takes a path.
     fn edit_call(&mut self, index: usize) {
         let name = self.source(index);
         let before = &self.text[..self.tokens[index].span.start];
@@ -180,6 +181,7 @@ impl<'t> Editor<'t> {
         }
     }
 
+    /// Prefixes the local paths of a provisioner, and gives a `local-exec` a working directory.
     fn edit_provisioner(&mut self, index: usize) {
         let kind = self.source(index + 1).trim_matches('"');
         let Some(body) = self.tokens.get(index + 1).map(|label| label.last + 1) else { return };
@@ -187,7 +189,8 @@ impl<'t> Editor<'t> {
             return;
         }
         let inside = self.siblings(body + 1);
-        let lines: Vec<&[usize]> = inside.split(|index| self.tokens[*index].kind == Kind::LineEnd).collect();
+        let lines: Vec<&[usize]> =
+            inside.split(|index| self.tokens[*index].kind == TokenKind::LineEnd).collect();
         let mut has_directory = false;
         for line in lines {
             let [name, _equals, value @ ..] = line else { continue };

@@ -1,9 +1,10 @@
-//! The root module that Formwork writes: the providers' configurations, and the call of the installed module.
+//! Builds the root module that `tofu` or `terraform` (the *program*) runs: the providers' configurations, and the call
+//! of the installed module.
 
 use super::call::{Call, is_identifier, text};
 use super::manifest::{FILES, FORMAT, InTerraform, MANIFEST_FILE, Manifest};
 use super::outside::is_in_name;
-use super::providers::{Configured, HOSTS, Provider, Providers, short};
+use super::providers::{ConfiguredProvider, HOSTS, Provider, Providers, short};
 use super::reads::{self, Recorder};
 use super::rewrite::Rewritten;
 use super::stored::Stored;
@@ -79,7 +80,7 @@ impl Module {
         let directory = modules.join(&checksum);
         let manifest = std::fs::read(directory.join(MANIFEST_FILE)).ok();
         let manifest = manifest.and_then(|bytes| serde_json::from_slice::<Manifest>(&bytes).ok());
-        let manifest = manifest.filter(|it| it.format == FORMAT).ok_or_else(|| {
+        let manifest = manifest.filter(|manifest| manifest.format == FORMAT).ok_or_else(|| {
             Failure::rejected(format!(
                 "the module `{}` is not installed in this version. Run `formwork module install` in the project; a server \
                  runs only the modules that its operator has installed in that way",
@@ -170,7 +171,7 @@ impl Module {
 }
 
 /// A provider that a run needs.
-pub(super) struct Needed {
+pub(super) struct NeededProvider {
     pub(super) provider: Arc<Provider>,
     /// Its address, with the host that the program expects.
     pub(super) address: String,
@@ -182,7 +183,7 @@ pub(super) struct Needed {
     blocks: BTreeMap<Option<String>, Json>,
 }
 
-impl Needed {
+impl NeededProvider {
     /// The text of its `provider` block, unless it has several.
     pub(super) fn sole_configuration(&self) -> Option<String> {
         if self.blocks.len() == 1 { self.blocks.values().next().map(Json::to_string) } else { None }
@@ -192,7 +193,7 @@ impl Needed {
 /// Everything that is written for one run.
 pub(super) struct Root {
     pub(super) module: Option<Module>,
-    pub(super) providers: Vec<Needed>,
+    pub(super) providers: Vec<NeededProvider>,
     /// The directory at which relative paths start.
     pub(super) directory: PathBuf,
     /// The secrets of the targets, the inputs and the state.
@@ -208,10 +209,10 @@ pub(super) struct Root {
     stored_types: HashSet<String>,
 }
 
-/// What a root module is made from.
-pub(super) struct Parts<'a> {
+/// The inputs from which a root module is built.
+pub(super) struct RootInputs<'a> {
     pub(super) providers: &'a Providers,
-    pub(super) targets: &'a [Configured],
+    pub(super) targets: &'a [ConfiguredProvider],
     /// The program's default registry.
     pub(super) host: &'a str,
     /// The directory in which Formwork was started.
@@ -220,13 +221,15 @@ pub(super) struct Parts<'a> {
 }
 
 /// The directory at which a call's relative paths start, given the one in which Formwork was started.
-pub(super) fn working_directory(started: &Path, targets: &[Configured]) -> PathBuf {
-    std::iter::once(started).chain(targets.iter().find_map(|it| it.target.directory.as_deref())).collect()
+pub(super) fn working_directory(started: &Path, targets: &[ConfiguredProvider]) -> PathBuf {
+    std::iter::once(started)
+        .chain(targets.iter().find_map(|configured| configured.target.directory.as_deref()))
+        .collect()
 }
 
 impl Root {
     /// A root module with a call. Without one it has only providers, which is enough to read or delete the state's objects.
-    pub(super) fn new(parts: &Parts<'_>, called: Option<(Module, &Call)>) -> Result<Self, Failure> {
+    pub(super) fn new(parts: &RootInputs<'_>, called: Option<(Module, &Call)>) -> Result<Self, Failure> {
         let mut root = Self {
             module: None,
             providers: Vec::new(),
@@ -238,7 +241,7 @@ impl Root {
             recorder: None,
             stored_types: parts.stored.types(),
         };
-        for secret in parts.targets.iter().flat_map(|it| it.target.secrets.texts()) {
+        for secret in parts.targets.iter().flat_map(|configured| configured.target.secrets.texts()) {
             root.secrets.add(secret);
         }
         if let Some((module, call)) = called {
@@ -249,9 +252,9 @@ impl Root {
         }
         for config in parts.stored.provider_configs() {
             let wanted = short(&config.source);
-            let same = root.providers.iter().find(|it| it.provider.short() == wanted);
-            let address = same.map_or(wanted, |it| it.address.clone());
-            root.need(parts, &address, config.alias.as_deref())?;
+            let same = root.providers.iter().find(|needed| needed.provider.short() == wanted);
+            let address = same.map_or(wanted, |needed| needed.address.clone());
+            root.add_provider(parts, &address, config.alias.as_deref())?;
         }
         for needed in &root.providers {
             let required = &mut root.configuration["terraform"]["required_providers"];
@@ -261,21 +264,22 @@ impl Root {
         Ok(root)
     }
 
-    fn add_call(&mut self, parts: &Parts<'_>, module: &Module, call: &Call) -> Result<(), Failure> {
+    /// Adds the `module` block, its providers, and two root outputs for each of the module's.
+    fn add_call(&mut self, parts: &RootInputs<'_>, module: &Module, call: &Call) -> Result<(), Failure> {
         let mut arguments = call.arguments()?;
         arguments
             .insert("source".to_owned(), format!("./{}", module.path_of(&module.manifest.directory)).into());
         let mut passed = Map::new();
         for required in &module.manifest.providers {
-            let name = self.need(parts, &required.source, None)?;
+            let name = self.add_provider(parts, &required.source, None)?;
             for source in &required.other_sources {
-                self.need(parts, source, None)?;
+                self.add_provider(parts, source, None)?;
             }
             if required.has_placeholder || !required.aliases.is_empty() {
                 passed.insert(required.name.clone(), name.as_str().into());
             }
             for alias in &required.aliases {
-                self.need(parts, &required.source, Some(alias))?;
+                self.add_provider(parts, &required.source, Some(alias))?;
                 passed.insert(format!("{}.{alias}", required.name), format!("{name}.{alias}").into());
             }
         }
@@ -283,7 +287,9 @@ impl Root {
             arguments.insert("providers".to_owned(), passed.into());
         }
         self.configuration["module"]["this"] = arguments.into();
-        for name in module.manifest.outputs.iter().map(|it| &it.name).filter(|name| is_identifier(name)) {
+        for name in
+            module.manifest.outputs.iter().map(|output| &output.name).filter(|name| is_identifier(name))
+        {
             let outputs = &mut self.configuration["output"];
             outputs[format!("{VALUE}{name}")] =
                 json!({ "value": format!("${{{CALL}.{name}}}"), "sensitive": true });
@@ -306,7 +312,12 @@ impl Root {
     }
 
     /// Adds a configuration of a provider, and returns the provider's name in the root module.
-    fn need(&mut self, parts: &Parts<'_>, source: &str, alias: Option<&str>) -> Result<String, Failure> {
+    fn add_provider(
+        &mut self,
+        parts: &RootInputs<'_>,
+        source: &str,
+        alias: Option<&str>,
+    ) -> Result<String, Failure> {
         let provider = parts.providers.by_address(source)?;
         let address = if source.split('/').count() == 3 {
             source.to_ascii_lowercase()
@@ -314,8 +325,10 @@ impl Root {
             format!("{}/{}", parts.host, short(source))
         };
         let name = provider.installed.settings.provider_name().to_owned();
-        let is_its = |it: &&Configured| Arc::ptr_eq(&it.provider, &provider) && it.alias.as_deref() == alias;
-        let target = parts.targets.iter().find(is_its).map(|it| &it.target);
+        let is_its_configuration = |configured: &&ConfiguredProvider| {
+            Arc::ptr_eq(&configured.provider, &provider) && configured.alias.as_deref() == alias
+        };
+        let target = parts.targets.iter().find(is_its_configuration).map(|configured| &configured.target);
         if target.is_none() && !provider.is_bare() {
             // Without a configuration it would use whatever credentials the machine has.
             let wanted = alias.map_or_else(|| name.clone(), |alias| format!("{name}.{alias}"));
@@ -325,13 +338,19 @@ impl Root {
                 provider.installed.settings.namespace
             )));
         }
-        let mut body = target.map(|it| body(&provider.block, &it.config)).unwrap_or_default();
+        let mut body = target.map(|configured| body(&provider.block, &configured.config)).unwrap_or_default();
         body.extend(alias.map(|alias| ("alias".to_owned(), Json::from(alias))));
-        let at = self.providers.iter().position(|it| it.address == address).unwrap_or(self.providers.len());
+        let at = self
+            .providers
+            .iter()
+            .position(|needed| needed.address == address)
+            .unwrap_or(self.providers.len());
         if at == self.providers.len() {
-            let is_taken = self.providers.iter().any(|it| it.name == name);
-            let own = target.and_then(|it| it.directory.as_deref()).map(|it| parts.directory.join(it));
-            self.providers.push(Needed {
+            let is_taken = self.providers.iter().any(|needed| needed.name == name);
+            let own = target
+                .and_then(|target| target.directory.as_deref())
+                .map(|relative| parts.directory.join(relative));
+            self.providers.push(NeededProvider {
                 provider,
                 address,
                 directory: own.unwrap_or_else(|| self.directory.clone()),
@@ -361,7 +380,7 @@ impl Root {
         let mut state = state.to_owned();
         for needed in &self.providers {
             for other in HOSTS.map(|host| format!("{host}/{}", needed.provider.short())) {
-                if self.providers.iter().all(|it| it.address != other) {
+                if self.providers.iter().all(|needed| needed.address != other) {
                     state = state.replace(&spelled(&other), &spelled(&needed.address));
                 }
             }
@@ -377,10 +396,10 @@ fn body(block: &Block, value: &Value) -> Map<String, Json> {
         let found = match block.blocks.get(name) {
             None => expression(member),
             Some(nested) if nested.nesting == Nesting::Map => {
-                member.members().map(|(label, it)| (label.clone(), body(&nested.block, it))).collect()
+                member.members().map(|(label, object)| (label.clone(), body(&nested.block, object))).collect()
             }
             Some(nested) => {
-                member.objects(nested.nesting).into_iter().map(|it| body(&nested.block, it)).collect()
+                member.objects(nested.nesting).into_iter().map(|object| body(&nested.block, object)).collect()
             }
         };
         if !(block.blocks.contains_key(name) && member.is_empty()) {

@@ -1,18 +1,21 @@
-//! The runs that change nothing: reading a call's objects, planning, and importing.
+//! The plugin that runs Terraform modules, and its runs that change nothing: reading a call's objects, planning and
+//! importing.
+//!
+//! The *program* is `tofu` or `terraform`. A *call* is one use of a module, which Formwork manages as one resource.
 
 use super::call::{Call, text};
 use super::changes::{self, Change};
-use super::idle::{self, Activity};
+use super::idle::{self, PlanActivity};
 use super::jobs::Jobs;
 use super::journal::Journal;
 use super::on_destroy::OnDestroy;
 use super::outside;
 use super::program::{Invocation, Program, Report};
-use super::providers::{Configured, Offered, Providers, key, short};
+use super::providers::{ConfiguredProvider, OfferedProvider, Providers, key, short};
 use super::proxy::{Lifetime, Proxies, REQUEST, Sharing};
 use super::reads::{Reads, Recorder};
 use super::requests::Requests;
-use super::root::{Module, PENDING, Parts, Root, working_directory};
+use super::root::{Module, PENDING, Root, RootInputs, working_directory};
 use super::stored::{Output, Stored};
 use super::workspace::{PLAN, Workspace};
 use crate::bridge::private_files;
@@ -37,8 +40,8 @@ use tokio::sync::Semaphore;
 pub(super) const LONGEST_CALL: Duration = Duration::from_secs(600);
 /// The bounds of how many reads and plans run at once; between them it is one for each processor. A run also waits for its
 /// service, and takes about 100 MB, or a gigabyte with large providers of its own.
-const FEWEST_TURNS: usize = 4;
-const MOST_TURNS: usize = 8;
+const MIN_TURNS: usize = 4;
+const MAX_TURNS: usize = 8;
 /// The property that marks a call whose plan follows from its declaration and its objects alone.
 const SELF_CONTAINED: &str = "$selfContained";
 /// The member of a call's target in which the host passes its command's `--parallelism`.
@@ -49,14 +52,14 @@ const KEPT_FOR: Duration = Duration::from_secs(600);
 /// The arguments of every plan and apply. Formwork has its own locks.
 pub(super) const QUIET: [&str; 3] = ["-json", "-input=false", "-lock=false"];
 
-/// What the host says about this machine.
+/// The directories and providers of this machine, as the host passes them.
 #[derive(Default, Deserialize)]
-pub(super) struct Surroundings {
+pub(super) struct HostEnvironment {
     /// The directory of installed modules.
     modules: PathBuf,
     /// The directory in which Formwork was started.
     directory: Option<PathBuf>,
-    providers: Vec<Offered>,
+    providers: Vec<OfferedProvider>,
 }
 
 /// The plugin that runs modules.
@@ -74,19 +77,19 @@ pub(super) struct Shared {
     /// The program that runs in each working directory.
     programs: tokio::sync::Mutex<HashMap<PathBuf, Arc<Program>>>,
     turns: Semaphore,
-    plans: Mutex<Vec<(String, Instant, Arc<Planned>)>>,
+    plans: Mutex<Vec<(String, Instant, Arc<ModulePlan>)>>,
     /// The traits of each module, by checksum.
-    traits: Mutex<HashMap<String, Arc<Traits>>>,
+    traits: Mutex<HashMap<String, Arc<ModuleTraits>>>,
 }
 
 /// The facts about a module that a read reports.
-struct Traits {
+struct ModuleTraits {
     is_self_contained: bool,
     on_destroy: OnDestroy,
 }
 
 /// A plan of the program.
-pub(super) struct Planned {
+pub(super) struct ModulePlan {
     /// The plan's file, and the state that it was made from.
     pub(super) file: Vec<u8>,
     pub(super) state: String,
@@ -104,9 +107,9 @@ pub(super) struct Planned {
 }
 
 /// A call's stored state with its target.
-pub(super) struct Subject {
+pub(super) struct ResolvedCall {
     pub(super) stored: Stored,
-    pub(super) targets: Vec<Configured>,
+    pub(super) targets: Vec<ConfiguredProvider>,
     config: Secret<Json>,
     sharing: Sharing,
     /// The ids of the unsaved objects to import, by address.
@@ -134,7 +137,7 @@ fn check_plan(plan: &Json, root: &Root) -> Result<(), Failure> {
 
 impl Runner {
     pub(super) fn new(
-        surroundings: Surroundings,
+        surroundings: HostEnvironment,
         chosen_program: Option<OsString>,
         lifetime: Lifetime,
     ) -> Self {
@@ -148,7 +151,7 @@ impl Runner {
             proxies: Proxies::new(lifetime),
             chosen_program,
             programs: tokio::sync::Mutex::default(),
-            turns: Semaphore::new(processors.clamp(FEWEST_TURNS, MOST_TURNS)),
+            turns: Semaphore::new(processors.clamp(MIN_TURNS, MAX_TURNS)),
             plans: Mutex::default(),
             traits: Mutex::default(),
         }))
@@ -175,7 +178,7 @@ impl Runner {
     }
 
     /// The default registry of the program that runs a call.
-    pub(super) async fn host(&self, subject: &Subject) -> Result<&'static str, Failure> {
+    pub(super) async fn host(&self, subject: &ResolvedCall) -> Result<&'static str, Failure> {
         Ok(self.program(&working_directory(&self.0.directory, &subject.targets)).await?.host)
     }
 
@@ -215,7 +218,7 @@ impl Runner {
     }
 
     /// The traits of a call's module; `None` if it is not installed.
-    fn traits(&self, stored: &Stored) -> Option<Arc<Traits>> {
+    fn traits(&self, stored: &Stored) -> Option<Arc<ModuleTraits>> {
         let call = stored.call.as_ref()?;
         let checksum = call.checksum().ok()?;
         if let Some(known) = lock(&self.0.traits).get(checksum) {
@@ -223,23 +226,26 @@ impl Runner {
         }
         let module = Module::open(&self.0.modules, call).ok()?;
         let is_self_contained = outside::is_self_contained(&module);
-        let found = Arc::new(Traits { is_self_contained, on_destroy: OnDestroy::of(&module) });
+        let found = Arc::new(ModuleTraits { is_self_contained, on_destroy: OnDestroy::of(&module) });
         lock(&self.0.traits).insert(checksum.to_owned(), Arc::clone(&found));
         Some(found)
     }
 
     /// Reads a call's target, and checks that each part of it still leads to its objects.
-    pub(super) async fn subject(
+    pub(super) async fn resolve_call(
         &self,
         mut stored: Stored,
         config: &Secret<Json>,
         sharing: Sharing,
-    ) -> Result<Subject, Failure> {
+    ) -> Result<ResolvedCall, Failure> {
         let targets = self.0.providers.configured(config.expose(), &self.0.directory)?;
         let providers = self.0.providers.for_target(config.expose());
-        super::versions::take_over(&mut stored, &providers, &targets)?;
-        let used: Vec<String> =
-            stored.provider_configs().iter().map(|it| key(&short(&it.source), it.alias.as_deref())).collect();
+        super::versions::record_versions(&mut stored, &providers, &targets)?;
+        let used: Vec<String> = stored
+            .provider_configs()
+            .iter()
+            .map(|config| key(&short(&config.source), config.alias.as_deref()))
+            .collect();
         let mut places = BTreeMap::new();
         // The engine checks the first.
         for target in targets.get(1..).unwrap_or_default() {
@@ -248,13 +254,17 @@ impl Runner {
             }
             let name = target.key();
             let now = target.scope(&self.0.directory).await?;
-            let before = stored.places.get(&name).filter(|_| used.contains(&name));
-            if let Some(before) = before.filter(|before| **before != now.as_str()) {
+            if used.contains(&name)
+                && let Some(before) = stored.places.get(&name)
+                && *before != now.as_str()
+            {
                 return Err(Failure::rejected(format!(
                     "its objects of `{name}` are in `{before}`, but its target now leads to `{now}` for them. Revert the target"
                 )));
             }
-            places.extend((!now.is_empty()).then(|| (name, now.to_string())));
+            if !now.is_empty() {
+                places.insert(name, now.to_string());
+            }
         }
         stored.places = places;
         let directory = Directory::of(&working_directory(&self.0.directory, &targets));
@@ -270,7 +280,7 @@ impl Runner {
             providers.name_all_in(members);
             shown_reads = members.shift_remove(READS).and_then(|reads| serde_json::from_value(reads).ok());
         }
-        Ok(Subject {
+        Ok(ResolvedCall {
             stored,
             targets,
             config: Secret::new(config),
@@ -281,13 +291,14 @@ impl Runner {
         })
     }
 
+    /// Builds the root module for a run, and checks the programs of its providers.
     pub(super) async fn root(
         &self,
-        subject: &Subject,
+        subject: &ResolvedCall,
         called: Option<(Module, &Call)>,
     ) -> Result<Root, Failure> {
         let providers = self.0.providers.for_target(subject.config.expose());
-        let parts = Parts {
+        let parts = RootInputs {
             host: self.host(subject).await?,
             providers: &providers,
             targets: &subject.targets,
@@ -303,9 +314,9 @@ impl Runner {
     }
 
     /// Runs a command that changes no object. Passes on each document that it prints, and returns its warnings.
-    async fn ask(
+    async fn run_read_only(
         &self,
-        subject: &Subject,
+        subject: &ResolvedCall,
         root: &Root,
         workspace: &Workspace,
         arguments: &[&str],
@@ -344,7 +355,7 @@ impl Runner {
 
     /// Reads the objects again. That takes only their providers, so none of the module's code runs, and the version that
     /// created them need not be installed.
-    pub(super) async fn refresh(&self, subject: &mut Subject) -> Result<(), Failure> {
+    pub(super) async fn refresh(&self, subject: &mut ResolvedCall) -> Result<(), Failure> {
         if !subject.stored.has_objects() {
             return Ok(());
         }
@@ -363,10 +374,10 @@ impl Runner {
         Ok(())
     }
 
-    async fn refresh_with(&self, subject: &mut Subject, root: &Root) -> Result<(), Failure> {
+    async fn refresh_with(&self, subject: &mut ResolvedCall, root: &Root) -> Result<(), Failure> {
         let workspace = Workspace::new(self.journal()?.directory(), root, &subject.stored.state, &[])?;
         let arguments = [&["apply", "-refresh-only", "-auto-approve", "-backup=-"][..], &QUIET].concat();
-        self.ask(subject, root, &workspace, &arguments, drop).await?;
+        self.run_read_only(subject, root, &workspace, &arguments, drop).await?;
         subject.stored.state = workspace
             .state()
             .ok_or_else(|| Failure::Broken("the module's refresh left no state".to_owned()))?;
@@ -377,10 +388,10 @@ impl Runner {
     /// is returned instead.
     pub(super) async fn plan(
         &self,
-        subject: &Subject,
+        subject: &ResolvedCall,
         call: &Call,
         reuses: bool,
-    ) -> Result<Arc<Planned>, Failure> {
+    ) -> Result<Arc<ModulePlan>, Failure> {
         let document = subject.stored.document();
         let made_from = json!([
             call,
@@ -394,7 +405,7 @@ impl Runner {
         let kept = {
             let mut plans = lock(&self.0.plans);
             plans.retain(|(own, at, _)| at.elapsed() < KEPT_FOR && (reuses || *own != key));
-            let has_shown_reads = |planned: &Planned| {
+            let has_shown_reads = |planned: &ModulePlan| {
                 let both = subject.shown_reads.as_ref().zip(planned.reads.as_ref());
                 both.is_none_or(|(shown, own)| shown.id == own.id)
             };
@@ -414,11 +425,17 @@ impl Runner {
     }
 
     /// Drops a plan that is applied.
-    pub(super) fn use_up(&self, planned: &Arc<Planned>) {
+    pub(super) fn use_up(&self, planned: &Arc<ModulePlan>) {
         lock(&self.0.plans).retain(|(.., kept)| !Arc::ptr_eq(kept, planned));
     }
 
-    async fn make_plan(&self, subject: &Subject, call: &Call, mode: &str) -> Result<Planned, Failure> {
+    /// Runs `plan` with the flag `mode`, and converts its result into changes.
+    async fn make_plan(
+        &self,
+        subject: &ResolvedCall,
+        call: &Call,
+        mode: &str,
+    ) -> Result<ModulePlan, Failure> {
         let stored = &subject.stored;
         let module = Module::open(&self.0.modules, call)?.read_by(self.host(subject).await?)?;
         let manifest = module.manifest.clone();
@@ -446,17 +463,24 @@ impl Runner {
         let replacements = requests.arguments();
         let mut arguments = [&["plan", mode, out.as_str()][..], &QUIET].concat();
         arguments.extend(replacements.iter().map(String::as_str));
-        let mut activity = Activity::default();
-        let mut warnings =
-            self.ask(subject, &root, &workspace, &arguments, |document| activity.note(&document)).await?;
+        let mut activity = PlanActivity::default();
+        let mut warnings = self
+            .run_read_only(subject, &root, &workspace, &arguments, |document| activity.note(&document))
+            .await?;
         warnings.extend(root.recorder.as_deref().and_then(Recorder::warning));
         let mut plan = Json::Null;
         if activity.is_idle() {
             plan = idle::plan_of(&stored.document());
         } else {
-            self.ask(subject, &root, &workspace, &["show", "-json", "-no-color", PLAN], |document| {
-                plan = document;
-            })
+            self.run_read_only(
+                subject,
+                &root,
+                &workspace,
+                &["show", "-json", "-no-color", PLAN],
+                |document| {
+                    plan = document;
+                },
+            )
             .await?;
         }
         check_plan(&plan, &root)?;
@@ -472,10 +496,10 @@ impl Runner {
         let mut sent = stored.sent_secrets();
         call.add_secrets(&mut sent);
         let value = |name: &str| plan["output_changes"][name]["after"].clone();
-        let outputs = stored.outputs_from(&manifest, (&self.0.providers, sent), value);
+        let outputs = stored.outputs_from(&manifest, &self.0.providers, sent, value);
         let typed = plan["planned_values"]["outputs"].as_object().into_iter().flatten();
         let output_types = typed.map(|(name, output)| (name.clone(), output["type"].clone())).collect();
-        Ok(Planned {
+        Ok(ModulePlan {
             objects,
             output_types,
             reads: root.recorder.as_deref().map(Recorder::reads),
@@ -488,20 +512,21 @@ impl Runner {
         })
     }
 
-    /// Takes over the objects of [`instance_of_call`](super::instance_of_call). Returns the state and its warnings; `None` if
-    /// it has some and none of them exists.
+    /// Imports the objects of [`instance_of_call`](super::instance_of_call). Returns the state and its warnings;
+    /// `None` if it has some and none of them exists.
     pub(super) async fn adopt(
         &self,
         instance: &Json,
         config: &Secret<Json>,
         sharing: Sharing,
     ) -> Result<Option<(Stored, Vec<String>)>, Failure> {
-        let call = Call::deserialize(&instance["call"]).ok().filter(|_| instance["resources"].is_array());
+        let call =
+            if instance["resources"].is_array() { Call::deserialize(&instance["call"]).ok() } else { None };
         let call = call.ok_or_else(|| {
             Failure::rejected("a call can be imported only with `formwork import terraform --source`")
         })?;
         let module = Module::open(&self.0.modules, &call)?;
-        let mut subject = self.subject(Stored::new(), config, sharing).await?;
+        let mut subject = self.resolve_call(Stored::new(), config, sharing).await?;
         let module = module.read_by(self.host(&subject).await?)?;
         let mut resources = instance["resources"].clone();
         for resource in resources.as_array_mut().into_iter().flatten().filter_map(Json::as_object_mut) {
@@ -509,7 +534,8 @@ impl Runner {
             let named = named.ok_or_else(|| Failure::rejected("one of its objects has no provider"))?;
             // The old root module may have passed one of its aliases as the module's default.
             let own = key(&short(&named.source), named.alias.as_deref());
-            let alias = named.alias.filter(|_| subject.targets.iter().any(|it| it.key() == own));
+            let is_configured = subject.targets.iter().any(|target| target.key() == own);
+            let alias = if is_configured { named.alias } else { None };
             let alias = alias.map(|alias| format!(".{alias}")).unwrap_or_default();
             resource.insert("provider".to_owned(), format!("provider[\"{}\"]{alias}", named.source).into());
         }
@@ -536,7 +562,7 @@ impl Runner {
         }
         // An object with another address was moved by the module.
         let is_gone = |(address, id): &(&String, &Json)| {
-            !after.contains_key(*address) && after.values().all(|it| it != *id)
+            !after.contains_key(*address) && after.values().all(|other| other != *id)
         };
         let gone = before.iter().filter(is_gone);
         let mut warnings: Vec<String> =
@@ -550,7 +576,7 @@ impl Runner {
             return Ok(Some((subject.stored, warnings)));
         }
         match self.make_plan(&subject, &call, "-refresh-only").await {
-            Ok(Planned { mut outputs, output_changes, output_types, .. }) => {
+            Ok(ModulePlan { mut outputs, output_changes, output_types, .. }) => {
                 outputs.retain(|name, _| !changes::is_unknown_output(&output_changes, name));
                 subject.stored.outputs = outputs;
                 subject.stored.output_types = output_types;

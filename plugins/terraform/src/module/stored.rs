@@ -1,4 +1,7 @@
-//! A call's private bytes: the module's state, and what Formwork needs beside it.
+//! The *private bytes* of a module call, which Formwork stores for it: the module's Terraform state, and the facts
+//! that the plugin needs beside it.
+//!
+//! A *doubt* is an object that a killed run may have created without saving it in the state.
 
 use super::call::Call;
 use super::inner_address;
@@ -72,7 +75,7 @@ pub(super) struct Stored {
 }
 
 /// One object in a state.
-struct Object<'s> {
+struct StateObject<'s> {
     address: String,
     resource: &'s Json,
     instance: &'s Json,
@@ -101,7 +104,8 @@ impl Stored {
     }
 
     pub(super) fn parse(private: &Private) -> Result<Self, Failure> {
-        let stored = serde_json::from_slice::<Self>(private.expose()).ok().filter(|it| it.format == FORMAT);
+        let stored =
+            serde_json::from_slice::<Self>(private.expose()).ok().filter(|stored| stored.format == FORMAT);
         stored.ok_or_else(|| {
             Failure::rejected("a newer version of Formwork stored the module's state. Upgrade Formwork")
         })
@@ -111,6 +115,7 @@ impl Stored {
         Private::new(serde_json::to_vec(self).expect("all its keys are strings"))
     }
 
+    /// The state as JSON; null before the first run.
     pub(super) fn document(&self) -> Json {
         serde_json::from_str(&self.state).unwrap_or_default()
     }
@@ -122,12 +127,15 @@ impl Stored {
     /// The attributes of each object, by address.
     pub(super) fn attributes(&self) -> BTreeMap<String, Json> {
         let document = self.document();
-        objects(&document).into_iter().map(|it| (it.address, it.instance["attributes"].clone())).collect()
+        objects(&document)
+            .into_iter()
+            .map(|object| (object.address, object.instance["attributes"].clone()))
+            .collect()
     }
 
-    /// What tells each object from another one at its address: its id, or else all its attributes.
+    /// The value that distinguishes each object from another one at its address: its id, or else all its attributes.
     pub(super) fn identities(&self) -> BTreeMap<String, Json> {
-        let identity = |object: Object<'_>| {
+        let identity = |object: StateObject<'_>| {
             let attributes = &object.instance["attributes"];
             (object.address, attributes.get("id").filter(|id| id.is_string()).unwrap_or(attributes).clone())
         };
@@ -145,7 +153,7 @@ impl Stored {
     pub(super) fn provider_configs(&self) -> BTreeSet<ProviderConfig> {
         let document = self.document();
         let resources = document["resources"].as_array().into_iter().flatten();
-        resources.filter_map(provider_of).filter(|it| !it.is_built_in()).collect()
+        resources.filter_map(provider_of).filter(|config| !config.is_built_in()).collect()
     }
 
     /// The secrets among the inputs that were sent.
@@ -160,7 +168,7 @@ impl Stored {
         secrets
     }
 
-    /// Those, and the sensitive values of the objects.
+    /// The secrets among the inputs, and the sensitive values of the objects.
     pub(super) fn secrets(&self, providers: &Providers) -> Secrets {
         let providers = &providers.in_versions(&self.providers);
         let mut secrets = self.sent_secrets();
@@ -193,7 +201,7 @@ impl Stored {
     pub(super) fn read_outputs(&mut self, manifest: &Manifest, providers: &Providers) {
         let document = self.document();
         let value = |name: &str| document["outputs"][name]["value"].clone();
-        self.outputs = self.outputs_from(manifest, (providers, self.sent_secrets()), value);
+        self.outputs = self.outputs_from(manifest, providers, self.sent_secrets(), value);
         self.output_types.clear();
     }
 
@@ -205,7 +213,8 @@ impl Stored {
     pub(super) fn outputs_from(
         &self,
         manifest: &Manifest,
-        (providers, mut secrets): (&Providers, Secrets),
+        providers: &Providers,
+        mut secrets: Secrets,
         root: impl Fn(&str) -> Json,
     ) -> BTreeMap<String, Output> {
         let providers = &providers.in_versions(&self.providers);
@@ -216,7 +225,10 @@ impl Stored {
             for (name, value) in object.attributes() {
                 let mut is_by_schema = false;
                 for_each_sensitive(block.as_deref(), name, value, &mut |_| is_by_schema = true);
-                for marked in object.marked(name, value).filter(|_| !is_by_schema) {
+                if is_by_schema {
+                    continue;
+                }
+                for marked in object.marked(name, value) {
                     for_each_text(marked, &mut |text| secrets.add(text));
                     if object.resource["type"] == "terraform_data" && name == "input" {
                         copied.push(marked);
@@ -230,7 +242,7 @@ impl Stored {
                 || root(&format!("{IS_SECRET}{}", output.name)) == true
                 || repeats(&secrets, &value)
                 // These may be numbers, or too short to be searched for.
-                || copied.iter().any(|secret| contains(&value, &|it| !it.is_boolean() && contains(secret, &|part| part == it)));
+                || copied.iter().any(|secret| contains(&value, &|scalar| !scalar.is_boolean() && contains(secret, &|part| part == scalar)));
             (output.name.clone(), Output { value, is_secret })
         });
         all.collect()
@@ -292,11 +304,11 @@ impl Stored {
 }
 
 /// Whether a value has a scalar that is not blank and passes a test.
-fn contains(value: &Json, is_it: &dyn Fn(&Json) -> bool) -> bool {
+fn contains(value: &Json, test: &dyn Fn(&Json) -> bool) -> bool {
     match value {
-        Json::Array(items) => items.iter().any(|it| contains(it, is_it)),
-        Json::Object(members) => members.values().any(|it| contains(it, is_it)),
-        _ => !is_blank(value) && is_it(value),
+        Json::Array(items) => items.iter().any(|item| contains(item, test)),
+        Json::Object(members) => members.values().any(|member| contains(member, test)),
+        _ => !is_blank(value) && test(value),
     }
 }
 
@@ -310,10 +322,14 @@ pub(super) fn with_deposed(address: &str, deposed: &Json) -> String {
     deposed.as_str().map_or_else(|| address.to_owned(), |key| format!("{address} (deposed {key})"))
 }
 
-fn objects(document: &Json) -> Vec<Object<'_>> {
+/// The managed objects of a state, deposed ones included.
+fn objects(document: &Json) -> Vec<StateObject<'_>> {
     let mut all = Vec::new();
-    for resource in
-        document["resources"].as_array().into_iter().flatten().filter(|it| it["mode"] == "managed")
+    for resource in document["resources"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|resource| resource["mode"] == "managed")
     {
         let [module, kind, name] =
             ["module", "type", "name"].map(|key| resource[key].as_str().unwrap_or_default());
@@ -326,19 +342,21 @@ fn objects(document: &Json) -> Vec<Object<'_>> {
                 format!("[{key}]").replace("${", "$${").replace("%{", "%%{")
             };
             let address = with_deposed(&format!("{module}.{kind}.{name}{key}"), &instance["deposed"]);
-            all.push(Object { address, resource, instance });
+            all.push(StateObject { address, resource, instance });
         }
     }
     all
 }
 
-impl<'s> Object<'s> {
+impl<'s> StateObject<'s> {
     /// Its attributes. A state has one of dynamic type together with its type.
     fn attributes(&self) -> impl Iterator<Item = (&'s str, &'s Json)> + use<'s> {
         let instance = self.instance;
         instance["attributes"].as_object().into_iter().flatten().map(|(name, value)| {
-            let is_typed = value.as_object().is_some_and(|it| it.len() == 2 && it.contains_key("type"));
-            (name.as_str(), value.get("value").filter(|_| is_typed).unwrap_or(value))
+            let is_typed =
+                value.as_object().is_some_and(|members| members.len() == 2 && members.contains_key("type"));
+            let plain = if is_typed { value.get("value").unwrap_or(value) } else { value };
+            (name.as_str(), plain)
         })
     }
 
@@ -364,8 +382,8 @@ impl<'s> Object<'s> {
         let marks = self.instance["sensitive_attributes"].as_array().into_iter().flatten();
         let own = marks
             .filter_map(Json::as_array)
-            .filter(move |steps| steps.first().is_some_and(|it| it["value"] == name));
-        own.map(move |steps| followed(&steps[1..], value)).filter(|it| !is_blank(it))
+            .filter(move |steps| steps.first().is_some_and(|step| step["value"] == name));
+        own.map(move |steps| followed(&steps[1..], value)).filter(|part| !is_blank(part))
     }
 }
 
@@ -417,7 +435,7 @@ pub(super) fn repeats(secrets: &Secrets, value: &Json) -> bool {
         Json::String(text) => secrets.occur_in(text),
         Json::Array(items) => items.iter().any(|item| repeats(secrets, item)),
         Json::Object(members) => {
-            members.iter().any(|(key, it)| secrets.occur_in(key) || repeats(secrets, it))
+            members.iter().any(|(key, member)| secrets.occur_in(key) || repeats(secrets, member))
         }
         _ => false,
     }

@@ -1,10 +1,11 @@
-//! Splits a configuration file into tokens, which is enough to edit it in place. The program reports its mistakes.
+//! Splits a configuration file into tokens, which is enough to edit it in place. Syntax errors are left to `tofu` or
+//! `terraform`.
 
 use std::ops::Range;
 
 /// The class of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum TokenKind {
     /// A name or a number.
     Word,
     /// The start of a bracket, a string, a heredoc or an interpolation.
@@ -17,7 +18,7 @@ pub(super) enum Kind {
 
 /// One token. Comments, spaces and the literal parts of strings have none.
 pub(super) struct Token {
-    pub(super) kind: Kind,
+    pub(super) kind: TokenKind,
     /// Its bytes in the text.
     pub(super) span: Range<usize>,
     /// The index of the token that closes it, or else its own.
@@ -79,11 +80,11 @@ impl<'t> Scanner<'t> {
             [b'"', ..] => self.begin(1, Inside::Quotes),
             [b'(' | b'[' | b'{', ..] => self.begin(1, Inside::Code),
             [b')' | b']' | b'}', ..] => self.end(1),
-            [b'\n', ..] => self.push(Kind::LineEnd, 1),
+            [b'\n', ..] => self.push(TokenKind::LineEnd, 1),
             [b' ' | b'\t' | b'\r', ..] => self.at += 1,
             _ => match rest.iter().take_while(|byte| is_in_word(**byte)).count() {
-                0 => self.push(Kind::Other, 1),
-                length => self.push(Kind::Word, length),
+                0 => self.push(TokenKind::Other, 1),
+                length => self.push(TokenKind::Word, length),
             },
         }
     }
@@ -104,20 +105,20 @@ impl<'t> Scanner<'t> {
         }
     }
 
-    fn push(&mut self, kind: Kind, length: usize) {
+    fn push(&mut self, kind: TokenKind, length: usize) {
         self.tokens.push(Token { kind, span: self.at..self.at + length, last: self.tokens.len() });
         self.at += length;
     }
 
     fn begin(&mut self, length: usize, inside: Inside<'t>) {
         self.open.push((self.tokens.len(), inside));
-        self.push(Kind::Open, length);
+        self.push(TokenKind::Open, length);
     }
 
     fn end(&mut self, length: usize) {
         if let Some((first, _)) = self.open.pop() {
             self.tokens[first].last = self.tokens.len();
         }
-        self.push(Kind::Close, length);
+        self.push(TokenKind::Close, length);
     }
 }

@@ -31,7 +31,7 @@ impl Creates {
         Self { saved: before.clone(), before, planned, begun: BTreeMap::new(), adopted, starts: 0 }
     }
 
-    /// Takes note of a line that the program printed.
+    /// Records a line that the program printed.
     pub(super) fn note(&mut self, event: &Json) {
         let hook = &event["hook"];
         let starts = event["type"] == "apply_start";
@@ -41,17 +41,17 @@ impl Creates {
             && hook["action"] != "delete"
             && self.planned.contains(address)
         {
-            let id = hook["id_value"].as_str().filter(|_| !starts && hook["id_key"] == "id");
+            let id = if !starts && hook["id_key"] == "id" { hook["id_value"].as_str() } else { None };
             self.begun.insert(address.to_owned(), id.map(str::to_owned));
         }
     }
 
-    /// Takes note of a state that the program saved.
+    /// Records a state that the program saved.
     pub(super) fn note_saved(&mut self, stored: &Stored) {
         self.saved = stored.attributes();
     }
 
-    /// Takes note that the program has saved all that it created.
+    /// Records that the program has saved all that it created.
     pub(super) fn note_orderly_end(&mut self) {
         self.planned.clear();
         self.begun.clear();
@@ -67,13 +67,14 @@ impl Creates {
         })
     }
 
-    /// Writes down the objects that are not saved. Returns whether that changed anything.
+    /// Lists in `stored` the objects that are not saved. Returns whether that changed anything.
     pub(super) fn update(&self, stored: &mut Stored) -> bool {
         let adopted = self.adopted.iter().filter(|(address, _)| !self.saved.contains_key(*address));
         let begun = self.begun.clone().into_iter().filter(|(address, _)| !self.is_saved(address));
         let unsaved: BTreeMap<_, _> =
             adopted.map(|(address, id)| (address.clone(), Some(id.clone()))).chain(begun).collect();
-        let pending: BTreeSet<_> = self.planned.iter().filter(|it| !self.is_saved(it)).cloned().collect();
+        let pending: BTreeSet<_> =
+            self.planned.iter().filter(|address| !self.is_saved(address)).cloned().collect();
         let has_news = unsaved != stored.unsaved || pending != stored.pending;
         stored.unsaved = unsaved;
         stored.pending = pending;

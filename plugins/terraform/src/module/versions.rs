@@ -1,9 +1,9 @@
 //! The versions of the providers that a call's state was written with.
 
-use super::providers::{Configured, Providers, short};
+use super::providers::{ConfiguredProvider, Providers, short};
 use super::stored::Stored;
 use crate::failure::Failure;
-use crate::versions::demand_not_newer;
+use crate::versions::check_not_newer;
 use formwork_plugin::Private;
 
 /// The version of a provider that wrote a call's state; `None` if the state has no object of it, and empty if it does not say.
@@ -15,10 +15,10 @@ pub(crate) fn written_by(private: &Private, address: &str) -> Option<String> {
 }
 
 /// Records the versions that the next run uses, unless one is older than the version that wrote the state.
-pub(super) fn take_over(
+pub(super) fn record_versions(
     stored: &mut Stored,
     providers: &Providers,
-    targets: &[Configured],
+    targets: &[ConfiguredProvider],
 ) -> Result<(), Failure> {
     let mut chosen = providers.chosen_by_address();
     // Two plugins may have the same provider, and the target says which is meant.
@@ -28,7 +28,7 @@ pub(super) fn take_over(
     for config in stored.provider_configs() {
         let address = short(&config.source);
         if let Some((writer, settings)) = stored.providers.get(&address).zip(chosen.get(&address)) {
-            demand_not_newer(writer, settings)?;
+            check_not_newer(writer, settings)?;
         }
     }
     stored.providers.extend(chosen.into_iter().map(|(address, settings)| (address, settings.version)));

@@ -1,10 +1,12 @@
-//! The directory in which the program runs. It is laid out as `init` would leave it, so nothing is downloaded.
+//! The temporary directory in which `tofu` or `terraform` (the *program*) runs.
+//!
+//! It is laid out as `init` would leave it, so nothing is downloaded.
 //!
 //! On Linux the files with secrets (the configuration, the state and the plan) are links to files in this process's memory.
 //! They are on no disk, and end with the process however that ends.
 
 use super::rewrite::{HERE, LADDER, PLAN_TIME};
-use super::root::{Module, Needed, Root};
+use super::root::{Module, NeededProvider, Root};
 use crate::failure::Failure;
 use formwork_files::{Flush, Mode};
 use formwork_rules::shell_word;
@@ -31,7 +33,7 @@ const PREFIX: &str = "run-";
 /// The files from which `tfenv` and its kin take the program's version. They look upwards from the argument of `-chdir`.
 const VERSION_FILES: [&str; 2] = [".terraform-version", ".opentofu-version"];
 /// The most entries of the working directory that a template's functions can read.
-const MOST_LINKS: usize = 10_000;
+const MAX_LINKS: usize = 10_000;
 
 /// A directory that is removed when it is dropped.
 pub(super) struct Workspace {
@@ -46,8 +48,12 @@ pub(super) struct Workspace {
 impl Workspace {
     /// Writes a root module and its state, which may be empty, to a new directory in `parent`.
     pub(super) fn new(parent: &Path, root: &Root, state: &str, plan: &[u8]) -> Result<Self, Failure> {
-        if let Some(missing) =
-            root.providers.iter().map(|it| &it.directory).chain([&root.directory]).find(|it| !it.is_dir())
+        if let Some(missing) = root
+            .providers
+            .iter()
+            .map(|needed| &needed.directory)
+            .chain([&root.directory])
+            .find(|directory| !directory.is_dir())
         {
             return Err(Failure::Unavailable(format!(
                 "the working directory `{}` does not exist",
@@ -86,9 +92,9 @@ impl Workspace {
                 symlink(file, path.join(name))?;
             }
         }
-        workspace.hide("main.tf.json", root.configuration.to_string().as_bytes())?;
-        workspace.hide(STATE, root.readdressed(state).as_bytes())?;
-        workspace.hide(PLAN, plan)?;
+        workspace.write_secret_file("main.tf.json", root.configuration.to_string().as_bytes())?;
+        workspace.write_secret_file(STATE, root.readdressed(state).as_bytes())?;
+        workspace.write_secret_file(PLAN, plan)?;
         install_providers(root, &path)?;
         if let Some(module) = &root.module {
             install_module(root, module, &path)?;
@@ -116,7 +122,7 @@ impl Workspace {
     }
 
     /// Creates a file for secrets.
-    fn hide(&mut self, name: &str, content: &[u8]) -> io::Result<()> {
+    fn write_secret_file(&mut self, name: &str, content: &[u8]) -> io::Result<()> {
         let path = self.path().join(name);
         if let Some((mut file, link)) = in_memory() {
             file.write_all(content)?;
@@ -145,7 +151,8 @@ fn in_memory() -> Option<(File, PathBuf)> {
 pub(super) fn sweep(parent: &Path) {
     for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
         // A new one is not locked yet.
-        let age = entry.metadata().and_then(|it| it.modified()).ok().and_then(|at| at.elapsed().ok());
+        let age =
+            entry.metadata().and_then(|metadata| metadata.modified()).ok().and_then(|at| at.elapsed().ok());
         let is_left = entry.file_name().to_string_lossy().starts_with(PREFIX)
             && age.is_some_and(|age| age > Duration::from_secs(1))
             && File::open(entry.path().join(LOCK)).is_ok_and(|lock| lock.try_lock().is_ok());
@@ -157,9 +164,9 @@ pub(super) fn sweep(parent: &Path) {
 
 /// The variables of the providers that run. Those that start with `TF_` could change the program's arguments, or make it log
 /// secrets. `settings` is the program's settings file.
-pub(super) fn environment(providers: &[Needed], settings: &Path) -> Vec<(OsString, OsString)> {
+pub(super) fn environment(providers: &[NeededProvider], settings: &Path) -> Vec<(OsString, OsString)> {
     let own = std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"FORMWORK_"));
-    let all = own.chain(providers.iter().flat_map(|it| it.provider.environment.iter().cloned()));
+    let all = own.chain(providers.iter().flat_map(|needed| needed.provider.environment.iter().cloned()));
     let is_passed = |(name, _): &(OsString, OsString)| {
         let name = name.as_encoded_bytes();
         let is_the_programs = name.starts_with(b"TF_") && !name.starts_with(b"TF_AWS_");
@@ -290,9 +297,9 @@ fn link_ancestors(directory: &Path, workspace: &Path) -> io::Result<()> {
 }
 
 /// Links the entries of the working directory, so that a `file("a/b")` that is not [rewritten](super::rewrite), as in a
-/// template, reads what a provider would. Those that the program would take for its own are left out.
+/// template, reads the same file as a provider would. Those that the program would take for its own are left out.
 fn link_entries(from: &Path, to: &Path) {
-    for entry in fs::read_dir(from).into_iter().flatten().flatten().take(MOST_LINKS) {
+    for entry in fs::read_dir(from).into_iter().flatten().flatten().take(MAX_LINKS) {
         let name = entry.file_name().to_string_lossy().into_owned();
         let is_special = [".terraform", ".tfstate", ".tfvars"].iter().any(|part| name.contains(part));
         if !(is_special || is_configuration(&name)) {

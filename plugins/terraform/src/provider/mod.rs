@@ -6,7 +6,7 @@ mod output;
 pub(crate) mod pool;
 mod process;
 
-pub(crate) use process::{Process, SocketDirectory, Wanted};
+pub(crate) use process::{ChangeRegistration, Process, SocketDirectory};
 
 use crate::schema::ProviderSchema;
 use crate::wire::Method;
@@ -120,7 +120,7 @@ pub enum ProviderError {
         name: String,
         /// The call.
         call: &'static str,
-        /// What is wrong with it.
+        /// The fault in the answer.
         reason: String,
     },
 }

@@ -1,5 +1,7 @@
-//! Providers whose bridge died. A provider outlives its client, so each has a record that its bridge keeps locked; the next
-//! bridge ends those whose record is unlocked.
+//! Ends the provider processes whose bridge has died.
+//!
+//! A provider outlives its client, so each has a record that its bridge keeps locked. The next bridge ends those whose
+//! record is unlocked.
 
 use super::connection::Connection;
 use super::process::SHUTDOWN_GRACE;
@@ -62,7 +64,8 @@ pub(crate) async fn end_all(records: &Path) {
     }
 }
 
-/// Ends whoever listens on the socket. The id comes from the connection, so it is never that of an unrelated process.
+/// Ends the process that listens on the socket. The id comes from the connection, so it is never that of an unrelated
+/// process.
 async fn end(socket: &Path) -> Option<()> {
     let stream = UnixStream::connect(socket).await.ok()?;
     let listener = stream.peer_cred().ok()?.pid().and_then(Pid::from_raw);

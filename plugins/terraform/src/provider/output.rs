@@ -6,13 +6,13 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
 /// The longest line that is kept, in bytes. A longer one is dropped whole, since a secret that is cut cannot be redacted.
 const LONGEST_LINE: u64 = 16 * 1024;
-const MOST_LINES: usize = 12;
+const MAX_LINES: usize = 12;
 
 #[derive(Clone, Default)]
-pub(super) struct Output(Arc<Mutex<Kept>>);
+pub(super) struct Output(Arc<Mutex<KeptLines>>);
 
 #[derive(Default)]
-struct Kept {
+struct KeptLines {
     first: Vec<String>,
     panic: Vec<String>,
 }
@@ -43,7 +43,7 @@ impl Output {
         let is_panic =
             !kept.panic.is_empty() || line.starts_with(b"panic: ") || line.starts_with(b"fatal error: ");
         let lines = if is_panic { &mut kept.panic } else { &mut kept.first };
-        if lines.len() < MOST_LINES {
+        if lines.len() < MAX_LINES {
             lines.push(String::from_utf8_lossy(line).into_owned());
         }
     }

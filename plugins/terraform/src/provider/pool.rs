@@ -2,7 +2,7 @@
 //!
 //! Providers log in once and expect to live for one plan or apply, so a process that stays in use is renewed.
 
-use super::{Process, Wanted};
+use super::{ChangeRegistration, Process};
 use crate::failure::Failure;
 use formwork_model::OperationId;
 use futures_util::FutureExt;
@@ -15,13 +15,14 @@ use tokio::time::Instant;
 /// How long a failed start is answered from memory, so that a thousand reads do not start a thousand processes.
 const REMEMBER_FAILURE: Duration = Duration::from_secs(3);
 /// How often a renewed process is checked for calls that still use it.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The digest of a target's configuration.
 pub(crate) type Key = [u8; 32];
 
 type Started = Result<Arc<Process>, (Failure, Instant)>;
 
+/// The process of one configuration, which may still be starting or may have failed to start.
 struct Slot {
     started: Shared<BoxFuture<'static, Started>>,
     created: Instant,
@@ -65,16 +66,19 @@ impl Pool {
             let usable = slots.get_mut(&key).filter(|slot| slot.is_usable());
             let old = usable.as_deref().filter(|slot| slot.created.elapsed() >= self.renew_after);
             let old = old.and_then(Slot::process).cloned();
-            if let Some(slot) = usable.filter(|_| old.is_none()) {
+            // `old` is set if the slot's process is due for renewal.
+            if old.is_none()
+                && let Some(slot) = usable
+            {
                 slot.used = Instant::now();
                 slot.started.clone()
             } else {
                 if let Some(old) = &old {
                     let mut earlier = lock(&self.earlier);
-                    earlier.retain(|(_, it)| it.strong_count() > 0 && it.as_ptr() != Arc::as_ptr(old));
+                    earlier.retain(|(_, weak)| weak.strong_count() > 0 && weak.as_ptr() != Arc::as_ptr(old));
                     earlier.push((key, Arc::downgrade(old)));
                 }
-                let starting = start().map(move |result| take_over(result, old));
+                let starting = start().map(move |result| choose_after_start(result, old));
                 let started = starting.boxed().shared();
                 tokio::spawn(started.clone().map(drop));
                 let now = Instant::now();
@@ -90,26 +94,27 @@ impl Pool {
     /// Registers a change with the process that runs its operation's other changes, or else with `own`; `None` if that
     /// is retired. Providers keep conflicting changes apart with locks in their memory, which two processes do not share.
     /// Other operations do not join, or overlapping ones would keep an old process for ever.
-    pub(crate) fn want(
+    pub(crate) fn register_change(
         &self,
         key: Key,
         own: &Arc<Process>,
         operation: Option<&OperationId>,
-    ) -> Option<(Arc<Process>, Wanted)> {
+    ) -> Option<(Arc<Process>, ChangeRegistration)> {
         let slots = lock(&self.slots);
         let earlier = lock(&self.earlier);
-        let renewed = earlier.iter().filter(|(of, _)| *of == key).filter_map(|(_, it)| it.upgrade());
+        let renewed = earlier.iter().filter(|(of, _)| *of == key).filter_map(|(_, weak)| weak.upgrade());
         let mut all = renewed.chain(slots.get(&key).and_then(Slot::process).cloned());
-        let process =
-            all.find(|it| it.is_usable() && it.is_changing(operation)).unwrap_or_else(|| Arc::clone(own));
-        let wanted = process.want(operation)?;
+        let process = all
+            .find(|candidate| candidate.is_usable() && candidate.is_changing(operation))
+            .unwrap_or_else(|| Arc::clone(own));
+        let wanted = process.register_change(operation)?;
         Some((process, wanted))
     }
 
     /// Ends every process that has started.
     pub(crate) async fn shut_down(&self) {
         let slots = std::mem::take(&mut *lock(&self.slots));
-        let mut running: Vec<_> = lock(&self.earlier).iter().filter_map(|(_, it)| it.upgrade()).collect();
+        let mut running: Vec<_> = lock(&self.earlier).iter().filter_map(|(_, weak)| weak.upgrade()).collect();
         running.extend(slots.values().filter_map(Slot::process).cloned());
         join_all(running.iter().map(|process| process.shut_down())).await;
     }
@@ -117,7 +122,7 @@ impl Pool {
 
 /// The process to use after a start. The `old` one stays if the start failed: its session may outlast the token that it
 /// logged in with.
-fn take_over(started: Result<Arc<Process>, Failure>, old: Option<Arc<Process>>) -> Started {
+fn choose_after_start(started: Result<Arc<Process>, Failure>, old: Option<Arc<Process>>) -> Started {
     match (started, old) {
         (Ok(process), Some(old)) => {
             tokio::spawn(end_when_unused(old));
@@ -133,7 +138,7 @@ fn take_over(started: Result<Arc<Process>, Failure>, old: Option<Arc<Process>>) 
 
 async fn end_when_unused(process: Arc<Process>) {
     while Arc::strong_count(&process) > 1 {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     process.shut_down().await;
 }

@@ -31,11 +31,12 @@ pub(super) const SHUTDOWN_GRACE: Duration = Duration::from_millis(300);
 /// How long to wait for the exit of a provider whose connection broke.
 const EXIT_GRACE: Duration = Duration::from_secs(2);
 
+/// A provider's process, with the gRPC connection to it.
 pub(crate) struct Process {
     name: String,
     protocol: Protocol,
     connection: Connection,
-    child: Supervised,
+    child: SupervisedChild,
     output: Output,
     /// Applies have their own permits, so that slow ones do not starve reads.
     applies: Semaphore,
@@ -46,9 +47,9 @@ pub(crate) struct Process {
 }
 
 /// A change that runs in a process and was not canceled.
-pub(crate) struct Wanted(watch::Sender<Vec<Option<OperationId>>>, Option<OperationId>);
+pub(crate) struct ChangeRegistration(watch::Sender<Vec<Option<OperationId>>>, Option<OperationId>);
 
-impl Drop for Wanted {
+impl Drop for ChangeRegistration {
     fn drop(&mut self) {
         self.0.send_modify(|changes| {
             if let Some(at) = changes.iter().position(|operation| *operation == self.1) {
@@ -69,8 +70,8 @@ impl Process {
         let mut spawned = spawn(launch, &sockets).map_err(failed)?;
         let stdout = spawned.stdout.take();
         let output = Output::default();
-        let child = Supervised::new(spawned, &output, sockets);
-        let greeted = timeout(launch.start_timeout, greet(stdout)).await.unwrap_or_else(|_| {
+        let child = SupervisedChild::new(spawned, &output, sockets);
+        let greeted = timeout(launch.start_timeout, read_handshake(stdout)).await.unwrap_or_else(|_| {
             Err(Some(format!("it printed no handshake within {} s", launch.start_timeout.as_secs())))
         });
         let (protocol, connection) = match greeted {
@@ -131,7 +132,7 @@ impl Process {
         Q: Message + 'static,
         A: Message + Default + 'static,
     {
-        self.attend(method, limit, self.connection.unary(&method.path(self.protocol), request)).await
+        self.run_call(method, limit, self.connection.unary(&method.path(self.protocol), request)).await
     }
 
     /// Makes a call that answers with a stream, and collects at most `most` messages.
@@ -159,10 +160,11 @@ impl Process {
             }
             Ok(messages)
         };
-        self.attend(method, Some(limit), collecting).await
+        self.run_call(method, Some(limit), collecting).await
     }
 
-    async fn attend<A>(
+    /// Waits for a turn, and then for the call within its limit. A timeout retires the process.
+    async fn run_call<A>(
         &self,
         method: Method,
         limit: Option<Duration>,
@@ -187,6 +189,7 @@ impl Process {
         }
     }
 
+    /// Converts a gRPC status into an error, and finds out whether the process has crashed.
     async fn explain(&self, method: Method, status: &Status) -> ProviderError {
         let name = self.name.clone();
         let call = method.name(self.protocol);
@@ -226,20 +229,20 @@ impl Process {
     }
 
     /// Registers a change that must not be interrupted until the guard is dropped; `None` if the process is retired.
-    pub(crate) fn want(&self, operation: Option<&OperationId>) -> Option<Wanted> {
+    pub(crate) fn register_change(&self, operation: Option<&OperationId>) -> Option<ChangeRegistration> {
         // A stop retires the process before it looks at the count, so one of the two sees the other.
         self.changes.send_modify(|changes| changes.push(operation.cloned()));
-        let wanted = Wanted(self.changes.clone(), operation.cloned());
+        let wanted = ChangeRegistration(self.changes.clone(), operation.cloned());
         (!self.retired.load(Ordering::SeqCst)).then_some(wanted)
     }
 
     /// Whether a change of this operation runs in the process or waits for its turn, and was not canceled.
     pub(crate) fn is_changing(&self, operation: Option<&OperationId>) -> bool {
-        self.changes.borrow().iter().any(|it| it.as_ref() == operation)
+        self.changes.borrow().iter().any(|running| running.as_ref() == operation)
     }
 
-    /// Interrupts everything in the process once no wanted change is left, and kills it if that is not enough within
-    /// `grace`. The caller drops this future when its own apply has answered.
+    /// Interrupts everything in the process once no registered change is left, and kills it if that is not enough
+    /// within `grace`. The caller drops this future when its own apply has answered.
     pub(crate) async fn stop_when_all_canceled(&self, grace: Duration) {
         self.retire();
         let _ = self.changes.subscribe().wait_for(Vec::is_empty).await;
@@ -267,12 +270,12 @@ impl Process {
 }
 
 /// A child that a task waits for, and kills when told to or when this is dropped.
-struct Supervised {
+struct SupervisedChild {
     kill: watch::Sender<bool>,
     exit: watch::Receiver<Option<String>>,
 }
 
-impl Supervised {
+impl SupervisedChild {
     /// `belongings` are dropped once the process is gone.
     fn new(mut child: Child, output: &Output, belongings: impl Send + 'static) -> Self {
         let (kill, mut killed) = watch::channel(false);
@@ -330,7 +333,7 @@ impl SocketDirectory {
     }
 }
 
-/// The provider is in the launch's process group or in this process's, so whoever kills the group kills it too.
+/// The provider is in the launch's process group or in this process's, so killing the group kills it too.
 fn spawn(launch: &Launch, sockets: &SocketDirectory) -> Result<Child, String> {
     let binary = std::path::absolute(&launch.binary).unwrap_or_else(|_| launch.binary.clone());
     let mut command = Command::new(&binary);
@@ -380,7 +383,7 @@ fn collector_settings(binary: &Path) -> &'static [(&'static str, &'static str)] 
 }
 
 /// Reads the handshake and connects. The error is `None` if the output ended first.
-async fn greet(stdout: Option<ChildStdout>) -> Result<(Protocol, Connection), Option<String>> {
+async fn read_handshake(stdout: Option<ChildStdout>) -> Result<(Protocol, Connection), Option<String>> {
     let mut stdout = BufReader::new(stdout.ok_or(None)?);
     let mut line = Vec::new();
     if !(&mut stdout).take(8192).read_until(b'\n', &mut line).await.is_ok_and(|count| count > 0) {

@@ -112,7 +112,7 @@ pub struct Attribute {
     /// The attribute should no longer be used.
     #[serde(default, skip_serializing_if = "is_default")]
     pub deprecated: bool,
-    /// What to use instead; often empty.
+    /// The advice on a replacement; often empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub deprecation_message: String,
 }

@@ -13,12 +13,12 @@ pub const DELEGATED_KEY: &str = "declared_elsewhere";
 
 /// An instance with the schema of its type.
 #[derive(Clone, Copy)]
-struct Typed<'a> {
+struct InstanceWithSchema<'a> {
     instance: &'a Instance,
     block: &'a Block,
 }
 
-impl<'a> Typed<'a> {
+impl<'a> InstanceWithSchema<'a> {
     fn attributes(self) -> &'a Json {
         &self.instance.json.expose()["attributes"]
     }
@@ -26,7 +26,8 @@ impl<'a> Typed<'a> {
     /// The scalars in its settable attributes; in the computed ones too if `with_computed`.
     fn values(self, with_computed: bool) -> BTreeSet<String> {
         let attributes = self.block.attributes.iter();
-        let own = attributes.filter(|(_, it)| it.is_settable() && (with_computed || !it.computed));
+        let own = attributes
+            .filter(|(_, attribute)| attribute.is_settable() && (with_computed || !attribute.computed));
         own.flat_map(|(name, _)| scalars(&self.attributes()[name])).collect()
     }
 
@@ -40,22 +41,27 @@ impl<'a> Typed<'a> {
 
 /// For each instance, the names of its members that other instances declare. `blocks` has the schema of each instance.
 pub fn delegated(instances: &[Instance], blocks: &[&Block]) -> Vec<Vec<String>> {
-    let all: Vec<Typed<'_>> =
-        instances.iter().zip(blocks).map(|(instance, block)| Typed { instance, block }).collect();
+    let all: Vec<InstanceWithSchema<'_>> = instances
+        .iter()
+        .zip(blocks)
+        .map(|(instance, block)| InstanceWithSchema { instance, block })
+        .collect();
     // A part names its whole in a required attribute.
-    let mut by_owner: BTreeMap<&str, Vec<Typed<'_>>> = BTreeMap::new();
+    let mut by_owner: BTreeMap<&str, Vec<InstanceWithSchema<'_>>> = BTreeMap::new();
     for part in &all {
-        let required = part.block.attributes.iter().filter(|(_, it)| it.required);
+        let required = part.block.attributes.iter().filter(|(_, attribute)| attribute.required);
         for owner in required.filter_map(|(name, _)| part.attributes()[name].as_str()) {
             by_owner.entry(owner).or_default().push(*part);
         }
     }
-    let of = |whole: &Typed<'_>| {
+    let of = |whole: &InstanceWithSchema<'_>| {
         let names = ["id", "arn", "name"].into_iter().filter_map(|key| whole.attributes()[key].as_str());
-        let parts: Vec<Typed<'_>> = (names.filter_map(|name| by_owner.get(name)).flatten().copied())
-            .filter(|part| part.instance.provider_type != whole.instance.provider_type)
-            .collect();
-        let computed = whole.block.attributes.iter().filter(|(_, it)| it.optional && it.computed);
+        let parts: Vec<InstanceWithSchema<'_>> =
+            (names.filter_map(|name| by_owner.get(name)).flatten().copied())
+                .filter(|part| part.instance.provider_type != whole.instance.provider_type)
+                .collect();
+        let computed =
+            whole.block.attributes.iter().filter(|(_, attribute)| attribute.optional && attribute.computed);
         let members = computed.map(|(name, _)| name).chain(whole.block.blocks.keys());
         members.filter(|name| parts.iter().any(|part| declares(*part, *whole, name))).cloned().collect()
     };
@@ -63,15 +69,15 @@ pub fn delegated(instances: &[Instance], blocks: &[&Block]) -> Vec<Vec<String>> 
 }
 
 /// Whether `part` declares the member `name` of `whole`, or one of its elements.
-fn declares(part: Typed<'_>, whole: Typed<'_>, name: &str) -> bool {
+fn declares(part: InstanceWithSchema<'_>, whole: InstanceWithSchema<'_>, name: &str) -> bool {
     if part.instance.provider_type == format!("{}_{name}", whole.instance.provider_type) {
         return true;
     }
-    let Some(elements) = whole.attributes()[name].as_array().filter(|it| !it.is_empty()) else {
+    let Some(elements) = whole.attributes()[name].as_array().filter(|elements| !elements.is_empty()) else {
         return false;
     };
     // `ingress` and `egress` have elements of one shape.
-    let kind = |key: &str| whole.block.attributes.get(key).map(|it| &it.kind);
+    let kind = |key: &str| whole.block.attributes.get(key).map(|attribute| &attribute.kind);
     let mut twins = whole.block.attributes.keys().filter(|key| *key != name && kind(key) == kind(name));
     let is_elsewhere = part.attributes()[name] == false || twins.any(|twin| part.mentions(twin));
     if is_elsewhere && !part.mentions(name) {
@@ -81,7 +87,7 @@ fn declares(part: Typed<'_>, whole: Typed<'_>, name: &str) -> bool {
     let chosen = part.values(false);
     elements.iter().any(|element| {
         let Json::Object(fields) = element else { return !scalars(element).is_disjoint(&chosen) };
-        let fields: Vec<_> = fields.values().map(scalars).filter(|it| !it.is_empty()).collect();
+        let fields: Vec<_> = fields.values().map(scalars).filter(|field| !field.is_empty()).collect();
         let shared = fields.iter().filter(|field| !field.is_disjoint(&all)).count();
         // Some fields have another spelling in the part, such as a protocol's name and its number.
         shared > 0 && shared * 3 >= fields.len() * 2

@@ -71,7 +71,7 @@ pub enum StateError {
         "it is not valid JSON (line {line}, column {column}). Save the state with `terraform state pull > FILE`"
     )]
     NotJson {
-        /// The line of the first mistake, from 1.
+        /// The line of the first error, from 1.
         line: usize,
         /// Its column, from 1.
         column: usize,
@@ -104,7 +104,7 @@ pub enum StateError {
     Invalid {
         /// Which part.
         path: String,
-        /// What is wrong with it.
+        /// The rest of a sentence that describes the problem.
         problem: &'static str,
     },
 }
@@ -130,7 +130,9 @@ impl StateFile {
             }
         }
         let mut seen = BTreeSet::new();
-        if let Some(twice) = state.instances.iter().find(|it| !it.is_deposed && !seen.insert(&it.address)) {
+        if let Some(twice) =
+            state.instances.iter().find(|instance| !instance.is_deposed && !seen.insert(&instance.address))
+        {
             return Err(invalid(&twice.address, "is in it twice"));
         }
         for (name, output) in document["outputs"].as_object().into_iter().flatten() {
@@ -143,6 +145,7 @@ impl StateFile {
         Ok(state)
     }
 
+    /// Adds the instances of one element of `resources`. `at` is its path, for errors.
     fn add(&mut self, resource: &Json, at: &str) -> Result<(), StateError> {
         let text =
             |key| resource[key].as_str().ok_or_else(|| invalid(format!("{at}.{key}"), "is not a string"));

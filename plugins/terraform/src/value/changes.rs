@@ -1,7 +1,10 @@
-//! Comparing states: what a plan changes, and what a read found.
+//! Compares a provider's states, to list the changes of a plan and to keep differences of spelling from counting as
+//! drift.
+//!
+//! A *respelling* turns null into a zero value (`""`, `0`, `false` or an empty collection), or back.
 
 use super::Value;
-use super::paths::Hidden;
+use super::paths::SecretPatterns;
 use super::properties::{Shape, View, render_at};
 use crate::schema::Block;
 use formwork_model::{Json, Path, Segment};
@@ -51,7 +54,7 @@ pub(crate) fn respelled_as(earlier: &Value, fresh: &Value) -> Value {
 
 /// A fresh state in which each tag that has not changed is in `tags` exactly if it was before. A provider with default
 /// tags reads all tags into `tags_all`, and puts those that its configuration lacks into `tags`. A changed default would
-/// then look like a tag that somebody added.
+/// then look like a tag that was added outside Formwork.
 pub(crate) fn tagged_as(earlier: &Value, mut fresh: Value) -> Value {
     let mut tags: BTreeMap<String, Value> =
         fresh.get("tags").members().map(|(key, tag)| (key.clone(), tag.clone())).collect();
@@ -61,7 +64,9 @@ pub(crate) fn tagged_as(earlier: &Value, mut fresh: Value) -> Value {
         if same(tag, fresh.get("tags_all").get(key)) && !same(own, fresh.get("tags").get(key)) {
             is_corrected = true;
             tags.remove(key);
-            tags.extend((!own.is_null()).then(|| (key.clone(), own.clone())));
+            if !own.is_null() {
+                tags.insert(key.clone(), own.clone());
+            }
         }
     }
     if is_corrected && let Value::Map(members) = &mut fresh {
@@ -81,14 +86,14 @@ pub(crate) struct Change {
 ///
 /// How deep a path goes depends on the values' shapes, never on whether a part is unknown. The paths of a later plan with
 /// more known values therefore lie within those of an earlier one.
-pub(crate) fn changes(block: &Block, before: &Value, after: &Value, hidden: &Hidden) -> Vec<Change> {
+pub(crate) fn changes(block: &Block, before: &Value, after: &Value, hidden: &SecretPatterns) -> Vec<Change> {
     let mut differ = Differ { hidden, path: Path::root(), found: Vec::new() };
     differ.compare(Shape::Object(block), before, after);
     differ.found
 }
 
 struct Differ<'a> {
-    hidden: &'a Hidden,
+    hidden: &'a SecretPatterns,
     path: Path,
     found: Vec<Change>,
 }
@@ -100,6 +105,7 @@ impl Differ<'_> {
         self.path.pop();
     }
 
+    /// Reports the differences inside two values, or the values as a whole if none is found inside.
     fn compare(&mut self, shape: Shape<'_>, before: &Value, after: &Value) {
         if same(before, after) {
             return;

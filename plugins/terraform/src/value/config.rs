@@ -1,4 +1,5 @@
-//! From a declaration to a provider's configuration value, with the checks that Terraform makes before a provider sees it.
+//! Converts a declaration to a provider's configuration value, with the checks that Terraform makes before a provider
+//! sees it.
 
 use super::{Number, Value};
 use crate::schema::{Attribute, AttributeKind, Block, NestedBlock, Nesting, Type};
@@ -14,20 +15,21 @@ pub(crate) fn from_declaration(
     unknown: &[Path],
     ours: &dyn Fn(&str) -> bool,
 ) -> Result<Value, Vec<PropertyProblem>> {
-    let mut reader = Reader { unknown, ours, path: Path::root(), problems: Vec::new() };
+    let mut reader = DeclarationReader { unknown, ours, path: Path::root(), problems: Vec::new() };
     let nothing = Json::Object(serde_json::Map::new());
     let value = reader.object(block, if declared.is_null() { &nothing } else { declared });
     if reader.problems.is_empty() { Ok(value) } else { Err(reader.problems) }
 }
 
-struct Reader<'a> {
+/// Walks a declaration beside its schema, and collects the problems with their paths.
+struct DeclarationReader<'a> {
     unknown: &'a [Path],
     ours: &'a dyn Fn(&str) -> bool,
     path: Path,
     problems: Vec<PropertyProblem>,
 }
 
-impl Reader<'_> {
+impl DeclarationReader<'_> {
     fn problem(&mut self, message: impl Into<String>) -> Value {
         self.problems.push(PropertyProblem { path: self.path.clone(), message: message.into() });
         Value::Null

@@ -14,7 +14,7 @@ pub(crate) struct Ignored {
 }
 
 impl Ignored {
-    /// Adds a path such as `tags.Owner`, `tags["a.b"]` or `healthCheck.path`. The error says what is wrong with it.
+    /// Adds a path such as `tags.Owner`, `tags["a.b"]` or `healthCheck.path`. The error describes its fault.
     pub(crate) fn add(&mut self, block: &Block, text: &str) -> Result<(), String> {
         let pattern = text.parse::<PathPattern>().map_err(|problem| problem.to_string())?;
         if pattern.selectors().is_empty() || text == PathPattern::ALL && !has_member(block, text) {
@@ -34,7 +34,7 @@ impl Ignored {
     fn paths_in(&self, value: &Value, prior: &Value) -> Vec<Vec<Segment>> {
         let mut found = Vec::new();
         for path in &self.paths {
-            expand(path, (value, prior), &mut Vec::new(), &mut found);
+            expand(path, value, prior, &mut Vec::new(), &mut found);
         }
         found
     }
@@ -69,7 +69,8 @@ impl Ignored {
 /// The paths that selectors lead to in a value. Its `prior` version supplies the keys that only that has.
 fn expand(
     selectors: &[Selector],
-    (value, prior): (&Value, &Value),
+    value: &Value,
+    prior: &Value,
     path: &mut Vec<Segment>,
     found: &mut Vec<Vec<Segment>>,
 ) {
@@ -80,7 +81,8 @@ fn expand(
     let steps: Vec<(Segment, (&Value, &Value))> = match first {
         Selector::Each => value.members().map(|(name, _)| key(name)).chain(each_element()).collect(),
         Selector::Key(name) if !value.elements().is_empty() => {
-            let [now, before] = [value, prior].map(|it| it.elements().iter().find(|it| is_named(it, name)));
+            let now = value.elements().iter().find(|element| is_named(element, name));
+            let before = prior.elements().iter().find(|element| is_named(element, name));
             now.zip(before).map(|both| (Segment::Key(name.clone()), both)).into_iter().collect()
         }
         Selector::Key(name) => vec![key(name)],
@@ -89,11 +91,16 @@ fn expand(
             && matches!(value.plain(), Value::Map(_))
             && value.members().chain(prior.members()).all(|(name, _)| name != "0") =>
         {
-            return expand(rest, (value, prior), path, found);
+            return expand(rest, value, prior, path, found);
         }
         Selector::Name(_) if value.elements().is_empty() => {
-            let names: BTreeSet<&String> = value.members().chain(prior.members()).map(|it| it.0).collect();
-            names.into_iter().filter(|name| first.names_provider_key(name, false)).map(|it| key(it)).collect()
+            let names: BTreeSet<&String> =
+                value.members().chain(prior.members()).map(|(name, _)| name).collect();
+            names
+                .into_iter()
+                .filter(|name| first.names_provider_key(name, false))
+                .map(|name| key(name))
+                .collect()
         }
         Selector::Name(_) | Selector::Index(_) => {
             if let Some(index) = first.position() {
@@ -104,9 +111,9 @@ fn expand(
             }
         }
     };
-    for (segment, within) in steps {
+    for (segment, (part, prior_part)) in steps {
         path.push(segment);
-        expand(rest, within, path, found);
+        expand(rest, part, prior_part, path, found);
         path.pop();
     }
 }
@@ -139,7 +146,10 @@ fn resolve(block: &Block, selectors: &[Selector], at_root: bool) -> Result<Vec<S
         format!("names `{written}`, which is not an attribute{hint}")
     })?;
     let mut path = vec![Selector::Key(name.as_str().into())];
-    let Some(inner) = nested(block, name).filter(|_| !rest.is_empty()) else {
+    if rest.is_empty() {
+        return Ok(path);
+    }
+    let Some(inner) = nested(block, name) else {
         return Ok([&path, rest].concat());
     };
     let (element, rest) = match (inner.nesting, &rest[0]) {
@@ -160,6 +170,8 @@ fn resolve(block: &Block, selectors: &[Selector], at_root: bool) -> Result<Vec<S
     Ok(path)
 }
 
+/// Copies the value at a path from `prior` into `config`.
+///
 /// `block` is the schema of the objects at or directly below `config`.
 fn restore(config: &mut Value, prior: &Value, path: &[Segment], block: Option<&Block>) {
     let Some((first, rest)) = path.split_first() else { return config.clone_from(prior) };
@@ -194,8 +206,10 @@ fn restore(config: &mut Value, prior: &Value, path: &[Segment], block: Option<&B
         }
         // A named element may have had another position.
         (Value::List(elements) | Value::Set(elements), Segment::Key(name)) => {
-            let before = prior.elements().iter().find(|it| is_named(it, name));
-            if let Some((element, before)) = elements.iter_mut().find(|it| is_named(it, name)).zip(before) {
+            let before = prior.elements().iter().find(|element| is_named(element, name));
+            if let Some((element, before)) =
+                elements.iter_mut().find(|element| is_named(element, name)).zip(before)
+            {
                 restore(element, before, rest, block);
             }
         }

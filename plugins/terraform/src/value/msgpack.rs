@@ -6,7 +6,7 @@ use rmpv::ValueRef as Packed;
 use std::collections::BTreeMap;
 
 /// The deepest nesting that is read. The decoder counts two for each level.
-const DEEPEST: usize = 256;
+const MAX_DEPTH: usize = 256;
 
 pub(crate) fn encode(value: &Value, value_type: &Type) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(256);
@@ -48,7 +48,7 @@ fn pack(value: &Value, value_type: &Type) -> rmpv::Value {
 }
 
 pub(crate) fn decode(mut bytes: &[u8], value_type: &Type) -> Result<Value, Malformed> {
-    let packed = rmpv::decode::read_value_ref_with_max_depth(&mut bytes, DEEPEST)
+    let packed = rmpv::decode::read_value_ref_with_max_depth(&mut bytes, MAX_DEPTH)
         .map_err(|error| Malformed(format!("invalid MessagePack: {error}")))?;
     unpack(&packed, value_type)
 }

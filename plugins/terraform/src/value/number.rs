@@ -70,8 +70,10 @@ impl Number {
             return integer.into();
         }
         let float = self.approximate();
-        let exact = serde_json::Number::from_f64(float).filter(|_| float.to_string() == self.0);
-        exact.map_or_else(|| Json::String(self.0.clone()), Json::Number)
+        match serde_json::Number::from_f64(float) {
+            Some(number) if float.to_string() == self.0 => Json::Number(number),
+            _ => Json::String(self.0.clone()),
+        }
     }
 }
 

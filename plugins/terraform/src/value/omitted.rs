@@ -1,15 +1,15 @@
-//! Stand-ins for the secrets that redacted properties leave out. By them Formwork sees that a secret has changed, and that
-//! a missing attribute is secret and not null.
+//! Adds a *stand-in*, which is a digest, for each secret that redacted properties leave out. From those Formwork sees
+//! that a secret has changed, and that a missing attribute is secret and not null.
 
 use super::Value;
-use super::paths::Hidden;
+use super::paths::SecretPatterns;
 use super::properties::{View, render};
 use crate::schema::Block;
 use formwork_model::{CHANGED_SECRETS, Json, OMITTED_SECRETS, Path, Segment, canonical_bytes, sha256_hex};
 use serde_json::Map;
 
 /// The redacted properties of a state, with the stand-ins for its secrets.
-pub(crate) fn redacted(block: &Block, state: &Value, hidden: &Hidden) -> Json {
+pub(crate) fn redacted(block: &Block, state: &Value, hidden: &SecretPatterns) -> Json {
     let mut properties = render(block, state, hidden, View::Redacted).json;
     let stand_ins = stand_ins(block, state, hidden);
     // An empty object says that nothing is left out, although secrets were declared.
@@ -26,7 +26,7 @@ pub(crate) fn redacted(block: &Block, state: &Value, hidden: &Hidden) -> Json {
 
 /// Names the secrets that differ from those of the stored state. This serves an object whose last response, from an earlier
 /// release, has no stand-ins to compare with.
-pub(crate) fn report_changes(block: &Block, stored: &Value, hidden: &Hidden, properties: &mut Json) {
+pub(crate) fn report_changes(block: &Block, stored: &Value, hidden: &SecretPatterns, properties: &mut Json) {
     if let Some(changed) = changed(&stand_ins(block, stored, hidden), &properties[OMITTED_SECRETS]) {
         properties[CHANGED_SECRETS] = changed;
     }
@@ -45,8 +45,9 @@ fn changed(before: &Json, now: &Json) -> Option<Json> {
     }
 }
 
-/// Null if there are none. A secret that only the provider sets has none: it is no drift, and the schema says that it is secret.
-fn stand_ins(block: &Block, state: &Value, hidden: &Hidden) -> Json {
+/// The digest of each secret at its path; null if there are none. A secret that only the provider sets has no digest:
+/// its change is not drift, and the schema says that it is secret.
+fn stand_ins(block: &Block, state: &Value, hidden: &SecretPatterns) -> Json {
     let whole = render(block, state, hidden, View::Unredacted);
     let is_generated = |path: &&Path| match path.segments() {
         [Segment::Key(name)] => block

@@ -90,9 +90,9 @@ pub(crate) fn pattern(path: &Path) -> Pattern {
 
 /// The places of secrets that the schema does not mark. They are patterns because providers reorder elements.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Hidden(BTreeSet<Pattern>);
+pub(crate) struct SecretPatterns(BTreeSet<Pattern>);
 
-impl Hidden {
+impl SecretPatterns {
     pub(crate) fn of(paths: &[Path]) -> Self {
         Self(paths.iter().map(pattern).filter(|pattern| !pattern.is_empty()).collect())
     }

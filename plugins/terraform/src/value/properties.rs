@@ -1,12 +1,12 @@
-//! From a provider's state to Formwork's properties, and from a configuration to a declaration.
+//! Renders a provider's state as Formwork's JSON properties, and a configuration as a declaration.
 
-use super::paths::Hidden;
+use super::paths::SecretPatterns;
 use super::{Value, nested};
 use crate::schema::{Attribute, Block, NestedBlock, Nesting, Type};
 use formwork_model::{Json, Path, Segment};
 use serde_json::Map;
 
-/// What a value is rendered for.
+/// The form in which a value is rendered.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum View {
     /// Properties without their secrets.
@@ -24,7 +24,7 @@ pub(crate) struct Rendered {
 }
 
 /// Renders the object of a block. Null and unknown members are left out.
-pub(crate) fn render(block: &Block, value: &Value, hidden: &Hidden, view: View) -> Rendered {
+pub(crate) fn render(block: &Block, value: &Value, hidden: &SecretPatterns, view: View) -> Rendered {
     render_at(Shape::Object(block), value, hidden, view, Path::root())
 }
 
@@ -32,7 +32,7 @@ pub(crate) fn render(block: &Block, value: &Value, hidden: &Hidden, view: View) 
 pub(crate) fn render_at(
     shape: Shape<'_>,
     value: &Value,
-    hidden: &Hidden,
+    hidden: &SecretPatterns,
     view: View,
     path: Path,
 ) -> Rendered {
@@ -41,7 +41,7 @@ pub(crate) fn render_at(
     Rendered { json, secret_paths: writer.secret_paths }
 }
 
-/// What the schema says about a part of a value.
+/// The schema of a part of a value.
 #[derive(Clone, Copy)]
 pub(crate) enum Shape<'s> {
     /// The object of a block.
@@ -92,7 +92,7 @@ impl<'s> Shape<'s> {
 }
 
 struct Writer<'a> {
-    hidden: &'a Hidden,
+    hidden: &'a SecretPatterns,
     view: View,
     path: Path,
     secret_paths: Vec<Path>,
@@ -113,7 +113,7 @@ impl Writer<'_> {
         if matches!(shape, Shape::Secret) || self.hidden.covers(&self.path) {
             self.secret_paths.push(self.path.clone());
             let shape = if matches!(shape, Shape::Secret) { Shape::Plain } else { shape };
-            let open = || render_at(shape, value, &Hidden::default(), self.view, Path::root()).json;
+            let open = || render_at(shape, value, &SecretPatterns::default(), self.view, Path::root()).json;
             return (self.view != View::Redacted).then(open);
         }
         if shape.is_one_object(value) {

@@ -3,6 +3,7 @@
 use super::{Value, nested};
 use crate::schema::{Attribute, AttributeKind, Block, NestedBlock, Nesting};
 
+/// The configuration, in which each computed attribute that is not set has its prior value.
 pub(crate) fn proposed(block: &Block, prior: &Value, config: &Value) -> Value {
     if !matches!(config.plain(), Value::Map(_)) {
         return config.clone();

@@ -9,7 +9,7 @@ fn is_missing(block: &Block, object: &Value, name: &str) -> bool {
     let is_version = |(key, value): (&String, &Value)| {
         key.strip_prefix(name).is_some_and(|rest| rest.starts_with('_')) && !value.is_null()
     };
-    block.attributes.get(name).is_some_and(|it| it.write_only)
+    block.attributes.get(name).is_some_and(|attribute| attribute.write_only)
         && object.get(name).is_null()
         && object.members().any(is_version)
 }

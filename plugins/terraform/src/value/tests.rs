@@ -3,7 +3,7 @@
 use super::changes::{changes, respelled_as, tagged_as};
 use super::config::from_declaration;
 use super::ignore::Ignored;
-use super::paths::Hidden;
+use super::paths::SecretPatterns;
 use super::properties::{View, render};
 use super::proposed::proposed;
 use super::{Value, msgpack, state_json};
@@ -44,7 +44,7 @@ fn value(declared: &Json) -> Value {
 }
 
 fn shown(value: &Value) -> Json {
-    render(&block(false), value, &Hidden::default(), View::Declaration).json
+    render(&block(false), value, &SecretPatterns::default(), View::Declaration).json
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn changes_descend_into_objects_but_not_into_sets_or_secrets() {
     );
     let after = json!({"tags": {"a": "1", "b": "2"}, "password": "q", "health_check": {"port": 2}, "rules": [{"note": "m"}], "steps": [{}]});
     let after = with_unknown(&after, &[Path::of(["steps"]).index(0).key("id")]);
-    let hidden = Hidden::of(&[Path::of(["rules"]).index(7).key("note")]);
+    let hidden = SecretPatterns::of(&[Path::of(["rules"]).index(7).key("note")]);
     let found = changes(&block(false), &before, &after, &hidden).into_iter().map(|found| {
         let change = found.change;
         format!(
@@ -140,7 +140,8 @@ fn a_read_that_respells_null_shows_the_same_properties() {
         &json!({"tags": {}, "health_check": {"port": 1, "note": ""}, "rules": [{"port": 2, "note": ""}]}),
     );
     let properties =
-        render(&block(false), &respelled_as(&earlier, &fresh), &Hidden::default(), View::Redacted).json;
+        render(&block(false), &respelled_as(&earlier, &fresh), &SecretPatterns::default(), View::Redacted)
+            .json;
     assert_eq!(properties, json!({"health_check": {"port": 1}, "rules": [{"port": 2, "note": ""}]}));
 }
 

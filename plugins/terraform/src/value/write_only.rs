@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 /// The write-only values that an object was last sent.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Sent {
+pub(crate) struct SentDigests {
     /// By the provider's path. A value that is removed from the declaration stays here, as it does in the object.
     digests: BTreeMap<String, String>,
     /// Whether the record began with the object. An imported one may have values that it lacks.
     is_complete: bool,
 }
 
-impl Sent {
+impl SentDigests {
     /// The record of an object that is not created yet.
     pub(crate) fn nothing() -> Self {
         Self { digests: BTreeMap::new(), is_complete: true }
@@ -69,17 +69,17 @@ impl WriteOnly {
     }
 
     /// The novelty of the value that has this path at or in it; `None` if there is no such value.
-    pub(crate) fn novelty_at(&self, path: &Path, sent: &Sent) -> Option<Novelty> {
+    pub(crate) fn novelty_at(&self, path: &Path, sent: &SentDigests) -> Option<Novelty> {
         self.0.iter().find(|(own, _)| own.contains(path)).map(|(own, value)| novelty(own, value, sent))
     }
 
     /// Whether a known value differs from the one that it follows.
-    pub(crate) fn has_changed(&self, sent: &Sent) -> bool {
+    pub(crate) fn has_changed(&self, sent: &SentDigests) -> bool {
         self.0.iter().any(|(path, value)| value.is_known() && novelty(path, value, sent) == Novelty::New)
     }
 
     /// The record after these values were sent.
-    pub(crate) fn added_to(&self, mut sent: Sent) -> Sent {
+    pub(crate) fn added_to(&self, mut sent: SentDigests) -> SentDigests {
         sent.digests.extend(self.0.iter().map(|(path, value)| (path.to_string(), digest(value))));
         sent
     }
@@ -91,7 +91,7 @@ impl WriteOnly {
     }
 }
 
-fn novelty(path: &Path, value: &Value, sent: &Sent) -> Novelty {
+fn novelty(path: &Path, value: &Value, sent: &SentDigests) -> Novelty {
     match sent.digests.get(&path.to_string()) {
         Some(before) if value.is_known() && *before == digest(value) => Novelty::Same,
         None if !sent.is_complete => Novelty::Unrecorded,

@@ -33,7 +33,7 @@ pub(crate) enum Method {
 
 /// The call that ends a provider's process.
 pub(crate) const SHUTDOWN_PATH: &str = "/plugin.GRPCController/Shutdown";
-/// The stream of what a provider prints after the handshake. Unread, it fills up and blocks the provider.
+/// The stream of a provider's output after the handshake. Unread, it fills up and blocks the provider.
 pub(crate) const STDIO_PATH: &str = "/plugin.GRPCStdio/StreamStdio";
 
 impl Method {

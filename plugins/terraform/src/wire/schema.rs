@@ -11,7 +11,7 @@ use prost::Message;
 use std::collections::BTreeMap;
 
 /// The deepest nesting of blocks that is accepted. The deepest known, in AWS's firewall rules, is under 20.
-const DEEPEST: usize = 28;
+const MAX_DEPTH: usize = 28;
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct SchemaResponse {
@@ -196,8 +196,8 @@ fn identity(message: IdentitySchemaMessage) -> Result<IdentitySchema, Malformed>
 }
 
 fn block(protocol: Protocol, message: BlockMessage, depth: usize) -> Result<Block, Malformed> {
-    if depth > DEEPEST {
-        return Err(Malformed(format!("blocks are nested more than {DEEPEST} deep")));
+    if depth > MAX_DEPTH {
+        return Err(Malformed(format!("blocks are nested more than {MAX_DEPTH} deep")));
     }
     let attributes = message.attributes.iter().map(|bytes| attribute(protocol, bytes, depth));
     let blocks = message.blocks.into_iter().map(|nested| {

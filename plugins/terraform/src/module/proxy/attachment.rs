@@ -1,6 +1,6 @@
 //! The program's connections to a proxy. It makes one for each instance of a provider that it would have started.
 
-use super::processes::{Processes, Running, digest};
+use super::processes::{Processes, RunningProvider, digest};
 use super::schemas::Schemas;
 use crate::module::reads::{self, Recorder};
 use crate::provider::pool::Key;
@@ -78,7 +78,7 @@ impl Route {
         self.note_failure();
     }
 
-    async fn running(&self, configuration: &[u8]) -> Result<Running, Status> {
+    async fn running(&self, configuration: &[u8]) -> Result<RunningProvider, Status> {
         let key = digest(&[self.family.as_slice(), configuration]);
         let found = self.processes.get(key, &self.launch, self.capabilities).await;
         found.map_err(|failure| Status::unknown(failure.to_string()))
@@ -86,7 +86,7 @@ impl Route {
 
     /// The process for calls without a configuration, such as a validation. With one block it is the process that gets that
     /// block, which saves another. With several it is never configured, since a call does not say which it is meant for.
-    async fn first(&self) -> Result<Running, Status> {
+    async fn first(&self) -> Result<RunningProvider, Status> {
         self.running(self.sole_configuration.as_deref().unwrap_or_default().as_bytes()).await
     }
 
@@ -104,6 +104,7 @@ impl Attachment {
         Box::pin(async move { Ok(self.dispatch(request).await) })
     }
 
+    /// Answers one gRPC call itself, or passes it on to a provider.
     async fn dispatch(self: Arc<Self>, request: Request<Body>) -> Response<Body> {
         let route = Arc::clone(&self.route);
         let path = request.uri().path().to_owned();
@@ -144,8 +145,9 @@ impl Attachment {
 
     /// Answers a data source as the plan that was shown did, or else as its provider does.
     async fn read_data(self: Arc<Self>, request: Bytes) -> Result<Bytes, Status> {
-        let Some(recorder) = self.route.recorder.as_ref().filter(|_| reads::is_repeatable(&request)) else {
-            return self.read_from_provider(request).await;
+        let recorder = match &self.route.recorder {
+            Some(recorder) if reads::is_repeatable(&request) => recorder,
+            _ => return self.read_from_provider(request).await,
         };
         let configuration = self.configuration.get().cloned().unwrap_or_default();
         let key = hex(&digest(&[self.route.provider.as_bytes(), &configuration[..], &request[..]]));
@@ -175,7 +177,7 @@ impl Attachment {
     }
 
     /// A process with a configuration, and its response to that.
-    async fn find_configured(&self, request: &Bytes) -> Result<(Running, Bytes), Status> {
+    async fn find_configured(&self, request: &Bytes) -> Result<(RunningProvider, Bytes), Status> {
         if self.route.sole_configuration.is_some() {
             let running = self.route.first().await?;
             if let Some(response) = running.configure(request).await? {

@@ -16,7 +16,7 @@ mod versions;
 pub(super) use processes::Lifetime;
 pub(super) use schemas::Schemas;
 
-use super::root::{Needed, Root};
+use super::root::{NeededProvider, Root};
 use super::workspace;
 use crate::failure::Failure;
 use crate::provider::pool::lock;
@@ -203,12 +203,12 @@ impl Proxy {
 }
 
 /// The variables that the program would pass to these providers. Its settings file is empty, and differs for each run.
-fn variables(providers: &[Needed]) -> Vec<(OsString, OsString)> {
+fn variables(providers: &[NeededProvider]) -> Vec<(OsString, OsString)> {
     workspace::environment(providers, Path::new("/dev/null"))
 }
 
 /// The digest of all that runs must have in common to share a process, apart from its configuration.
-fn family(sharing: &Sharing, needed: &Needed, launch: &Launch) -> [u8; 32] {
+fn family(sharing: &Sharing, needed: &NeededProvider, launch: &Launch) -> [u8; 32] {
     let owner = match sharing {
         Sharing::Alone => String::new(),
         Sharing::Request { project, request } => format!("{request} {}", project.as_str()),

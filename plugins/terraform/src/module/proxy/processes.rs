@@ -47,14 +47,14 @@ pub(super) enum Login {
 }
 
 /// A process with its configuration.
-pub(super) struct Running {
+pub(super) struct RunningProvider {
     pub(super) process: Arc<Process>,
     /// Calls that need no configuration hold it for reading: providers do not expect one while they are being configured.
     pub(super) login: Arc<RwLock<Login>>,
 }
 
 /// The login of a process that may have ended.
-struct Remembered {
+struct ProcessLogin {
     process: Weak<Process>,
     login: Arc<RwLock<Login>>,
 }
@@ -62,7 +62,7 @@ struct Remembered {
 /// A set of processes. They are killed when it is dropped, or when the plugin dies.
 pub(super) struct Processes {
     pool: Pool,
-    logins: Mutex<Vec<Remembered>>,
+    logins: Mutex<Vec<ProcessLogin>>,
     watchdog: Mutex<Option<Watchdog>>,
     /// The process group to start them in.
     pub(super) group: i32,
@@ -85,7 +85,7 @@ impl Processes {
         key: Key,
         launch: &Launch,
         capabilities: Capabilities,
-    ) -> Result<Running, Failure> {
+    ) -> Result<RunningProvider, Failure> {
         let start = || {
             let launch = launch.clone();
             async move { Target::start_process(&launch, capabilities, LONGEST_CALL).await.map(Arc::new) }
@@ -94,11 +94,11 @@ impl Processes {
         let mut logins = lock(&self.logins);
         logins.retain(|known| known.process.strong_count() > 0);
         if let Some(known) = logins.iter().find(|known| known.process.as_ptr() == Arc::as_ptr(&process)) {
-            return Ok(Running { process, login: Arc::clone(&known.login) });
+            return Ok(RunningProvider { process, login: Arc::clone(&known.login) });
         }
         let login: Arc<RwLock<Login>> = Arc::default();
-        logins.push(Remembered { process: Arc::downgrade(&process), login: Arc::clone(&login) });
-        Ok(Running { process, login })
+        logins.push(ProcessLogin { process: Arc::downgrade(&process), login: Arc::clone(&login) });
+        Ok(RunningProvider { process, login })
     }
 
     /// Ends the processes. Those that they started may go on.
@@ -120,7 +120,7 @@ impl Processes {
     }
 }
 
-impl Running {
+impl RunningProvider {
     /// The provider's response to a configuration; `None` if the process has another.
     pub(super) async fn configure(&self, wanted: &Bytes) -> Result<Option<Bytes>, Status> {
         let mut login = self.login.write().await;

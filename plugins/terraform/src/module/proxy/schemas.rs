@@ -28,8 +28,8 @@ const DELIMITED: usize = 2;
 
 /// The variables that differ between shells, and that no schema depends on.
 const USUAL_VARIABLES: [&str; 4] = ["HOME", "LANG", "PATH", "TMPDIR"];
-/// How many files are kept for one provider, so that someone who switches between profiles finds each.
-const MOST_FILES: usize = 4;
+/// How many files are kept for one provider, so that a user who switches between profiles finds each.
+const MAX_FILES: usize = 4;
 
 /// The answers, and the layout of their file.
 #[derive(Clone, Message)]
@@ -91,7 +91,7 @@ impl Schemas {
         fs::create_dir_all(directory)?;
         let mut others: Vec<fs::DirEntry> = fs::read_dir(directory)?.flatten().collect();
         others.sort_by_cached_key(|entry| entry.metadata().and_then(|found| found.modified()).ok());
-        for old in others.iter().rev().skip(MOST_FILES - 1) {
+        for old in others.iter().rev().skip(MAX_FILES - 1) {
             let _ = fs::remove_file(old.path());
         }
         formwork_files::write(path, &self.encode_to_vec(), Mode::Private, Flush::Contents)
@@ -111,9 +111,11 @@ impl Schemas {
     }
 
     fn is_whole(&self) -> bool {
-        let provider = SchemaDiagnostics::decode(self.provider.clone());
-        let identities = IdentitySchemasResponse::decode(self.identities.clone().unwrap_or_default());
-        let (Ok(provider), Ok(identities)) = (provider, identities) else { return false };
+        let Ok(provider) = SchemaDiagnostics::decode(self.provider.clone()) else { return false };
+        let Ok(identities) = IdentitySchemasResponse::decode(self.identities.clone().unwrap_or_default())
+        else {
+            return false;
+        };
         !provider.diagnostics.iter().chain(&identities.diagnostics).any(Diagnostic::is_error)
     }
 
