@@ -102,7 +102,7 @@ impl Gatekeeper {
                 Gate::Open => Ok(()),
                 Gate::PlanFormation(named) => {
                     let project = access::project_of(p, named.as_ref())?;
-                    access::demand(p, &Formations::planning(&project, None))
+                    access::check_allowed(p, &Formations::planning(&project, None))
                 }
                 Gate::CreateFormation(named) => {
                     let project = self
@@ -126,7 +126,7 @@ impl Gatekeeper {
                 }
                 Gate::PlanForma(named) => {
                     let project = access::project_of(p, named.as_ref())?;
-                    access::demand(p, &Formae::planning_formae(&project))
+                    access::check_allowed(p, &Formae::planning_formae(&project))
                 }
                 Gate::CreateResource(type_name, named) => {
                     let access = self.resources.access(type_name)?;
@@ -148,7 +148,7 @@ impl Gatekeeper {
                     let request = access.doing(p, action.operation, &object);
                     self.authoriser.permit(p, &request, id).await.map(drop)
                 }
-                Gate::ValidateOrchestration(named) => Resources::demand_validating(p, named.as_ref()),
+                Gate::ValidateOrchestration(named) => Resources::check_may_validate(p, named.as_ref()),
                 Gate::UploadFile(named) => {
                     let project =
                         self.authoriser.project_to_write(p, named.as_ref(), "files:UploadFile").await?;
@@ -156,11 +156,11 @@ impl Gatekeeper {
                 }
                 Gate::UpdateProject(project) => {
                     let _ = self.authoriser.permit(p, &Projects::updating(project), project.as_str()).await?;
-                    self.projects.demand_project(project).await
+                    self.projects.check_project_exists(project).await
                 }
                 Gate::SetPrices(project) => {
                     let _ = self.authoriser.permit(p, &Resources::pricing(project), project.as_str()).await?;
-                    self.projects.demand_project(project).await
+                    self.projects.check_project_exists(project).await
                 }
                 Gate::CreateToken(named) => {
                     self.tokens.token_project(p, named.as_ref()).await?;

@@ -81,9 +81,9 @@ pub use access::{
 };
 pub use background::{
     Cadence, Discovery, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, JobLeases, PausedWork,
-    PolicyAction, PolicyTimers, ReapReport, Reaper, RestoredWork, RotationSchedules, RotationTimers,
-    SkipScope, SkippedObjects, StackPolicies, SyncTimers, Syncer, Synchronize, Synchronized, TargetHealth,
-    Verdict, pause_restored,
+    PolicyAction, PolicyTimers, ReapReport, Reaper, RestoreDecision, RestoredWork, RotationSchedules,
+    RotationTimers, SkipScope, SkippedObjects, StackPolicies, SyncTimers, Syncer, Synchronize, Synchronized,
+    TargetHealth, pause_restored,
 };
 pub use control::{Control, ControlOptions};
 pub use deploy::approval::{Decision, EmergencyReason, Participant, Requirement, ReviewStatus};

@@ -75,7 +75,7 @@ fn is_named(selection: &EnvironmentSelection, in_query: &[&str], name: &str) -> 
 pub(crate) fn covers_stack(p: &Principal, stack: &StackDoc, in_query: &[&str]) -> Result<bool, ControlError> {
     let Some(selection) = p.via.selection.as_deref() else { return Ok(true) };
     if is_named(selection, in_query, &stack.label) {
-        return demand_stack(p, stack).map(|()| true);
+        return check_stack_environment(p, stack).map(|()| true);
     }
     Ok(stack.owner().is_in(selection))
 }
@@ -88,7 +88,7 @@ pub(crate) fn covers_formation(
 ) -> Result<bool, ControlError> {
     let Some(selection) = p.via.selection.as_deref() else { return Ok(true) };
     if is_named(selection, in_query, &formation.doc.name) {
-        demand_formation(p, formation)?;
+        check_formation_environment(p, formation)?;
     }
     Ok(Owner::of_formation(formation).is_in(selection))
 }
@@ -99,13 +99,16 @@ pub(crate) fn lists_formation(p: &Principal, formation: &FormationRecord) -> boo
 }
 
 /// Fails if a stack belongs to another environment. The caller must be allowed to know of it.
-pub(crate) fn demand_stack(p: &Principal, stack: &StackDoc) -> Result<(), ControlError> {
+pub(crate) fn check_stack_environment(p: &Principal, stack: &StackDoc) -> Result<(), ControlError> {
     let Some(selection) = p.via.selection.as_deref() else { return Ok(()) };
     stack.owner().check_environment(selection, "stack", &stack.label)
 }
 
 /// Fails if a formation that the caller may read belongs to another environment.
-pub(crate) fn demand_formation(p: &Principal, formation: &FormationRecord) -> Result<(), ControlError> {
+pub(crate) fn check_formation_environment(
+    p: &Principal,
+    formation: &FormationRecord,
+) -> Result<(), ControlError> {
     let Some(selection) = p.via.selection.as_deref() else { return Ok(()) };
     if !access::may(p, &formation.question("formations:GetFormation")) {
         return Ok(());
@@ -221,7 +224,7 @@ impl<'a> SelectedOperations<'a> {
 }
 
 /// Fails if an operation that the caller has named by its id, and may follow, belongs to another environment.
-pub(crate) async fn demand_operation(
+pub(crate) async fn check_operation_environment(
     reader: &dyn Reader,
     p: &Principal,
     record: &OperationRecord,

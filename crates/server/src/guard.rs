@@ -171,7 +171,7 @@ pub(crate) async fn admit(
     let is_about_project = known.as_ref().is_some_and(|known| known.contains(&PROJECT_ID));
     let reader = if is_about_project { reader_of_chosen_project(&request, &query) } else { None };
     if let Some(Caller(principal)) = reader
-        && let Err(error) = app.control.projects().demand_chosen(&principal).await
+        && let Err(error) = app.control.projects().check_default_project(&principal).await
     {
         return ApiFailure::from(error).into_response();
     }

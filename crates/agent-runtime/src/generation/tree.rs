@@ -50,13 +50,13 @@ async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut actions =
         rest_routes().iter().filter(|route| route.type_name == "trace").flat_map(|route| route.actions);
     let listing = actions.find_map(|action| Some((action, action.lists.as_ref()?)));
-    let listing = listing.ok_or_else(|| Error::internal("traces have no tree"))?;
+    let (action, listed) = listing.ok_or_else(|| Error::internal("traces have no tree"))?;
     let principal = &caller.principal;
     let id = call.id(0);
     let page = runtime
         .control
         .resources()
-        .list_related(principal, &"trace".into(), id, listing, (limit, offset))
+        .list_related(principal, &"trace".into(), id, action, listed, (limit, offset))
         .await?;
     let trace = runtime.named(&caller, "trace", id).await?;
     let root = runtime.find(&trace.project, "trace", &root_of(&trace)?).await?;

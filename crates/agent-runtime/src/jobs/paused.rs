@@ -7,7 +7,7 @@
 use super::tasks;
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Error, Permit, Record, Result, Runtime};
-use formwork_control::{PausedWork, Verdict};
+use formwork_control::{PausedWork, RestoreDecision};
 use formwork_http::Method;
 use formwork_model::Json;
 use formwork_platform::{RestRoute, work};
@@ -195,7 +195,11 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     }
     let mut resumed = Vec::new();
     if means_restored {
-        let work = runtime.control.restored_work().decide(&caller.principal, Verdict::Resume, others).await?;
+        let work = runtime
+            .control
+            .restored_work()
+            .decide(&caller.principal, RestoreDecision::Resume, others)
+            .await?;
         resumed.extend(work.iter().map(restored_summary));
         runtime.wake.notify_one();
     }
@@ -228,6 +232,7 @@ async fn discard(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     if ids.is_some() == all.unwrap_or(false) {
         return Err(Error::invalid("Give either `ids` or `all`."));
     }
-    let work = runtime.control.restored_work().decide(&caller.principal, Verdict::Discard, ids).await?;
+    let work =
+        runtime.control.restored_work().decide(&caller.principal, RestoreDecision::Discard, ids).await?;
     Ok(Reply::Json(200, json!({ "discarded": work.iter().map(restored_summary).collect::<Json>() })))
 }

@@ -28,7 +28,7 @@ pub(super) fn template_parameters(
     let document = template_value(template);
     let declared = document["parameters"].as_object().into_iter().flat_map(Map::keys).cloned().collect();
     let variables = Variables::read(&context(), &paths, declared)?;
-    variables.demand_none_withheld(property, |_| false)?;
+    variables.check_none_withheld(property, |_| false)?;
     if !document.is_null() {
         variables.warn_of_unused(&context(), "the template has no such parameter", |_| false);
     }

@@ -138,7 +138,7 @@ impl Session {
         planned: Planned<'_>,
         project_id: Option<&str>,
     ) -> Result<(), SessionError> {
-        self.inner.demand_nothing_left_behind(&context(), planned, project_id).await
+        self.inner.check_nothing_left_behind(&context(), planned, project_id).await
     }
 
     pub(crate) fn progress(&self) -> args::Progress {

@@ -76,7 +76,7 @@ pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost,
     let host = FormaHost::new(context, file, &all, command, mode)?;
     require_values(context, file, properties)?;
     let result = evaluate_with(&host, properties);
-    variables.demand_none_withheld(properties, |name| host.asked_for(name))?;
+    variables.check_none_withheld(properties, |name| host.asked_for(name))?;
     // A misspelt name may be why the evaluation failed.
     variables.warn_of_unused(context, "the forma has no such property", |name| host.asked_for(name));
     let sources = VariableSources { host: &host, variables: &variables, flags: properties };

@@ -164,7 +164,7 @@ impl<'a> Variables<'a> {
     ///
     /// # Errors
     /// A variable that is declared or was read would silently get its default.
-    pub fn demand_none_withheld(
+    pub fn check_none_withheld(
         &self,
         flags: &[Assignment],
         was_read: impl Fn(&str) -> bool,

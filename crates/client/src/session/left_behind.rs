@@ -53,7 +53,7 @@ impl Session {
     ///
     /// # Errors
     /// [`ProjectError::LeftBehind`], or this machine's state cannot be opened.
-    pub fn demand_nothing_left_behind<'a>(
+    pub fn check_nothing_left_behind<'a>(
         &'a self,
         context: &'a Context,
         planned: Planned<'a>,

@@ -2,7 +2,7 @@
 
 use super::audit_callers::{AuditCaller, Callers};
 use super::audit_log::{ACTION, AuditEntry, AuditLog, SRN_TYPE};
-use super::authorise::{AccessRequest, demand, project_of};
+use super::authorise::{AccessRequest, check_allowed, project_of};
 use super::stacks::{APPLY, APPROVE, DESTROY, EMERGENCY, STACK_SRN_TYPE};
 use crate::{ControlError, Principal};
 use formwork_core_model::{ErrorCode, ProjectId, Timestamp};
@@ -186,7 +186,7 @@ impl AuditLog {
     ) -> BoxFuture<'a, Result<AuditEvents, ControlError>> {
         Box::pin(async move {
             let project = project_of(p, project)?;
-            demand(p, &AccessRequest::new(ACTION, &project, Srn::any(&project, SRN_TYPE)))?;
+            check_allowed(p, &AccessRequest::new(ACTION, &project, Srn::any(&project, SRN_TYPE)))?;
             let mut callers = Callers::new(&*self.reader, p, &project);
             let mut items = Vec::new();
             // Entries are counted from the oldest, so that those written meanwhile shift nothing. A prune does.

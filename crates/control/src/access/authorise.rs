@@ -260,7 +260,7 @@ impl Authoriser {
 
 /// Fails if the project has been deleted. Only an empty project can be deleted, so a create must check in its
 /// own transaction that the project still exists.
-pub(crate) fn demand_project(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), DomainError> {
+pub(crate) fn check_project_exists(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), DomainError> {
     let found = tx.get(project.as_str())?;
     if found.is_some_and(|object| object.type_name == super::projects::TYPE) {
         return Ok(());
@@ -312,7 +312,7 @@ pub(crate) fn may(p: &Principal, request: &AccessRequest<'_>) -> bool {
 }
 
 /// Requires permission for a read. The error carries the denial, which the server audits.
-pub(crate) fn demand(p: &Principal, request: &AccessRequest<'_>) -> Result<(), ControlError> {
+pub(crate) fn check_allowed(p: &Principal, request: &AccessRequest<'_>) -> Result<(), ControlError> {
     if may(p, request) { Ok(()) } else { Err(forbidden(p, request)) }
 }
 

@@ -29,14 +29,14 @@ pub(crate) struct TargetChange<'a> {
 
 /// The decision on a target.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum HostDecision {
     Allowed,
     /// It depends on a value that is known only during the run.
     Later,
     Refused(Refusal),
 }
 
-impl Verdict {
+impl HostDecision {
     /// The stricter of two decisions, or the first of two refusals.
     fn and(self, other: Self) -> Self {
         match (self, other) {
@@ -83,24 +83,24 @@ impl HostAccess {
     }
 
     /// The decision for a [limited](is_limited) caller.
-    pub(crate) fn judge(&self, change: &TargetChange<'_>) -> Verdict {
+    pub(crate) fn judge(&self, change: &TargetChange<'_>) -> HostDecision {
         let Some(namespace) = change.namespace() else {
-            return Verdict::Refused(Refusal {
+            return HostDecision::Refused(Refusal {
                 reason: "has a `namespace` that is not a plain string. Write it out".to_owned(),
                 setting: None,
             });
         };
         let whole = if change.hints.is_confined(&namespace) {
-            Verdict::Allowed
+            HostDecision::Allowed
         } else {
             self.provider(&namespace, change)
         };
         let settings = change.hints.host_settings(&namespace).iter();
-        settings.map(|setting| self.setting(setting, change)).fold(whole, Verdict::and)
+        settings.map(|setting| self.setting(setting, change)).fold(whole, HostDecision::and)
     }
 
     /// The decision on one setting that may name a file, a directory or a socket.
-    fn setting(&self, setting: &HostSetting, change: &TargetChange<'_>) -> Verdict {
+    fn setting(&self, setting: &HostSetting, change: &TargetChange<'_>) -> HostDecision {
         let always = HostCase::default();
         let case = if setting.cases.is_empty() {
             Some(&always)
@@ -108,7 +108,7 @@ impl HostAccess {
             setting.cases.iter().find(|case| change.is_case(setting, case))
         };
         let path = match case {
-            Some(HostCase { uses: HostUse::Nothing, .. }) => return Verdict::Allowed,
+            Some(HostCase { uses: HostUse::Nothing, .. }) => return HostDecision::Allowed,
             Some(case @ HostCase { uses: HostUse::Account, .. }) => return change.cloud_login(setting, case),
             Some(HostCase { entry: Some(entry), .. }) => Some(entry.clone()),
             // A relative path must not pass as a word of the list, such as `default`.
@@ -118,7 +118,7 @@ impl HostAccess {
             None => None,
         };
         if path.as_deref().is_some_and(|path| self.lists(setting.kind, path)) {
-            return Verdict::Allowed;
+            return HostDecision::Allowed;
         }
         // A path that was stored in a mode which does not use it was never allowed, so the mode must be kept too.
         let kept: Vec<&String> =
@@ -138,7 +138,12 @@ impl HostAccess {
     }
 
     /// The refusal of a setting whose path is not listed, or is not known.
-    fn not_listed_path(&self, setting: &HostSetting, case: Option<&HostCase>, is_known: bool) -> Verdict {
+    fn not_listed_path(
+        &self,
+        setting: &HostSetting,
+        case: Option<&HostCase>,
+        is_known: bool,
+    ) -> HostDecision {
         let key = &setting.key;
         let (uses, listing, variable) = match setting.kind {
             HostSettingKind::Directory => (
@@ -193,10 +198,10 @@ impl HostAccess {
 
     /// The decision on a plugin that is not confined, any of whose settings may name a file or a program. The operator
     /// must list it, unless the configuration is unchanged apart from its credentials.
-    fn provider(&self, namespace: &str, change: &TargetChange<'_>) -> Verdict {
+    fn provider(&self, namespace: &str, change: &TargetChange<'_>) -> HostDecision {
         let mut configured = std::iter::once(namespace.to_owned()).chain(change.inner_namespaces(namespace));
         let Some(namespace) = configured.find(|name| !self.lists_provider(name)) else {
-            return Verdict::Allowed;
+            return HostDecision::Allowed;
         };
         let uses = format!(
             "configures the plugin `{namespace}`, which runs with the server's rights and credentials"
@@ -206,8 +211,8 @@ impl HostAccess {
             .as_ref()
             .map(|before| change.after.matches_but_for_credentials(before, change.key))
         {
-            Some(Some(true)) => Verdict::Allowed,
-            Some(None) => Verdict::Later,
+            Some(Some(true)) => HostDecision::Allowed,
+            Some(None) => HostDecision::Later,
             _ => not_listed(&uses, &format!("`{namespace}`"), PROVIDERS),
         }
     }
@@ -258,35 +263,35 @@ impl TargetChange<'_> {
     }
 
     /// A target that sends a token of the server's cloud account to its endpoint. No list allows a new one.
-    fn cloud_login(&self, setting: &HostSetting, case: &HostCase) -> Verdict {
+    fn cloud_login(&self, setting: &HostSetting, case: &HostCase) -> HostDecision {
         let mut kept: Vec<&String> = setting.mode_key.iter().chain(&case.kept_with).collect();
         if case.when_unset {
             kept.push(&setting.key);
         }
         let uses = case.summary.as_deref().unwrap_or("logs in with the server's own cloud account");
         let reason = format!("{uses}. Have an admin apply the target");
-        self.unless_kept(&kept, Verdict::Refused(Refusal { reason, setting: None }))
+        self.unless_kept(&kept, HostDecision::Refused(Refusal { reason, setting: None }))
     }
 
     /// Allows settings that are unchanged, and defers the decision if one is not known yet. Otherwise returns `refused`.
-    fn unless_kept(&self, settings: &[&String], refused: Verdict) -> Verdict {
+    fn unless_kept(&self, settings: &[&String], refused: HostDecision) -> HostDecision {
         if self.keeps(settings) {
-            Verdict::Allowed
+            HostDecision::Allowed
         } else if settings
             .iter()
             .any(|setting| self.after.at(&keys_of(setting)) == Tree::Leaf(Opaque::Unknown))
         {
-            Verdict::Later
+            HostDecision::Later
         } else {
             refused
         }
     }
 }
 
-fn not_listed(uses: &str, listing: &str, setting: &'static str) -> Verdict {
+fn not_listed(uses: &str, listing: &str, setting: &'static str) -> HostDecision {
     let reason =
         format!("{uses}. Have an admin apply the target, or add {listing} to `{setting}` on the server");
-    Verdict::Refused(Refusal { reason, setting: Some(setting) })
+    HostDecision::Refused(Refusal { reason, setting: Some(setting) })
 }
 
 fn is_within(path: &str, directories: &[PathBuf]) -> bool {
@@ -365,9 +370,9 @@ mod tests {
             key: &key,
             hints: &hints(),
         }) {
-            Verdict::Allowed => "allowed",
-            Verdict::Later => "later",
-            Verdict::Refused(refusal) => refusal.setting.unwrap_or_default(),
+            HostDecision::Allowed => "allowed",
+            HostDecision::Later => "later",
+            HostDecision::Refused(refusal) => refusal.setting.unwrap_or_default(),
         }
     }
 

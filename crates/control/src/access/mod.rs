@@ -26,7 +26,7 @@ pub use audit_callers::AuditCaller;
 pub use audit_events::{AuditEvent, AuditEvents, AuditFilter, AuditKind};
 pub use audit_log::{AuditEntry, AuditLog};
 pub use authenticate::{Authentication, PlatformDirectory};
-pub(crate) use authorise::{demand, may, project_of, refuse, sees};
+pub(crate) use authorise::{check_allowed, may, project_of, refuse, sees};
 pub use logins::{Identity, Logins};
 pub(crate) use membership::is_member;
 pub use projects::Project;

@@ -89,7 +89,7 @@ impl ProjectRecords {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`.
-    pub(crate) async fn demand_project(&self, id: &ProjectId) -> Result<(), ControlError> {
+    pub(crate) async fn check_project_exists(&self, id: &ProjectId) -> Result<(), ControlError> {
         self.get(id).await.map(drop)
     }
 
@@ -131,7 +131,7 @@ impl ProjectRecords {
 ///
 /// # Errors
 /// `RESOURCE_NOT_FOUND`.
-pub(crate) async fn demand_known(
+pub(crate) async fn check_project_known(
     reader: &dyn Reader,
     p: &Principal,
     id: &ProjectId,

@@ -1,7 +1,7 @@
 //! Creating, listing and revoking bearer tokens.
 
 use super::Authoriser;
-use super::authorise::{AccessRequest, Permit, demand_project};
+use super::authorise::{AccessRequest, Permit, check_project_exists};
 use crate::damaged::reported;
 use crate::input::check_name;
 use crate::services::Services;
@@ -162,7 +162,7 @@ impl Tokens {
             let object = self.authenticator.new_token(&token_record, &token);
             let record = permit.record(&id, detail);
             let job = Box::new(move |tx: &mut dyn DomainTx| {
-                project.as_ref().map_or(Ok(()), |project| demand_project(tx, project))?;
+                project.as_ref().map_or(Ok(()), |project| check_project_exists(tx, project))?;
                 tx.insert(object)?;
                 tx.audit(record).map(|()| Json::Null)
             });

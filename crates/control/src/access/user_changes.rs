@@ -91,7 +91,8 @@ impl Users {
     pub fn change_password<'a>(
         &'a self,
         p: &'a Principal,
-        (current, new): (Secret<String>, Secret<String>),
+        current: Secret<String>,
+        new: Secret<String>,
         source: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, ControlError>> {
         Box::pin(async move {

@@ -123,7 +123,7 @@ impl Users {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<UserView>, ControlError>> {
         Box::pin(async move {
-            access::demand(p, &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)))?;
+            access::check_allowed(p, &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)))?;
             let page = self.reader.objects(&all(limit, offset)).await?;
             let views = page.items.into_iter().map(|object| UserRecord::decode(object).map(UserRecord::view));
             Ok(Page { items: views.collect::<Result<_, _>>()?, total: page.total })
@@ -136,7 +136,7 @@ impl Users {
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<UserView, ControlError>> {
         Box::pin(async move {
-            access::demand(p, &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)))?;
+            access::check_allowed(p, &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)))?;
             Ok(self.user(id).await?.view())
         })
     }

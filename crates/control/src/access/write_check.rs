@@ -2,7 +2,7 @@
 //! object, and against every object that the write cascades to.
 
 use super::actions::{Access, deleting, retagging};
-use super::authorise::{demand_project, forbidden_all};
+use super::authorise::{check_project_exists, forbidden_all};
 use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_core_model::{Json, ProjectId, WireCode};
 use formwork_iam::Context;
@@ -34,7 +34,7 @@ impl Companion for WriteCheck {
     }
 
     fn before(&self, tx: &mut dyn DomainTx) -> Result<(), DomainError> {
-        self.made_in.as_ref().map_or(Ok(()), |project| demand_project(tx, project))
+        self.made_in.as_ref().map_or(Ok(()), |project| check_project_exists(tx, project))
     }
 
     fn found(&self, object: &StoredObject) -> Result<(), DomainError> {

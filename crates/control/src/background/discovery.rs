@@ -111,7 +111,7 @@ impl Discovery {
         Box::pin(async move {
             const ACTION: &str = "stacks:ApplyStack";
             let project = self.authoriser.project_to_write(p, project, ACTION).await?;
-            access::demand(p, &stack_request(ACTION, &project, "*"))?;
+            access::check_allowed(p, &stack_request(ACTION, &project, "*"))?;
             let named: Effects = target.iter().map(|name| Effect::UseTarget((*name).to_owned())).collect();
             let cleared = self.pipeline.authoriser.clear(p, &project, Purpose::Apply, named).await?;
             let mut closed = cleared.closed_targets(Purpose::Apply).await?;

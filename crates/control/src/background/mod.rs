@@ -22,7 +22,7 @@ pub use health::{HealthState, TargetHealth};
 pub use job_leases::JobLeases;
 pub use policy_schedule::PolicyTimers;
 pub use reap::{ReapReport, Reaper};
-pub use restored::{PausedWork, RestoredWork, Verdict, pause_restored};
+pub use restored::{PausedWork, RestoreDecision, RestoredWork, pause_restored};
 pub use rotations::{RotationSchedules, RotationTimers};
 pub(crate) use stack_policies::Redeclarer;
 pub use stack_policies::{PolicyAction, StackPolicies};

@@ -103,7 +103,7 @@ impl Reaper {
     ) -> BoxFuture<'a, Result<Option<ReapReport>, ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
-            access::demand(p, &stack_request(DESTROY, &project, "*"))?;
+            access::check_allowed(p, &stack_request(DESTROY, &project, "*"))?;
             let p =
                 &self.pipeline.authoriser.clear(p, &project, Purpose::Destroy, Effects::default()).await?;
             let closed = p.closed_targets(Purpose::Destroy).await?;

@@ -90,7 +90,7 @@ impl PausedWork {
 
 /// An operator's decision on paused work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum RestoreDecision {
     /// It goes on.
     Resume,
     /// It ends without running. A stack loses its policies, a generator waits for its next draw, and a schedule becomes
@@ -131,13 +131,13 @@ impl RestoredWork {
     pub fn decide<'a>(
         &'a self,
         p: &'a Principal,
-        verdict: Verdict,
+        verdict: RestoreDecision,
         ids: Option<BTreeSet<String>>,
     ) -> BoxFuture<'a, Result<Vec<PausedWork>, ControlError>> {
         Box::pin(async move {
             let action = match verdict {
-                Verdict::Resume => "admin:ResumeAutomation",
-                Verdict::Discard => "admin:DiscardAutomation",
+                RestoreDecision::Resume => "admin:ResumeAutomation",
+                RestoreDecision::Discard => "admin:DiscardAutomation",
             };
             let request = AccessRequest::global(action, Srn::any_global("automation"));
             let permit = self.authoriser.permit(p, &request, "").await?;
@@ -241,7 +241,7 @@ fn chosen(mut all: Vec<PausedWork>, ids: Option<&BTreeSet<String>>) -> Result<Ve
 fn apply_decision(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
-    verdict: Verdict,
+    verdict: RestoreDecision,
     actor: &ActorId,
     work: &PausedWork,
     now: Timestamp,
@@ -249,7 +249,7 @@ fn apply_decision(
     match verdict {
         _ if work.kind == PausedWork::STACK_POLICY => stacks::change(tx, &work.id, |doc| {
             doc.policies_paused = false;
-            if verdict == Verdict::Discard {
+            if verdict == RestoreDecision::Discard {
                 doc.policies.clear();
                 if doc.rotations_paused {
                     doc.rotations_discarded_at = Some(now);
@@ -257,8 +257,8 @@ fn apply_decision(
             }
             doc.rotations_paused = false;
         }),
-        Verdict::Resume => records::resume(tx, key, &work.id),
-        Verdict::Discard => records::discard(tx, key, &work.id, actor),
+        RestoreDecision::Resume => records::resume(tx, key, &work.id),
+        RestoreDecision::Discard => records::discard(tx, key, &work.id, actor),
     }
 }
 

@@ -128,7 +128,7 @@ impl StackPolicies {
     ) -> BoxFuture<'a, Result<Vec<PolicyAction>, ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
-            access::demand(p, &stack_request(DESTROY, &project, "*"))?;
+            access::check_allowed(p, &stack_request(DESTROY, &project, "*"))?;
             let named = self.stacks.policies_in(&project).await?;
             let mut actions = Vec::new();
             for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
@@ -160,7 +160,7 @@ impl StackPolicies {
     ) -> BoxFuture<'a, Result<Option<OperationId>, ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, project, APPLY).await?;
-            access::demand(p, &stack_request(APPLY, &project, label))?;
+            access::check_allowed(p, &stack_request(APPLY, &project, label))?;
             let stacks = self.stacks.stack_records(&project, &Query::default(), "stack").await?;
             let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
             let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;

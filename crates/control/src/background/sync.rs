@@ -139,11 +139,11 @@ impl Syncer {
     ) -> BoxFuture<'a, Result<Synchronized, ControlError>> {
         Box::pin(async move {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), PLAN).await?;
-            access::demand(p, &stack_request(PLAN, &project, "*"))?;
+            access::check_allowed(p, &stack_request(PLAN, &project, "*"))?;
             let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
             let stacks = self.watched.looked_at(p, &project, &query).await?;
             if stacks.is_empty() {
-                self.projects.demand_project(&project).await?;
+                self.projects.check_project_exists(&project).await?;
             }
             self.sync_stacks(p, &project, &stacks, |stack, row| query.passes(&SearchableRow { stack, row }))
                 .await

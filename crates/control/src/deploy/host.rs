@@ -8,7 +8,7 @@ use super::import::is_stand_in;
 use super::locate::endpoints::{Endpoints, NewEndpoint};
 use super::locate::scopes::is_target_named;
 use super::target_replacement::is_target;
-use crate::access::host::{Refusal, TargetChange, Verdict, is_limited};
+use crate::access::host::{HostDecision, Refusal, TargetChange, is_limited};
 use crate::access::host_config::Config;
 use crate::target_type::TargetGuard;
 use crate::{ControlError, HostAccess, Principal};
@@ -188,14 +188,14 @@ impl HostChecker {
             let after = step.after.as_ref().map_or_else(|| Config::sent(Json::Null), Config::planned);
             let change = self.target_change(after, before);
             let verdict = match host.private(&change) {
-                Some(refusal) => Verdict::Refused(refusal),
+                Some(refusal) => HostDecision::Refused(refusal),
                 None if is_limited(p) => host.judge(&change),
-                None => Verdict::Allowed,
+                None => HostDecision::Allowed,
             };
             match verdict {
-                Verdict::Refused(refusal) => refused = refused.or(Some((label, refusal))),
-                Verdict::Later => _ = unchecked.insert(label.to_owned(), before.cloned()),
-                Verdict::Allowed => {}
+                HostDecision::Refused(refusal) => refused = refused.or(Some((label, refusal))),
+                HostDecision::Later => _ = unchecked.insert(label.to_owned(), before.cloned()),
+                HostDecision::Allowed => {}
             }
         }
         self.refuse_host(p, Some(project), refused).await?;
@@ -301,8 +301,8 @@ pub(crate) fn host_check_done(ending: &Ending<'_>) -> Option<ObjectWrite> {
 /// The reason why a target must not be connected to, if any. Nothing connects with an unknown value, so that is not one.
 fn refusal_to_connect(host: &HostAccess, change: &TargetChange<'_>, is_limited: bool) -> Option<Refusal> {
     host.private(change).or_else(|| match is_limited.then(|| host.judge(change))? {
-        Verdict::Refused(refusal) => Some(refusal),
-        Verdict::Allowed | Verdict::Later => None,
+        HostDecision::Refused(refusal) => Some(refusal),
+        HostDecision::Allowed | HostDecision::Later => None,
     })
 }
 

@@ -8,7 +8,7 @@ use super::stacks::{NamedStack, RecordChanges, StackRecord, all_stacks};
 use super::start::show_or_start;
 use super::{FormaPlanner, FormaStacks, Formae};
 use crate::access::actors::EXPIRER;
-use crate::access::projects::demand_known;
+use crate::access::projects::check_project_known;
 use crate::access::stacks::DESTROY;
 use crate::deploy::{
     AssessRequest, Assessment, Clearance, Effect, Effects, FrontEndChecks, GuardContext, Intent, Places,
@@ -280,7 +280,7 @@ impl Formae {
             super::safeguards::add_pending(request.what.forma(), &stacks, &mut all);
             let DestroySet { to_delete, selected, dependents } = DestroySet::of(request, &stacks, &all)?;
             if to_delete.is_empty() {
-                demand_known(&*self.reader, p, &project).await?;
+                check_project_known(&*self.reader, p, &project).await?;
             }
             // A preview shows the dependents instead of failing on them.
             let may_cascade = request.options.cascade || intent == Intent::Preview;

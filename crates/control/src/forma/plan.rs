@@ -212,7 +212,7 @@ impl Formae {
         request: &'a ApplyForma,
         intent: Intent,
     ) -> Result<AssessedPlan<'a>, ControlError> {
-        self.projects.demand_project(project).await?;
+        self.projects.check_project_exists(project).await?;
         let (mut prepared, checks) = self.planner.prepare_forma(p, project, request).await?;
         match intent {
             Intent::Preview => prepared.notes = FormaPlanner::lines(&request.forma, &prepared.plan),

@@ -354,7 +354,7 @@ impl Formae {
             self.pipeline.versions.restore_plan(&public.plan, rest.versions, &rest.provider_versions).await?;
             let mut records = rest.records;
             self.stacks.sign_policies(p, &project, &mut records).await?;
-            self.projects.demand_project(&project).await?;
+            self.projects.check_project_exists(&project).await?;
             if let Some(owners) = &rest.owners {
                 owners.check_unchanged(&NamedStack::docs(
                     &self.stacks.stacks_labelled(&project, &labels).await?,

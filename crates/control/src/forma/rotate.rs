@@ -56,7 +56,7 @@ impl Formae {
         intent: Intent,
     ) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-        self.projects.demand_project(&project).await?;
+        self.projects.check_project_exists(&project).await?;
         let (stack, row) = self.find_generator(p, &project, &request.generator).await?;
         let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
         let p = &self

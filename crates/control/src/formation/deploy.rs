@@ -91,7 +91,7 @@ impl Formations {
                 .clear(p, &project, Purpose::Apply, None)
                 .await?
                 .with_formation_permit(permit, &request.name);
-            self.projects.demand_project(&project).await?;
+            self.projects.check_project_exists(&project).await?;
             check_name(&request.name)?;
             self.pipeline.versions.adopt_to_apply([].into()).await?;
             let mut checked = self.templates.prepare(&request.template).await?;

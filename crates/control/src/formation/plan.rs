@@ -254,11 +254,11 @@ impl Formations {
         if let Some(record) = &existing {
             if options.take_over && is_saved {
                 // The plan keeps this consent for the user who applies it.
-                access::demand(p, &record.question("formations:UpdateFormation"))?;
+                access::check_allowed(p, &record.question("formations:UpdateFormation"))?;
             }
             claim(&record.doc, options)?;
         }
-        self.projects.demand_project(&project).await?;
+        self.projects.check_project_exists(&project).await?;
         let after_operation =
             if is_saved { SavedAt::latest_operation(&*self.reader, &project).await? } else { 0 };
         let wanted = TemplateRequest {

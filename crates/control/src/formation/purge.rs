@@ -53,7 +53,7 @@ impl Formations {
             let question =
                 AccessRequest::global("formations:PurgeSecretOutputs", Srn::any_global(FORMATION_SRN_TYPE));
             if dry_run {
-                access::demand(p, &question)?;
+                access::check_allowed(p, &question)?;
                 return Ok(Purge { dry_run, formations: self.formations_to_purge().await? });
             }
             let permit = self.authoriser.permit(p, &question, "").await?;

@@ -79,7 +79,7 @@ impl FormationRecords {
         if record.doc.status == FormationStatus::Deleted || !access::sees(p, &record.project) {
             return Err(missing());
         }
-        selection::demand_formation(p, &record)?;
+        selection::check_formation_environment(p, &record)?;
         Ok(record)
     }
 }
@@ -97,7 +97,7 @@ impl FormationViews {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
             let question = record.question("formations:GetFormation");
-            access::demand(p, &question)?;
+            access::check_allowed(p, &question)?;
             self.authoriser.audit_read(p, &question, id.as_str()).await?;
             let rows = self.reader.rows(id).await?;
             self.view(record, Some(rows))
@@ -219,7 +219,7 @@ impl FormationViews {
     ) -> BoxFuture<'a, Result<Page<OperationView>, ControlError>> {
         Box::pin(async move {
             let record = self.formation_records.get(p, id).await?;
-            access::demand(p, &record.question("formations:ListFormationEvents"))?;
+            access::check_allowed(p, &record.question("formations:ListFormationEvents"))?;
             let page = self.reader.operations(id, limit, offset).await?;
             let mut items = Vec::with_capacity(page.items.len());
             for record in page.items {

@@ -114,7 +114,7 @@ impl History {
             } else {
                 // As in the state, a formation's properties need the permission to plan it.
                 let record = self.formation_records.get(p, &row.stack).await?;
-                access::demand(p, &Formations::planning(&record.project, Some(&record.id)))?;
+                access::check_allowed(p, &Formations::planning(&record.project, Some(&record.id)))?;
                 Some(Effect::Formation(Some(record.id)))
             };
             let mut properties: Vec<BlamedProperty> = Vec::new();

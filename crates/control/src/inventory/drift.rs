@@ -134,7 +134,7 @@ impl DriftReports {
                 .await?;
             let stack = self.stacks.known_stack(&project, label).await?;
             let Some(record) = &stack.record else { return Err(ControlError::not_found("Stack", label)) };
-            crate::selection::demand_stack(p, &record.doc)?;
+            crate::selection::check_stack_environment(p, &record.doc)?;
             self.drift_of(p, &project, &stack.id, label).await
         })
     }
@@ -173,8 +173,8 @@ impl DriftReports {
             let mut stacks = self.watched.looked_at(p, &project, &Query::default()).await?;
             if stacks.is_empty() {
                 // An empty report would tell a caller who may see nothing that there is no drift.
-                access::demand(p, &Formae::planning_formae(&project))?;
-                self.projects.demand_project(&project).await?;
+                access::check_allowed(p, &Formae::planning_formae(&project))?;
+                self.projects.check_project_exists(&project).await?;
             }
             stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
             let effects: Effects = stacks.iter().map(StackRef::effect).collect();

@@ -118,7 +118,7 @@ impl FormaGraphs {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
             let p = self.planner.clear(p, &project, Purpose::Plan, forma).await?;
-            self.projects.demand_project(&project).await?;
+            self.projects.check_project_exists(&project).await?;
             let mut desired = desired(
                 forma,
                 &DesireRequest {

@@ -306,7 +306,7 @@ impl Inventory {
         Box::pin(async move {
             let project = access::project_of(p, request.project_id.as_ref())?;
             let query = Query::maybe(request.query.as_deref(), &TARGETS)?;
-            access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            access::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
             let closed = self.unlisted_targets(p, &project).await?;
             let mut targets = Vec::new();
             for row in self.reader.rows(&target_stack(&project)).await? {

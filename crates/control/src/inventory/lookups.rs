@@ -53,7 +53,7 @@ impl Lookups {
         Box::pin(async move {
             let project = access::project_of(p, request.project_id.as_ref())?;
             let p = &self.pipeline.authoriser.clear_lookup(p, &project, Purpose::Plan).await?;
-            self.projects.demand_project(&project).await?;
+            self.projects.check_project_exists(&project).await?;
             match request.kind {
                 LookupKind::Data if Lookup::names_capabilities(&request.name) => {
                     self.planner.read_capabilities(p, &project, request).await

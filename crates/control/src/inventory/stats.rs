@@ -40,7 +40,7 @@ impl Inventory {
     ) -> BoxFuture<'a, Result<Stats, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project_id.as_ref())?;
-            access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            access::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
             let mut stats = Stats::default();
             let all = Query::default();
             for target in self.targets(p, &InventoryQuery { project_id, query: None }).await? {
@@ -76,7 +76,7 @@ impl Inventory {
         // The caller's own lock file says nothing about the stacks.
         Box::pin(VersionChoice::default().scope(async move {
             let project = access::project_of(p, project_id.as_ref())?;
-            access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            access::check_allowed(p, &stack_request("stacks:ListStacks", &project, "*"))?;
             let mut rows = self.pipeline.locator.rows_of(&project).await?;
             for formation in live_formations(&*self.reader, &project).await? {
                 rows.extend(self.reader.rows(&formation.id).await?);

@@ -82,7 +82,7 @@ impl Monitoring {
     pub fn vitals<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<Vitals, ControlError>> {
         Box::pin(async move {
             let project = &self.default_project;
-            access::demand(
+            access::check_allowed(
                 p,
                 &AccessRequest::new("metrics:GetMetrics", project, Srn::any(project, "metrics")),
             )?;

@@ -28,7 +28,7 @@ impl Resources {
             let request =
                 AccessRequest { context: Context::of_properties(&body), ..Self::uploading(&project) };
             let permit = self.authoriser.permit(p, &request, "").await?;
-            self.projects.demand_project(&project).await?;
+            self.projects.check_project_exists(&project).await?;
             let platform = self.input(permit, "", Json::Null, &project);
             Ok(platform.rest_upload(&caller(p), &project, body).await?)
         })
@@ -85,7 +85,7 @@ impl Resources {
         Box::pin(async move {
             let request = Self::pricing(project);
             let permit = self.authoriser.permit(p, &request, project.as_str()).await?;
-            self.projects.demand_project(project).await?;
+            self.projects.check_project_exists(project).await?;
             self.check_prices_need_no_approval(p, &request.action, project, &prices).await?;
             let detail = serde_json::json!({ "prices": prices.len() });
             let platform = self.input(permit, project.as_str(), detail, project);

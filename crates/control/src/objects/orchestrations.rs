@@ -19,19 +19,19 @@ impl Resources {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`, `VALIDATION_FAILED`.
     pub fn validate_orchestration(p: &Principal, mut body: JsonMap) -> Result<Validation, ControlError> {
         let project = named_project(&mut body)?;
-        Self::demand_validating(p, project.as_ref())?;
+        Self::check_may_validate(p, project.as_ref())?;
         let found = Platform::check(&"orchestration".into(), &Json::Object(body), &OPTIONAL);
         Ok(Validation { valid: !found.has_errors(), found })
     }
 
     /// Requires permission to validate orchestrations in a project.
-    pub(crate) fn demand_validating(p: &Principal, project: Option<&ProjectId>) -> Result<(), ControlError> {
+    pub(crate) fn check_may_validate(p: &Principal, project: Option<&ProjectId>) -> Result<(), ControlError> {
         // Nothing is read from the project, so one who may validate in every project need not name one.
         let project = match access::project_of(p, project) {
             Err(_) if project.is_none() => ProjectId::from("*"),
             named => named?,
         };
         let srn = Srn::any(&project, "orchestration");
-        access::demand(p, &AccessRequest::new("orchestrations:ValidateOrchestration", &project, srn))
+        access::check_allowed(p, &AccessRequest::new("orchestrations:ValidateOrchestration", &project, srn))
     }
 }

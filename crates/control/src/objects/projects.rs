@@ -131,7 +131,7 @@ impl Projects {
     ) -> BoxFuture<'a, Result<Project, ControlError>> {
         Box::pin(async move {
             let permit = self.authoriser.permit(p, &Self::updating(id), id.as_str()).await?;
-            self.records.demand_project(id).await?;
+            self.records.check_project_exists(id).await?;
             let change = ProjectChange::parse(body)?;
             if let Some(name) = change.name() {
                 check_name(name)?;
@@ -234,11 +234,15 @@ impl Projects {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, alike for an unknown project and for one in which the caller may do nothing.
-    pub fn demand_chosen<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<(), ControlError>> {
+    pub fn check_default_project<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             // A credential that is confined to another project gets its own error from the route.
             let Some(id) = p.default_project.as_ref().filter(|id| access::sees(p, id)) else { return Ok(()) };
-            if access::is_member(p, id) { self.records.demand_project(id).await } else { Err(missing(id)) }
+            if access::is_member(p, id) {
+                self.records.check_project_exists(id).await
+            } else {
+                Err(missing(id))
+            }
         })
     }
 

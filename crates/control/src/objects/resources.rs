@@ -56,7 +56,7 @@ impl Resources {
             let request = access.writing(p, Verb::Create, project.as_ref(), Target::New(&body))?;
             let permit = self.authoriser.permit(p, &request, "").await?;
             if let Some(project) = &project {
-                self.projects.demand_project(project).await?;
+                self.projects.check_project_exists(project).await?;
             }
             self.check_inline_tools(p, type_name, project.as_ref(), &body).await?;
             let owner = self.authoriser.owner_of_new_key(p, type_name, &body).await?;
@@ -162,7 +162,7 @@ impl Resources {
     ///
     /// # Errors
     /// The error for a missing resource.
-    pub fn demand_parent_seen<'a>(
+    pub fn check_parent_visible<'a>(
         &'a self,
         p: &'a Principal,
         parent: &'a RestParent,

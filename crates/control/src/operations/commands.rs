@@ -4,7 +4,7 @@
 use super::{Operations, follows, operation_view, stacks_of};
 use crate::access::actors::source;
 use crate::query::{COMMANDS, Query, Searchable, truth};
-use crate::selection::{SelectedOperations, demand_operation};
+use crate::selection::{SelectedOperations, check_operation_environment};
 use crate::state_edit::StateEdit;
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{
@@ -264,7 +264,7 @@ impl Operations {
         Box::pin(async move {
             let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
             let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
-            demand_operation(&*self.reader, p, &record).await?;
+            check_operation_environment(&*self.reader, p, &record).await?;
             let view = operation_view(&*self.reader, &self.secrets, record).await?;
             let state = self.command_state(&view.record).await?;
             let updates =
@@ -324,7 +324,7 @@ impl Operations {
     ) -> Result<Vec<OperationRecord>, ControlError> {
         let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
         let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
-        demand_operation(&*self.reader, p, &record).await?;
+        check_operation_environment(&*self.reader, p, &record).await?;
         if record.status.is_final() && !self.awaits_restore(&record).await? {
             let message = format!("Command '{id}' is not in progress any more.");
             return Err(ControlError::of(ErrorCode::CommandAlreadyEnded, message));

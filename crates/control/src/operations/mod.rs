@@ -75,7 +75,7 @@ impl Operations {
             let record = found
                 .filter(|record| follows(p, record))
                 .ok_or_else(|| ControlError::not_found("Operation", id.as_str()))?;
-            crate::selection::demand_operation(&*self.reader, p, &record).await?;
+            crate::selection::check_operation_environment(&*self.reader, p, &record).await?;
             Ok(record)
         })
     }

@@ -47,7 +47,7 @@ pub(super) fn may_approve(
 fn check_approve_permission(p: &Principal, record: &ReviewRecord) -> Result<(), ControlError> {
     for name in &record.doc.affected {
         let is_known = record.doc.stacks.contains(name) || may_name(p, &record.project, name);
-        access::demand(p, &stack_request(APPROVE, &record.project, name)).map_err(|mut error| {
+        access::check_allowed(p, &stack_request(APPROVE, &record.project, name)).map_err(|mut error| {
             if !is_known {
                 error.message = format!(
                     "Forbidden: this needs `{APPROVE}` on a stack that uses a target or a policy of the plan."

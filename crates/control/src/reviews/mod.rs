@@ -157,7 +157,7 @@ impl Reviews {
     ) -> BoxFuture<'a, Result<Page<Review>, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            access::projects::demand_known(&*self.reader, p, &project).await?;
+            access::projects::check_project_known(&*self.reader, p, &project).await?;
             let required = Requirements::load(&*self.reader, &project).await?;
             let mut found = self.all(&project).await?;
             let ReviewFilter { status, stack, source } = filter;

@@ -105,7 +105,7 @@ impl Reviews {
     ) -> BoxFuture<'a, Result<BTreeMap<String, Requirement>, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            access::projects::demand_known(&*self.reader, p, &project).await?;
+            access::projects::check_project_known(&*self.reader, p, &project).await?;
             let mut stacks = Requirements::load(&*self.reader, &project).await?.stacks;
             stacks.retain(|name, _| may_name(p, &project, name));
             Ok(stacks)
@@ -198,7 +198,7 @@ impl Reviews {
         to: Option<Requirement>,
     ) -> Result<(PlannedForma, Request), ControlError> {
         if !access::may(p, &stack_request(APPROVE, project, &stack)) {
-            access::demand(p, &stack_request(PLAN, project, &stack))?;
+            access::check_allowed(p, &stack_request(PLAN, project, &stack))?;
         }
         let required = Requirements::load(&*self.reader, project).await?;
         let Some(from) = required.stacks.get(&stack).copied() else {

@@ -58,8 +58,8 @@ impl Rules {
     ) -> BoxFuture<'a, Result<BTreeMap<String, StoredRule>, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            access::demand(p, &request(LIST, &project, "*"))?;
-            access::projects::demand_known(&*self.reader, p, &project).await?;
+            access::check_allowed(p, &request(LIST, &project, "*"))?;
+            access::projects::check_project_known(&*self.reader, p, &project).await?;
             Ok(StoredRules::load(&*self.reader, &project).await?.rules)
         })
     }

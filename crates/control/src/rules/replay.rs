@@ -72,7 +72,7 @@ impl Rules {
     ) -> BoxFuture<'a, Result<Replay, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            access::demand(p, &request(TEST, &project, "*"))?;
+            access::check_allowed(p, &request(TEST, &project, "*"))?;
             if !(1..=MAX_REPLAYED).contains(&limit) {
                 return Err(ControlError::validation(format!("`limit` must be from 1 to {MAX_REPLAYED}")));
             }

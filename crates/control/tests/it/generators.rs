@@ -3,8 +3,8 @@
 use crate::world::{Cloud, World, forma, open};
 use crate::{MINUTE, Paused};
 use formwork_control::{
-    ControlError, PluginTypes, PolicyAction, Proposal, RequestOptions, Requirement, ReviewFilter, RollBack,
-    Rotate, RotationTimers, Submission, Verdict,
+    ControlError, PluginTypes, PolicyAction, Proposal, RequestOptions, Requirement, RestoreDecision,
+    ReviewFilter, RollBack, Rotate, RotationTimers, Submission,
 };
 use formwork_core_model::generator::PASSWORD;
 use formwork_core_model::{
@@ -409,7 +409,7 @@ async fn neither_a_rollback_nor_a_restore_brings_an_old_value_back() {
 /// INV-26.
 #[tokio::test(start_paused = true)]
 async fn the_schedule_of_a_restored_backup_waits_for_an_admin() {
-    for verdict in [Verdict::Resume, Verdict::Discard] {
+    for verdict in [RestoreDecision::Resume, RestoreDecision::Discard] {
         let (world, store) = world_with_store().await;
         world.apply(with_generator(&hourly())).await.unwrap();
         assert_eq!(crate::restored::restore(&world, &store).await, ["a"]);
@@ -417,7 +417,7 @@ async fn the_schedule_of_a_restored_backup_waits_for_an_admin() {
         let mut timers = RotationTimers::default();
         assert!(check(&world, &mut timers).await.is_empty());
         world.control.restored_work().decide(&world.admin, verdict, None).await.unwrap();
-        assert_eq!(check(&world, &mut timers).await.len(), usize::from(verdict == Verdict::Resume));
+        assert_eq!(check(&world, &mut timers).await.len(), usize::from(verdict == RestoreDecision::Resume));
 
         sleep(MINUTE).await;
         rotate(&world).await.unwrap();

@@ -2,7 +2,7 @@
 
 use crate::world::{Cloud, World, forma};
 use crate::{DOWN, MINUTE, Paused};
-use formwork_control::{HealthState, PolicyTimers, Principal, Verdict};
+use formwork_control::{HealthState, PolicyTimers, Principal, RestoreDecision};
 use formwork_core_model::{Json, Timestamp, WireCode};
 use formwork_store::{DomainTx, MemOptions, MemStore, NewObject, RestoreRecord, RestoreStage, Store};
 use serde_json::json;
@@ -94,15 +94,18 @@ async fn restored_policies_act_only_after_an_admin_has_resumed_them() {
 
     let work = world.control.restored_work();
     let confined = Principal { scope: Some(world.project.clone()), ..admin.clone() };
-    assert_eq!(work.decide(&confined, Verdict::Resume, None).await.unwrap_err().code, WireCode::Forbidden);
+    assert_eq!(
+        work.decide(&confined, RestoreDecision::Resume, None).await.unwrap_err().code,
+        WireCode::Forbidden
+    );
     let kept = work.paused().await.unwrap().remove(1).id;
     let with_typo = Some(BTreeSet::from([kept.clone(), "typo".to_owned()]));
     assert_eq!(
-        work.decide(admin, Verdict::Resume, with_typo).await.unwrap_err().code,
+        work.decide(admin, RestoreDecision::Resume, with_typo).await.unwrap_err().code,
         WireCode::ResourceNotFound
     );
-    work.decide(admin, Verdict::Discard, Some(BTreeSet::from([kept]))).await.unwrap();
-    assert_eq!(work.decide(admin, Verdict::Resume, None).await.unwrap().len(), 1);
+    work.decide(admin, RestoreDecision::Discard, Some(BTreeSet::from([kept]))).await.unwrap();
+    assert_eq!(work.decide(admin, RestoreDecision::Resume, None).await.unwrap().len(), 1);
     assert_eq!((paused(&world).await, acted(&world).await), (vec![], vec!["app".to_owned()]));
     assert_eq!(world.cloud().objects.len(), 3, "only `later` was destroyed");
 }

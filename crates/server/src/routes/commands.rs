@@ -101,7 +101,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         _ => return Err(ApiFailure::validation(format!("`max_results` must be between 0 and {MOST}"))),
     };
     let found = if FILTERS.iter().any(|it| query.text(it.name).is_some()) {
-        app.control.history().commands(&principal, (&asked, &filter(&query)?), most).await?
+        app.control.history().commands(&principal, &asked, &filter(&query)?, most).await?
     } else {
         app.control.operations().commands(&principal, &asked, most).await?
     };

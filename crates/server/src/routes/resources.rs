@@ -263,7 +263,7 @@ async fn list(app: App, principal: Principal, route: &RestRoute, ids: Ids, query
         complete(&app, route, shown).await?;
     }
     if let (0, Some(of), Some(parent)) = (found.total, &route.parent, &parent) {
-        app.control.resources().demand_parent_seen(&principal, of, &parent.id).await?;
+        app.control.resources().check_parent_visible(&principal, of, &parent.id).await?;
     }
     page(found.items, found.total, slice, |item| item)
 }
@@ -280,8 +280,7 @@ async fn list_related(
     let id = ids.item(&app, &principal, route).await?;
     let type_name = TypeName::from(route.type_name);
     let of = (slice.limit, slice.offset);
-    let found =
-        app.control.resources().list_related(&principal, &type_name, id, (action, listed), of).await?;
+    let found = app.control.resources().list_related(&principal, &type_name, id, action, listed, of).await?;
     page(found.items, found.total, slice, |item| item)
 }
 

@@ -60,7 +60,7 @@ async fn store(State(app): State<App>, Caller(principal): Caller, request: Reque
     let body: wire::StoreRule = reading.read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let (rule, warnings) =
-        app.control.rules().store(&principal, project.as_ref(), (&body.name, body.source)).await?;
+        app.control.rules().store(&principal, project.as_ref(), &body.name, body.source).await?;
     let mut stored = view(body.name, rule);
     stored.warnings = warnings.iter().map(warning).collect();
     json(StatusCode::OK, &stored)
@@ -77,7 +77,7 @@ async fn test(State(app): State<App>, Caller(principal): Caller, request: Reques
     let project = body.project_id.map(ProjectId::from);
     let limit = body.limit.unwrap_or(TESTED);
     let replay =
-        app.control.rules().replay(&principal, project.as_ref(), (&body.name, &body.source), limit).await?;
+        app.control.rules().replay(&principal, project.as_ref(), &body.name, &body.source, limit).await?;
     let mut view = wire::RuleTest::default();
     view.warnings = replay.warnings.iter().map(warning).collect();
     view.name = body.name;

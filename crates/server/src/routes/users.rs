@@ -198,8 +198,9 @@ async fn change_password(
     request: Request,
 ) -> Answer {
     let body: ChangePassword = Reading::open(CREDENTIALS_BODY).read(&app, &principal, request).await?;
-    let passwords = (Secret::new(body.current_password), Secret::new(body.password));
-    let kept = app.control.users().change_password(&principal, passwords, &source).await?;
+    let current = Secret::new(body.current_password);
+    let new = Secret::new(body.password);
+    let kept = app.control.users().change_password(&principal, current, new, &source).await?;
     Ok(warn_of_kept(StatusCode::NO_CONTENT.into_response(), &kept))
 }
 

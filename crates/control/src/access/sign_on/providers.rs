@@ -121,7 +121,7 @@ impl IdentityProviders {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<Provider>, ControlError>> {
         Box::pin(async move {
-            access::demand(p, &access_request("ListIdentityProviders", "*"))?;
+            access::check_allowed(p, &access_request("ListIdentityProviders", "*"))?;
             Ok(ProviderDoc::list(&*self.reader, &ProviderDoc::query().page(limit, offset)).await?)
         })
     }
@@ -133,7 +133,7 @@ impl IdentityProviders {
     pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Provider, ControlError>> {
         Box::pin(async move {
             let found = provider(&*self.reader, id).await;
-            access::demand(
+            access::check_allowed(
                 p,
                 &access_request("GetIdentityProvider", found.as_ref().map_or(id, |stored| &stored.id)),
             )?;

@@ -6,7 +6,7 @@
 use super::named;
 use super::providers::provider;
 use crate::access::Authoriser;
-use crate::access::authorise::{AccessRequest, Permit, demand_project};
+use crate::access::authorise::{AccessRequest, Permit, check_project_exists};
 use crate::access::users::{MAX_POLICIES, check_policy_exists, refused};
 use crate::damaged::reported;
 use crate::input::check_name;
@@ -94,7 +94,7 @@ impl SignOnRules {
         offset: usize,
     ) -> BoxFuture<'a, Result<Page<Rule>, ControlError>> {
         Box::pin(async move {
-            access::demand(p, &access_request("ListSignOnRules", "*"))?;
+            access::check_allowed(p, &access_request("ListSignOnRules", "*"))?;
             Ok(RuleDoc::list(&*self.reader, &RuleDoc::query().page(limit, offset)).await?)
         })
     }
@@ -106,7 +106,10 @@ impl SignOnRules {
     pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<Rule, ControlError>> {
         Box::pin(async move {
             let found = self.rule(id).await;
-            access::demand(p, &access_request("GetSignOnRule", found.as_ref().map_or(id, |rule| &rule.id)))?;
+            access::check_allowed(
+                p,
+                &access_request("GetSignOnRule", found.as_ref().map_or(id, |rule| &rule.id)),
+            )?;
             found
         })
     }
@@ -192,7 +195,7 @@ impl SignOnRules {
                 return Err(refused(WireCode::ValidationFailed, message));
             }
             new_policies.iter().try_for_each(|policy| check_policy_exists(tx, policy))?;
-            new_project.iter().try_for_each(|project| demand_project(tx, project))?;
+            new_project.iter().try_for_each(|project| check_project_exists(tx, project))?;
             write.apply(tx)?;
             tx.audit(record).map(|()| Json::Null)
         });

@@ -59,7 +59,7 @@ impl StoredRules {
 
     /// Stores them. It fails if they have changed since they were read, or the project is gone.
     pub(crate) fn write(self, tx: &mut dyn DomainTx) -> Result<(), DomainError> {
-        crate::access::authorise::demand_project(tx, &self.project)?;
+        crate::access::authorise::check_project_exists(tx, &self.project)?;
         let doc = RulesDoc { rules: self.rules };
         doc.write(&Self::id(&self.project), Some(&self.project), self.original.as_ref()).apply(tx)
     }

@@ -95,7 +95,7 @@ impl State {
                 format!("There is no stack '{label}'."),
             ));
         };
-        crate::selection::demand_stack(p, &record.doc)?;
+        crate::selection::check_stack_environment(p, &record.doc)?;
         self.pipeline.locks.demand_idle(p, &stack.id).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(Row::is_live);

@@ -83,7 +83,7 @@ impl Formae {
             .authoriser
             .clear(p, &project, purpose, Effect::Stack(request.stack.clone()).into())
             .await?;
-        self.projects.demand_project(&project).await?;
+        self.projects.check_project_exists(&project).await?;
         let (prepared, checks) = self.prepare_rollback(p, &project, request).await?;
         let request = AssessRequest { clearance: p, options: &request.options, intent };
         let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;

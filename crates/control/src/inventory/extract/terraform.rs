@@ -76,7 +76,7 @@ impl Extractor {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
             let effect = Effect::Stack(request.stack.clone());
             let p = &self.pipeline.authoriser.clear(p, &project, Purpose::Apply, effect.into()).await?;
-            self.projects.demand_project(&project).await?;
+            self.projects.check_project_exists(&project).await?;
             let options = ExtractForma {
                 project_id: None,
                 query: None,
