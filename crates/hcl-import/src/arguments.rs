@@ -10,7 +10,7 @@ use crate::shape::Shape;
 use crate::term::{Term, Translated, Ty};
 use crate::translator::Translator;
 use formwork_forma_model::extract::frames::HOLE;
-use formwork_hcl::Declared;
+use formwork_hcl::TopLevelBlock;
 use std::collections::BTreeSet;
 
 /// Tracks the arguments that are read directly from a declaration, in place of references.
@@ -22,7 +22,7 @@ pub(crate) struct DirectReads {
 }
 
 /// Whether `ignore_changes` may let an argument differ from its configuration.
-fn may_be_ignored(declared: &Declared, key: &str) -> bool {
+fn may_be_ignored(declared: &TopLevelBlock, key: &str) -> bool {
     let mut lists = declared
         .block
         .body

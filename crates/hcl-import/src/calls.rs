@@ -13,12 +13,12 @@ use crate::shape::{Field, Shape, fields};
 use crate::term::{Form, Gap, Term, Translated, Ty};
 use crate::translator::{Section, Translator, site, warning};
 use crate::variables::input_property;
-use crate::{Answer, Cause, Module, Target, provider_of};
+use crate::{Cause, ConsoleAnswer, Module, Target, provider_of};
 use formwork_hcl::hcl::edit::Span as _;
 use formwork_hcl::hcl::edit::expr::Expression;
 use formwork_hcl::hcl::edit::structure::Attribute;
 use formwork_hcl::hcl::edit::visit::Visit as _;
-use formwork_hcl::{Declared, Variable};
+use formwork_hcl::{TopLevelBlock, Variable};
 use formwork_plugin_terraform::generate::{Level, module::input_names};
 use formwork_plugin_terraform::naming::WORKING_DIRECTORY_KEY;
 use serde_json::Value as Json;
@@ -46,11 +46,16 @@ impl Translator<'_> {
             .map_or_else(|| text.clone(), |own_loop| format!("{} {text} }}", own_loop.in_hcl));
         let secrecy = self.secrecy(mentions.clone(), gap);
         let literals = Literals::new(self.source.configuration, self.source.variables);
-        let written =
-            if secrecy == Secrecy::Doubtful { literals.exact(expression).map(Answer::Value) } else { None };
+        let written = if secrecy == Secrecy::Doubtful {
+            literals.exact(expression).map(ConsoleAnswer::Value)
+        } else {
+            None
+        };
         let term = match written.as_ref().or_else(|| self.lessons.answers.get(&question)) {
-            Some(Answer::Value(value)) if self.withheld.allows_all(value, secrecy) => Term::of_json(value),
-            Some(Answer::Value(_) | Answer::Secret) => {
+            Some(ConsoleAnswer::Value(value)) if self.withheld.allows_all(value, secrecy) => {
+                Term::of_json(value)
+            }
+            Some(ConsoleAnswer::Value(_) | ConsoleAnswer::Secret) => {
                 return Err(Gap {
                     reason: format!("{}, and its value is sensitive", gap.reason),
                     cause: Cause::Secret,
@@ -58,7 +63,7 @@ impl Translator<'_> {
                     was_asked: true,
                 });
             }
-            Some(Answer::Unknown(why)) => {
+            Some(ConsoleAnswer::Unknown(why)) => {
                 return Err(Gap {
                     was_asked: true,
                     ..Gap::because(gap.cause, format!("{}, and {why}", gap.reason))
@@ -378,7 +383,7 @@ impl Translator<'_> {
     }
 
     /// Warns of each calculated setting of a `provider` block that an existing target or a flag overrides.
-    fn warn_of_overrides(&mut self, block: &Declared, target: &Target) {
+    fn warn_of_overrides(&mut self, block: &TopLevelBlock, target: &Target) {
         let is_replaced = |key: &str| target.settings.as_ref().is_none_or(|given| given.contains_key(key));
         for member in
             members(&[&block.block.body]).iter().filter(|own| is_replaced(own.key) && !own.is_literal())

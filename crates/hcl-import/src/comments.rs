@@ -3,7 +3,7 @@
 use crate::literals::strings;
 use crate::names::comment;
 use crate::translator::Translator;
-use formwork_hcl::Declared;
+use formwork_hcl::TopLevelBlock;
 use formwork_hcl::hcl::edit::expr::{Array, Expression, FuncArgs, Object, ObjectKey};
 use formwork_hcl::hcl::edit::structure::{Attribute, Block, Body};
 use formwork_hcl::hcl::edit::visit::{self, Visit};
@@ -110,7 +110,7 @@ impl Translator<'_> {
     }
 
     /// The text of all comments of a block whose body has no counterpart, and of its `description` if it is an output.
-    pub(crate) fn block_comments(&self, declared: &Declared) -> String {
+    pub(crate) fn block_comments(&self, declared: &TopLevelBlock) -> String {
         let mut comments = Comments::found(|comments| comments.visit_block(&declared.block));
         let description = if declared.kind() == "output" { declared.attribute("description") } else { None };
         if let Some(serde_json::Value::String(text)) = description.and_then(formwork_hcl::literal) {
@@ -120,7 +120,7 @@ impl Translator<'_> {
     }
 
     /// The text of the comments of a local. The first one has those of its block too.
-    pub(crate) fn local_comments(&self, declared: &Declared, name: &str) -> String {
+    pub(crate) fn local_comments(&self, declared: &TopLevelBlock, name: &str) -> String {
         let body = &declared.block.body;
         let is_first = body.attributes().next().is_some_and(|first| first.has_key(name));
         let mut comments = if is_first { Comments::around(&declared.block) } else { Comments::default() };

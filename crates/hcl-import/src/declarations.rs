@@ -14,7 +14,7 @@ use crate::{Cause, Class, Lessons, Module, Source, is_remote_state};
 use formwork_hcl::hcl::edit::Ident;
 use formwork_hcl::hcl::edit::expr::{Expression, ObjectKey};
 use formwork_hcl::hcl::edit::visit::Visit as _;
-use formwork_hcl::{Configuration, Declared};
+use formwork_hcl::{Configuration, TopLevelBlock};
 use formwork_plugin_terraform::generate::{Level, module::output_names};
 use formwork_plugin_terraform::state_file::{Instance, call_of, selects};
 use serde_json::Value as Json;
@@ -41,7 +41,7 @@ pub(crate) enum Repeat {
 
 /// A `resource`, `data` or `module` block that the forma declares.
 pub(crate) struct Declaration<'a> {
-    pub(crate) declared: &'a Declared,
+    pub(crate) declared: &'a TopLevelBlock,
     pub(crate) address: String,
     pub(crate) symbol: String,
     /// The symbol of its values, if it is a data source that is looked up.
@@ -88,7 +88,7 @@ pub fn configuration_name(configuration: &Configuration, reference: &str) -> Str
 }
 
 /// The provider configuration of a resource or data source, or the one that a `provider` block declares.
-pub fn provider_of(configuration: &Configuration, declared: &Declared) -> String {
+pub fn provider_of(configuration: &Configuration, declared: &TopLevelBlock) -> String {
     let label = declared.label(0).unwrap_or_default();
     let reference = if declared.kind() == "provider" {
         declared
@@ -103,7 +103,7 @@ pub fn provider_of(configuration: &Configuration, declared: &Declared) -> String
 }
 
 /// The provider configurations that a call passes, by their names in the module.
-pub fn providers_of_call(configuration: &Configuration, call: &Declared) -> BTreeMap<String, String> {
+pub fn providers_of_call(configuration: &Configuration, call: &TopLevelBlock) -> BTreeMap<String, String> {
     let passed = call.attribute("providers").and_then(Expression::as_object).into_iter().flatten();
     let named = passed.map(|(key, value)| {
         let key = match key {
@@ -115,7 +115,7 @@ pub fn providers_of_call(configuration: &Configuration, call: &Declared) -> BTre
     named.collect()
 }
 
-fn address_of(declared: &Declared) -> Option<String> {
+fn address_of(declared: &TopLevelBlock) -> Option<String> {
     let first = declared.label(0)?;
     let second = declared.label(1);
     match declared.kind() {
@@ -134,7 +134,7 @@ fn block_of(instance: &Instance) -> String {
     )
 }
 
-fn repeat_of(declared: &Declared, instances: &[&Instance]) -> Repeat {
+fn repeat_of(declared: &TopLevelBlock, instances: &[&Instance]) -> Repeat {
     let is_whole = || {
         instances
             .iter()
@@ -160,7 +160,7 @@ fn has_matching_key(instance: &Instance, repeat: Repeat) -> bool {
 
 /// The problems with `moved` and `removed` blocks that have not been applied. The forma would delete their objects.
 fn unfinished_moves(source: &Source<'_>) -> Vec<String> {
-    let problem = |declared: &Declared| {
+    let problem = |declared: &TopLevelBlock| {
         let address = |name: &str| declared.attribute(name).and_then(path_text);
         let from = address("from")?;
         let to = address("to");
@@ -276,7 +276,7 @@ impl<'a> Translator<'a> {
     }
 
     /// Adds the declaration of a block, unless it is excluded or cannot be imported.
-    fn declare(&mut self, declared: &'a Declared, address: String, instances: Vec<&'a Instance>) {
+    fn declare(&mut self, declared: &'a TopLevelBlock, address: String, instances: Vec<&'a Instance>) {
         let source = self.source;
         let name = declared.label(0).unwrap_or_default();
         let repeat = repeat_of(declared, &instances);

@@ -16,7 +16,7 @@ use crate::stored::{is_within, sensitive_pointers};
 use crate::term::{Gap, Term, Translated, Ty};
 use crate::translator::{SITE, Section, Translator, site};
 use crate::{Cause, Draft, provider_of};
-use formwork_hcl::Declared;
+use formwork_hcl::TopLevelBlock;
 use formwork_hcl::hcl::edit::Span as _;
 use formwork_plugin_terraform::state_file::call_of;
 use std::collections::BTreeMap;
@@ -187,7 +187,7 @@ impl<'a> Translator<'a> {
     }
 
     /// The line of the stack's `outputs` for an `output` block; `None` if its value is null.
-    fn stack_output(&mut self, declared: &'a Declared) -> Option<String> {
+    fn stack_output(&mut self, declared: &'a TopLevelBlock) -> Option<String> {
         self.current = Some(declared);
         let name = declared.label(0)?;
         let expression = declared.attribute("value")?;

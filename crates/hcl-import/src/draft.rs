@@ -32,7 +32,7 @@ impl Failure {
 }
 
 /// Terraform's answer to a question about the value of an expression.
-pub enum Answer {
+pub enum ConsoleAnswer {
     /// The value.
     Value(Json),
     /// It is sensitive.
@@ -45,7 +45,7 @@ pub enum Answer {
 #[derive(Default)]
 pub struct Lessons {
     /// The answers to their questions.
-    pub answers: BTreeMap<String, Answer>,
+    pub answers: BTreeMap<String, ConsoleAnswer>,
     /// The sites whose translation failed. A site is an argument, a loop, a local or an output.
     pub(crate) failed: BTreeMap<String, Failure>,
 }

@@ -9,7 +9,7 @@ use crate::draft::Part;
 use crate::names::{comment, string, symbols_in};
 use crate::translator::{Definition, Section, Translator, site};
 use crate::variables::{PROPERTIES, no_value};
-use formwork_hcl::Declared;
+use formwork_hcl::TopLevelBlock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
@@ -102,12 +102,12 @@ impl Layout {
 
 impl Translator<'_> {
     /// The name of the Pkl file for a block.
-    pub(crate) fn file_of(&self, declared: &Declared) -> String {
+    pub(crate) fn file_of(&self, declared: &TopLevelBlock) -> String {
         self.files.get(&declared.file).map_or(MAIN, String::as_str).to_owned()
     }
 
     /// Puts the definition of a symbol into the file for a block.
-    pub(crate) fn assign_file(&mut self, symbol: &str, declared: &Declared) {
+    pub(crate) fn assign_file(&mut self, symbol: &str, declared: &TopLevelBlock) {
         self.homes.insert(symbol.to_owned(), self.file_of(declared));
     }
 

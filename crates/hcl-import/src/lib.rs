@@ -45,7 +45,7 @@ mod variables;
 mod warnings;
 
 pub use declarations::{configuration_name, provider_of, providers_of_call};
-pub use draft::{Answer, Draft, Lessons, Part};
+pub use draft::{ConsoleAnswer, Draft, Lessons, Part};
 pub use layout::MAIN;
 pub use literals::{public_words, words_among};
 pub use remote_states::{is_remote_state, remote_values};

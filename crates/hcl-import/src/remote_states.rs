@@ -15,7 +15,7 @@ use crate::{Cause, Source};
 use formwork_forma_model::extract::frames::HOLE;
 use formwork_hcl::hcl::edit::expr::TraversalOperator;
 use formwork_hcl::hcl::edit::visit::{Visit, visit_traversal_operator};
-use formwork_hcl::{Configuration, Declared, Type, Variable};
+use formwork_hcl::{Configuration, TopLevelBlock, Type, Variable};
 use formwork_plugin_terraform::state_file::{Instance, StateFile, selects};
 use serde_json::{Map, Value as Json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -150,7 +150,7 @@ fn is_sensitive(instance: &Instance, name: &str, value: &Json) -> bool {
 
 /// The stack that has taken over a state. The outputs that both have are equal, and it is either named like the block or its
 /// workspace, or the only one that has all of the state's public outputs.
-fn stack_of<'s>(source: &Source<'s>, declared: &Declared, instance: &Instance) -> Option<&'s str> {
+fn stack_of<'s>(source: &Source<'s>, declared: &TopLevelBlock, instance: &Instance) -> Option<&'s str> {
     if source.excluded.iter().any(|pattern| selects(pattern, &instance.address)) {
         return None;
     }
@@ -221,14 +221,14 @@ fn is_certain_match(stack: &str, outputs: &Map<String, Json>, remote: RemoteStat
 }
 
 /// The names by which a block knows its state: that of the workspace, and its own.
-fn names_of<'b>(declared: &'b Declared, instance: &'b Instance) -> [Option<&'b str>; 2] {
+fn names_of<'b>(declared: &'b TopLevelBlock, instance: &'b Instance) -> [Option<&'b str>; 2] {
     [instance.json.expose()["attributes"]["workspace"].as_str(), declared.label(1)]
 }
 
 /// One instance of a data source that reads another state.
 #[derive(Clone, Copy)]
 struct RemoteState<'a> {
-    declared: &'a Declared,
+    declared: &'a TopLevelBlock,
     instance: &'a Instance,
 }
 
@@ -364,7 +364,7 @@ impl<'a> Translator<'a> {
     }
 
     /// Accounts for the variables and other values with which a block chooses its state, if it has any.
-    fn note_fixed_choice(&mut self, declared: &'a Declared, outcome: String) {
+    fn note_fixed_choice(&mut self, declared: &'a TopLevelBlock, outcome: String) {
         let mut mentions = Mentions::default();
         mentions.visit_body(&declared.block.body);
         let is_fixed = |address: &String| address.starts_with("local.") || address.starts_with("path.");

@@ -145,8 +145,8 @@ fn an_input_without_a_translation_is_asked_for_and_then_refused() {
         let lessons = Lessons { answers: [(question.clone(), answer)].into(), ..Lessons::default() };
         draft(hcl, &json!({}), &lessons).expect("a draft")
     };
-    assert_has(&answered(Answer::Value(json!(8))), &["size = new Listing { 1; 8 }"]);
-    let refused = answered(Answer::Secret);
+    assert_has(&answered(ConsoleAnswer::Value(json!(8))), &["size = new Listing { 1; 8 }"]);
+    let refused = answered(ConsoleAnswer::Secret);
     assert!(
         refused.refusals[0].starts_with("main.tf:3: cannot translate `size` of `module.shelf`"),
         "{:?}",

@@ -12,7 +12,7 @@ use crate::secrets::WithheldSecrets;
 use crate::term::{Gap, Term, Translated};
 use crate::{Cause, Lessons, Source, Warning};
 use formwork_hcl::hcl::edit::expr::Expression;
-use formwork_hcl::{Declared, Variable};
+use formwork_hcl::{TopLevelBlock, Variable};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -76,10 +76,10 @@ pub(crate) struct Translator<'a> {
     pub(crate) choices: &'a DataSourceChoices,
     pub(crate) findings: DataSourceFindings,
     pub(crate) variables: Vec<Variable>,
-    pub(crate) locals: BTreeMap<&'a str, (&'a Declared, &'a Expression)>,
+    pub(crate) locals: BTreeMap<&'a str, (&'a TopLevelBlock, &'a Expression)>,
     pub(crate) declarations: Vec<Declaration<'a>>,
     /// The resources, data sources and calls by address, each with its position if it is declared.
-    pub(crate) blocks: BTreeMap<String, (&'a Declared, Option<usize>)>,
+    pub(crate) blocks: BTreeMap<String, (&'a TopLevelBlock, Option<usize>)>,
     pub(crate) names: Names,
     pub(crate) definitions: Vec<Definition>,
     /// The Pkl file for each file of the configuration.
@@ -94,7 +94,7 @@ pub(crate) struct Translator<'a> {
     pub(crate) reads: Reads,
     pub(crate) direct_reads: DirectReads,
     /// The block that is being translated.
-    pub(crate) current: Option<&'a Declared>,
+    pub(crate) current: Option<&'a TopLevelBlock>,
     /// Whether the state marks the argument that is being translated as sensitive.
     pub(crate) is_in_sensitive_argument: bool,
     pub(crate) own_loop: Option<Loop>,
@@ -110,21 +110,21 @@ pub(crate) struct Translator<'a> {
 }
 
 /// The file and line of a part of a block.
-pub(crate) fn place(declared: &Declared, span: Option<Range<usize>>) -> String {
+pub(crate) fn place(declared: &TopLevelBlock, span: Option<Range<usize>>) -> String {
     format!("{}:{}", declared.file, line_of(declared, span))
 }
 
 /// A warning about a part of a block.
 pub(crate) fn warning(
     cause: Cause,
-    declared: &Declared,
+    declared: &TopLevelBlock,
     span: Option<Range<usize>>,
     message: &str,
 ) -> Warning {
     Warning { file: declared.file.clone(), line: line_of(declared, span), cause, message: message.to_owned() }
 }
 
-fn line_of(declared: &Declared, span: Option<Range<usize>>) -> usize {
+fn line_of(declared: &TopLevelBlock, span: Option<Range<usize>>) -> usize {
     span.map_or(declared.line, |span| declared.line_at(span.start))
 }
 

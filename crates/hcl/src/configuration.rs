@@ -38,12 +38,12 @@ impl Dialect {
 #[derive(Clone, Debug, Default)]
 pub struct Configuration {
     /// The top-level blocks, in the order of their files' names. Override files are merged into them.
-    pub blocks: Vec<Declared>,
+    pub blocks: Vec<TopLevelBlock>,
 }
 
 /// A top-level block, with its file and line.
 #[derive(Clone, Debug)]
-pub struct Declared {
+pub struct TopLevelBlock {
     /// The name of its file.
     pub file: String,
     /// Its first line, counted from 1; 0 in a JSON file.
@@ -54,7 +54,7 @@ pub struct Declared {
     line_ends: Vec<usize>,
 }
 
-impl Declared {
+impl TopLevelBlock {
     /// Its keyword, such as `resource`.
     pub fn kind(&self) -> &str {
         self.block.ident.as_str()
@@ -173,12 +173,12 @@ impl Configuration {
     }
 
     /// The blocks with this keyword.
-    pub fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Declared> {
+    pub fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a TopLevelBlock> {
         self.blocks.iter().filter(move |declared| declared.kind() == kind)
     }
 
     /// Merges a block of an override file into the block that it overrides, or else adds it.
-    fn apply_override(&mut self, over: Declared) {
+    fn apply_override(&mut self, over: TopLevelBlock) {
         if let Some(base) = self.blocks.iter_mut().find(|base| base.is_overridden_by(&over)) {
             merge(&mut base.block.body, &over.block.body);
             return;
@@ -225,7 +225,7 @@ fn merge(base: &mut Body, over: &Body) {
 }
 
 /// Parses the top-level blocks of one file.
-fn blocks(file: &str, text: &str) -> Result<Vec<Declared>, HclError> {
+fn blocks(file: &str, text: &str) -> Result<Vec<TopLevelBlock>, HclError> {
     let failed = |line, reason: String| HclError { file: file.to_owned(), line, reason };
     if text.len() as u64 > MAX_BYTES {
         return Err(failed(None, TOO_LARGE.to_owned()));
@@ -236,7 +236,7 @@ fn blocks(file: &str, text: &str) -> Result<Vec<Declared>, HclError> {
         let span = block.span().unwrap_or_default();
         let own = text.get(span.clone()).unwrap_or_default();
         let line_ends = own.match_indices('\n').map(|(offset, _)| span.start + offset).collect();
-        Declared { file: file.to_owned(), line, block, line_ends }
+        TopLevelBlock { file: file.to_owned(), line, block, line_ends }
     };
     if Path::new(file).extension().is_some_and(|extension| extension == "json") {
         let blocks = json::blocks(&text).map_err(|reason| failed(None, reason))?;

@@ -1,7 +1,7 @@
 //! Evaluates the expressions that must be known before anything is planned, such as the `source` of a call.
 
 use crate::literal::convert;
-use crate::{Configuration, Declared, literal};
+use crate::{Configuration, TopLevelBlock, literal};
 use hcl::expr::{BinaryOperator, FuncCall, Operation, Traversal, TraversalOperator, UnaryOperator};
 use hcl::template::{Element, Strip};
 use hcl::{Expression, ObjectKey, Template};
@@ -22,7 +22,7 @@ const STEP_COST: usize = 200;
 pub(crate) fn constant(
     configuration: &Configuration,
     inputs: Option<&Inputs>,
-    block: &Declared,
+    block: &TopLevelBlock,
     name: &str,
 ) -> Option<Value> {
     Evaluation { configuration, inputs, is_json: false, depth: 0, budget: BUDGET }.argument(block, name)
@@ -39,7 +39,7 @@ struct Evaluation<'a> {
 }
 
 impl Evaluation<'_> {
-    fn argument(&mut self, block: &Declared, name: &str) -> Option<Value> {
+    fn argument(&mut self, block: &TopLevelBlock, name: &str) -> Option<Value> {
         let expression = Expression::from(block.attribute(name)?.clone());
         let outer = std::mem::replace(&mut self.is_json, block.is_json());
         let value = self.value(&expression);

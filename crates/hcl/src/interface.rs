@@ -2,7 +2,7 @@
 
 use crate::constants::{self, constant};
 use crate::types::key_name;
-use crate::{Configuration, Declared, HclError, Inputs, Type, literal};
+use crate::{Configuration, HclError, Inputs, TopLevelBlock, Type, literal};
 use hcl::edit::expr::{Expression, ObjectKey, TraversalOperator};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -202,7 +202,7 @@ impl Configuration {
     fn read_named_blocks<T>(
         &self,
         kind: &str,
-        read: impl Fn(&str, &Declared) -> Result<T, HclError>,
+        read: impl Fn(&str, &TopLevelBlock) -> Result<T, HclError>,
     ) -> Result<Vec<T>, HclError> {
         let mut seen = BTreeSet::new();
         let mut found = Vec::new();
@@ -218,12 +218,12 @@ impl Configuration {
     }
 }
 
-fn text(block: &Declared, key: &str) -> Option<String> {
+fn text(block: &TopLevelBlock, key: &str) -> Option<String> {
     literal(block.attribute(key)?)?.as_str().map(|text| text.replace("\r\n", "\n"))
 }
 
 /// A boolean argument. A value that cannot be read is an error, since `sensitive` must never be missed.
-fn flag(block: &Declared, key: &str) -> Result<Option<bool>, HclError> {
+fn flag(block: &TopLevelBlock, key: &str) -> Result<Option<bool>, HclError> {
     let Some(expression) = block.attribute(key) else { return Ok(None) };
     let value =
         literal(expression).and_then(|value| value.as_bool().or_else(|| value.as_str()?.parse().ok()));

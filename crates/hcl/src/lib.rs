@@ -16,7 +16,7 @@ mod syntax;
 mod tokens;
 mod types;
 
-pub use configuration::{Configuration, Declared, Dialect};
+pub use configuration::{Configuration, Dialect, TopLevelBlock};
 pub use constants::Inputs;
 pub use hcl;
 pub use interface::{Call, Output, Requirement, Variable};

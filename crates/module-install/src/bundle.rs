@@ -6,7 +6,7 @@ use crate::fetch::Fetched;
 use crate::source::{is_relative, join};
 use crate::{Fetcher, LocalFiles, ModuleError, Origin, Pins, Source, local};
 use formwork_hcl::{
-    Call, Configuration, Declared, Dialect, Inputs, Output, Package, Requirement, Variable, literal,
+    Call, Configuration, Dialect, Inputs, Output, Package, Requirement, TopLevelBlock, Variable, literal,
 };
 use formwork_plugin_terraform::module::manifest::{self, InTerraform, Manifest};
 use formwork_provider_install::{Address, Constraint, InstallError};
@@ -472,7 +472,7 @@ fn merge_outputs(outputs: &mut Vec<Output>, others: Vec<Output>) {
 
 /// The addresses of the resources whose `prevent_destroy` is a literal that is true.
 fn protected(configuration: &Configuration) -> Vec<String> {
-    let is_protected = |resource: &&Declared| {
+    let is_protected = |resource: &&TopLevelBlock| {
         let blocks = resource.block.body.get_blocks("lifecycle");
         let mut values: Vec<_> =
             blocks.filter_map(|block| literal(&block.body.get_attribute(PREVENT_DESTROY)?.value)).collect();

@@ -1,13 +1,13 @@
 //! A filesystem mirror, in either of Terraform's layouts. `.terraform/providers` and the plugin cache are such mirrors.
 
-use crate::package::{Found, Location};
+use crate::package::{Location, ProviderRelease};
 use crate::{Address, InstallError, platform};
 use semver::Version;
 use std::path::Path;
 use std::{fs, io};
 
 /// The versions that a mirror has for this platform.
-pub(crate) fn versions(mirror: &Path, address: &Address) -> Result<Vec<Found>, InstallError> {
+pub(crate) fn versions(mirror: &Path, address: &Address) -> Result<Vec<ProviderRelease>, InstallError> {
     let directory = mirror.join(address.to_string());
     let entries = match fs::read_dir(&directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -24,7 +24,7 @@ pub(crate) fn versions(mirror: &Path, address: &Address) -> Result<Vec<Found>, I
             _ if unpacked.is_dir() => (name.as_str(), Location::Directory(unpacked)),
             _ => return None,
         };
-        Some(Found { address: address.clone(), version: Version::parse(version).ok()?, location })
+        Some(ProviderRelease { address: address.clone(), version: Version::parse(version).ok()?, location })
     };
     Ok(entries.flatten().filter_map(found).collect())
 }

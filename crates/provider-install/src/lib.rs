@@ -1,6 +1,6 @@
 //! Finds, downloads, verifies and unpacks Terraform and OpenTofu providers.
 //!
-//! [`Sources::find`] chooses a version, and [`Found::fetch`] puts its files into a directory. [`modules`] has the
+//! [`Sources::find`] chooses a version, and [`ProviderRelease::fetch`] puts its files into a directory. [`modules`] has the
 //! protocol of the same registries for modules.
 //!
 //! **Architecture invariant:** this crate runs nothing that it fetches, writes only below the directory that it is
@@ -36,7 +36,7 @@ pub use constraint::Constraint;
 pub use error::InstallError;
 pub use netrc::Netrc;
 pub use oci::OciMirror;
-pub use package::{Found, Origin, Package, Trust};
+pub use package::{Origin, Package, ProviderRelease, Trust};
 pub use retry::Patience;
 pub use semver::Version;
 pub use sources::{Source, Sources};

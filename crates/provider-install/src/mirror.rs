@@ -1,7 +1,7 @@
 //! The provider network mirror protocol.
 
 use crate::credentials::Endpoint;
-use crate::package::{Download, Found, Location};
+use crate::package::{Download, Location, ProviderRelease};
 use crate::web::{self, Web};
 use crate::{Address, InstallError, platform};
 use formwork_http::Url;
@@ -27,7 +27,11 @@ struct Archive {
 }
 
 /// The versions that a mirror has. Its index does not name their platforms.
-pub(crate) async fn versions(web: &Web, base: &Url, address: &Address) -> Result<Vec<Found>, InstallError> {
+pub(crate) async fn versions(
+    web: &Web,
+    base: &Url,
+    address: &Address,
+) -> Result<Vec<ProviderRelease>, InstallError> {
     // Without `./`, a host with a port would be read as a scheme.
     let index = web::join(&web::as_directory(base.clone()), &format!("./{address}/index.json"))?;
     let index = Endpoint::of(web, index);
@@ -35,7 +39,7 @@ pub(crate) async fn versions(web: &Web, base: &Url, address: &Address) -> Result
     let found = |version: &String| {
         let version = Version::parse(version).ok()?;
         let location = Location::Mirror(index.at(index.url.join(&format!("{version}.json")).ok()?));
-        Some(Found { address: address.clone(), version, location })
+        Some(ProviderRelease { address: address.clone(), version, location })
     };
     Ok(versions.keys().filter_map(found).collect())
 }

@@ -2,7 +2,7 @@
 
 use crate::credentials::Endpoint;
 use crate::hash::{self, OF_ARCHIVE};
-use crate::package::{Download, Found, Location};
+use crate::package::{Download, Location, ProviderRelease};
 use crate::web::{self, Web};
 use crate::{Address, InstallError, platform};
 use formwork_http::header::{HeaderMap, HeaderName, LINK, WWW_AUTHENTICATE};
@@ -95,7 +95,7 @@ pub(crate) async fn versions(
     web: &Web,
     mirror: &OciMirror,
     address: &Address,
-) -> Result<Vec<Found>, InstallError> {
+) -> Result<Vec<ProviderRelease>, InstallError> {
     let Some((repository, base)) = mirror.repository(address) else { return Ok(Vec::new()) };
     let refused = |error: InstallError| match error.status() {
         Some(StatusCode::NOT_FOUND) => Ok(Vec::new()),
@@ -113,7 +113,7 @@ async fn listed(
     repository: &str,
     base: Url,
     address: &Address,
-) -> Result<Vec<Found>, InstallError> {
+) -> Result<Vec<ProviderRelease>, InstallError> {
     let mut page = web::join(&base, "tags/list")?;
     let api = logged_in(web, repository, &page).await?.at(base);
     let mut found = Vec::new();
@@ -122,7 +122,11 @@ async fn listed(
         let Tags { tags } = parsed(&body, &page)?;
         // A tag cannot have the `+` of build metadata.
         for version in tags.iter().flatten().filter_map(|tag| Version::parse(&tag.replace('_', "+")).ok()) {
-            found.push(Found { address: address.clone(), version, location: Location::Oci(api.clone()) });
+            found.push(ProviderRelease {
+                address: address.clone(),
+                version,
+                location: Location::Oci(api.clone()),
+            });
         }
         let link = header(&headers, &LINK).split_once('<').and_then(|(_, rest)| rest.split_once('>'));
         let Some((next, _)) = link else { return Ok(found) };

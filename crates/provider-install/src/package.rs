@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 /// A version of a provider that a source has.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct ProviderRelease {
     /// The provider's full address.
     pub address: Address,
     /// The version.
@@ -89,7 +89,7 @@ pub(crate) struct Download {
     pub(crate) signer: Option<Signer>,
 }
 
-impl Found {
+impl ProviderRelease {
     /// A program that the user names. Without `version`, that is the one in the file's name, or else 0.0.0.
     pub fn program(path: &Path, address: &Address, version: Option<&Version>) -> Self {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -247,7 +247,7 @@ impl Found {
     }
 }
 
-impl fmt::Display for Found {
+impl fmt::Display for ProviderRelease {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{} {}", self.address, self.version)
     }

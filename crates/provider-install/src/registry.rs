@@ -2,7 +2,7 @@
 
 use crate::credentials::Endpoint;
 use crate::hash::OF_ARCHIVE;
-use crate::package::{Download, Found, Location, Trust};
+use crate::package::{Download, Location, ProviderRelease, Trust};
 use crate::signature::Unverified;
 use crate::web::{self, Notice, Web};
 use crate::{Address, InstallError, platform, signature};
@@ -71,7 +71,11 @@ impl Listed {
 }
 
 /// The versions that a registry has for this platform.
-pub(crate) async fn versions(web: &Web, origin: &Url, address: &Address) -> Result<Vec<Found>, InstallError> {
+pub(crate) async fn versions(
+    web: &Web,
+    origin: &Url,
+    address: &Address,
+) -> Result<Vec<ProviderRelease>, InstallError> {
     let discovery = Endpoint::of(web, web::join(origin, "/.well-known/terraform.json")?);
     let (Services { providers }, document) = web.required_json(&discovery).await?;
     let providers =
@@ -88,7 +92,11 @@ pub(crate) async fn versions(web: &Web, origin: &Url, address: &Address) -> Resu
         let version = Version::parse(listed.version.trim_start_matches('v')).ok()?;
         let release =
             listing.url.join(&format!("{version}/download/{}", platform().replace('_', "/"))).ok()?;
-        Some(Found { address: address.clone(), version, location: Location::Registry(listing.at(release)) })
+        Some(ProviderRelease {
+            address: address.clone(),
+            version,
+            location: Location::Registry(listing.at(release)),
+        })
     };
     Ok(versions.iter().flatten().filter(|listed| listed.is_usable()).filter_map(found).collect())
 }
@@ -96,7 +104,7 @@ pub(crate) async fn versions(web: &Web, origin: &Url, address: &Address) -> Resu
 /// Checks the signature of a release's checksums and the archive's line in them, then downloads the archive.
 pub(crate) async fn download(
     web: &Web,
-    found: &Found,
+    found: &ProviderRelease,
     at: &Endpoint,
     trust: &Trust,
 ) -> Result<Download, InstallError> {

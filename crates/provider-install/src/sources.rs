@@ -1,7 +1,9 @@
 //! Chooses the source and the version of a provider.
 
 use crate::web::{self, Web};
-use crate::{Address, Constraint, Found, InstallError, OciMirror, directory, mirror, oci, registry};
+use crate::{
+    Address, Constraint, InstallError, OciMirror, ProviderRelease, directory, mirror, oci, registry,
+};
 use formwork_http::{StatusCode, Url};
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -35,7 +37,7 @@ impl Sources {
         web: &'a Web,
         address: &'a Address,
         constraint: &'a Constraint,
-    ) -> BoxFuture<'a, Result<Found, InstallError>> {
+    ) -> BoxFuture<'a, Result<ProviderRelease, InstallError>> {
         Box::pin(async move {
             let mut available = BTreeSet::new();
             for source in &self.0 {
@@ -60,7 +62,7 @@ impl Sources {
 
 impl Source {
     /// The versions that this source has, under any spelling of the address.
-    async fn versions(&self, web: &Web, address: &Address) -> Result<Vec<Found>, InstallError> {
+    async fn versions(&self, web: &Web, address: &Address) -> Result<Vec<ProviderRelease>, InstallError> {
         let mut found = Vec::new();
         let mut refusal = None;
         for address in address.spellings() {

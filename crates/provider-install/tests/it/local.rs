@@ -1,7 +1,7 @@
 //! Programs and filesystem mirrors, and what any archive may hold.
 
 use crate::{ARCHIVE, OF_ARCHIVE, OF_FILES, failure, fetch, find, locked};
-use formwork_provider_install::{Found, Source, Trust, Web, platform};
+use formwork_provider_install::{ProviderRelease, Source, Trust, Web, platform};
 use std::fs;
 use std::io::{Cursor, Write as _};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -90,7 +90,7 @@ async fn a_program_is_copied_and_its_name_gives_its_version() {
     let address = "acme/demo".parse().expect("an address");
     for (name, version, copy) in [(PROGRAM, "1.2.0", PROGRAM), ("a.out", "0.0.0", "terraform-provider-demo")]
     {
-        let found = Found::program(&put(directory.path().join(name), b"x"), &address, None);
+        let found = ProviderRelease::program(&put(directory.path().join(name), b"x"), &address, None);
         let into = directory.path().join(version);
         let package = found.fetch(&Web::default(), &Trust::default(), &into).await.expect("fetched");
         assert_eq!(

@@ -8,14 +8,14 @@ mod private;
 mod remote;
 mod retries;
 
-use formwork_provider_install::{Found, InstallError, Package, Source, Sources, Trust, Web};
+use formwork_provider_install::{InstallError, Package, ProviderRelease, Source, Sources, Trust, Web};
 
 const ARCHIVE: &[u8] = include_bytes!("../fixtures/demo.zip");
 /// The checksums of that archive, computed with `sha256sum`.
 const OF_ARCHIVE: &str = "zh:0a7cc68797b61dfe116e23530737bff6ba7b4087f5375813c63efb81f97c7a12";
 const OF_FILES: &str = "h1:hJ6Kf0c4kKj4C2BVno2kAYG32U8VXSNee5fNr9PSgT8=";
 
-async fn find(sources: &[Source], constraint: &str) -> Result<Found, InstallError> {
+async fn find(sources: &[Source], constraint: &str) -> Result<ProviderRelease, InstallError> {
     let address = "acme/demo".parse().expect("an address");
     Sources(sources.to_vec())
         .find(&Web::default(), &address, &constraint.parse().expect("a constraint"))

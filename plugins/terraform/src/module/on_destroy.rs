@@ -6,7 +6,7 @@ use super::inner_address;
 use super::outside::is_in_name;
 use super::root::Module;
 use crate::state_file::without_keys;
-use formwork_hcl::{Configuration, Declared, Dialect, literal};
+use formwork_hcl::{Configuration, Dialect, TopLevelBlock, literal};
 use formwork_model::Json;
 use formwork_model::module_call::InnerAction;
 use std::collections::{BTreeMap, BTreeSet};
@@ -133,12 +133,12 @@ impl OnDestroy {
 }
 
 /// A resource's `lifecycle` in the JSON syntax; null in the native one.
-fn json_lifecycle(resource: &Declared) -> Json {
+fn json_lifecycle(resource: &TopLevelBlock) -> Json {
     resource.attribute("lifecycle").and_then(literal).unwrap_or_default()
 }
 
 /// The value of a resource's `destroy`; `None` if it is not a literal.
-fn destroy_setting(resource: &Declared) -> Option<bool> {
+fn destroy_setting(resource: &TopLevelBlock) -> Option<bool> {
     let mut native = resource.block.body.get_blocks("lifecycle");
     if let Some(destroy) = native.find_map(|lifecycle| lifecycle.body.get_attribute("destroy")) {
         return literal(&destroy.value)?.as_bool();
@@ -148,7 +148,7 @@ fn destroy_setting(resource: &Declared) -> Option<bool> {
 }
 
 /// The addresses of the actions that deleting a resource's object triggers.
-fn destroy_actions(resource: &Declared) -> Vec<String> {
+fn destroy_actions(resource: &TopLevelBlock) -> Vec<String> {
     let mut triggers = Vec::new();
     for lifecycle in resource.block.body.get_blocks("lifecycle") {
         triggers.extend(lifecycle.body.get_blocks("action_trigger").map(|block| block.body.to_string()));

@@ -16,8 +16,8 @@ use formwork_plugin_host::{GeneratedPlugin, PluginIndex, PreparedPlugin, install
 use formwork_plugin_terraform::installed::{Installed, Settings};
 use formwork_plugin_terraform::{Launch, fetch_schema, generate, naming};
 use formwork_provider_install::{
-    Address, Constraint, Found, HASHICORP_HOST, InstallError, Origin, Package, Sources, TERRAFORM_LOCK,
-    TerraformLock, Trust, Version, Web,
+    Address, Constraint, HASHICORP_HOST, InstallError, Origin, Package, ProviderRelease, Sources,
+    TERRAFORM_LOCK, TerraformLock, Trust, Version, Web,
 };
 use std::collections::BTreeSet;
 use std::io;
@@ -140,7 +140,7 @@ impl ProviderRequest {
     /// registry is tried: the cause may only be that the package is unpacked and the lock is from another platform.
     async fn install(
         &self,
-        found: &Found,
+        found: &ProviderRelease,
         web: &Web,
         pin: Option<&Pin>,
         plugin: &str,
@@ -171,11 +171,11 @@ impl ProviderRequest {
         wanted: &Constraint,
         pin: Option<&Pin>,
         caches: Caches,
-    ) -> Result<(Found, Web), ProviderError> {
+    ) -> Result<(ProviderRelease, Web), ProviderError> {
         let address = pin.map_or(&self.address, |pin| &pin.address);
         if let Some(path) = &self.path {
             let version = self.constraint.as_ref().and_then(Constraint::exact);
-            return Ok((Found::program(path, address, version), Web::default()));
+            return Ok((ProviderRelease::program(path, address, version), Web::default()));
         }
         let environment = Environment::from_process();
         let mut places = sources::mirrors(&self.sources)?;
@@ -398,7 +398,7 @@ fn with_variables(
 /// Assembles the plugin in a hidden directory, and moves it into place. Its other versions stay, since other projects and
 /// stacks may use them.
 async fn install(
-    found: &Found,
+    found: &ProviderRelease,
     web: &Web,
     trust: &Trust,
     plugin: &str,
@@ -425,7 +425,7 @@ async fn install(
 
 /// Fetches the provider's schema, and writes the plugin files that are generated from it.
 async fn generate_plugin(
-    found: &Found,
+    found: &ProviderRelease,
     package: Package,
     plugin: &str,
     directory: &Path,

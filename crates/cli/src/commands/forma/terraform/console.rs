@@ -11,7 +11,7 @@ use formwork_hcl::hcl::edit::expr::FuncCall;
 use formwork_hcl::hcl::edit::parser::{parse_body, parse_expr};
 use formwork_hcl::hcl::edit::structure::Body;
 use formwork_hcl::hcl::edit::visit_mut::{VisitMut, visit_func_call_mut};
-use formwork_hcl_import::Answer;
+use formwork_hcl_import::ConsoleAnswer;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -26,7 +26,11 @@ const VARIABLES: &str = "formwork.tfvars.json";
 const QUESTION: &str = "formwork.question";
 
 /// Evaluates each question, which is an HCL expression. If the console fails, every answer is unknown, with the reason.
-pub(super) fn ask(root: &Root, input: &Input, questions: &BTreeSet<String>) -> BTreeMap<String, Answer> {
+pub(super) fn ask(
+    root: &Root,
+    input: &Input,
+    questions: &BTreeSet<String>,
+) -> BTreeMap<String, ConsoleAnswer> {
     let printed = if input.directory.join(".terraform").is_dir() {
         run(root, input, questions).map_err(|error| format!("Terraform cannot give its value: {error}"))
     } else {
@@ -37,20 +41,26 @@ pub(super) fn ask(root: &Root, input: &Input, questions: &BTreeSet<String>) -> B
         printed.iter().flat_map(|output| output.lines()).skip_while(|line| *line != "[").skip(1).collect();
     let answer = |(at, question): (usize, &String)| {
         let line = lines.get(at).map_or("", |line| line.trim().trim_end_matches(','));
-        (question.clone(), printed.as_ref().map_or_else(|why| Answer::Unknown(why.clone()), |_| parse(line)))
+        (
+            question.clone(),
+            printed.as_ref().map_or_else(|why| ConsoleAnswer::Unknown(why.clone()), |_| parse(line)),
+        )
     };
     questions.iter().enumerate().map(answer).collect()
 }
 
 /// Reads one element of the console's list: JSON in which `urlencode` has left nothing that a string would escape.
-fn parse(line: &str) -> Answer {
+fn parse(line: &str) -> ConsoleAnswer {
     if line.contains("(sensitive") || line.contains("(ephemeral") {
-        return Answer::Secret;
+        return ConsoleAnswer::Secret;
     }
     let encoded =
         line.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or_default().replace('+', " ");
     let value = serde_json::from_str(&pkl_core::reader::percent_decode(&encoded));
-    value.map_or_else(|_| Answer::Unknown("Terraform does not know its value".to_owned()), Answer::Value)
+    value.map_or_else(
+        |_| ConsoleAnswer::Unknown("Terraform does not know its value".to_owned()),
+        ConsoleAnswer::Value,
+    )
 }
 
 /// Runs the console on a temporary copy, and returns its output: a list with one element for each question.

@@ -11,7 +11,7 @@ use formwork_client::project::modules::LockedModule;
 use formwork_client::settings::Assignment;
 use formwork_diagnostics::text;
 use formwork_hcl::hcl::edit::expr::Expression;
-use formwork_hcl::{Call, Configuration, Declared, Dialect, Inputs};
+use formwork_hcl::{Call, Configuration, Dialect, Inputs, TopLevelBlock};
 use formwork_hcl_import::{
     Cause, Class, Module, Warning, assigned_values, is_remote_state, provider_of, providers_of_call,
     remote_values, secret_candidates,
@@ -106,7 +106,7 @@ impl Root {
 
     /// Whether a module call may get a path that starts at its directory. A state does not show the files that a module reads.
     pub(super) fn passes_paths(&self, directory: &Path) -> bool {
-        let passes = |declared: &Declared| {
+        let passes = |declared: &TopLevelBlock| {
             let mut arguments =
                 declared.block.body.attributes().filter(|argument| !argument.has_key("source"));
             arguments.any(|argument| {
@@ -133,7 +133,7 @@ impl Root {
             let mut texts = blocks.iter().map(|declared| declared.block.body.to_string());
             texts.any(|text| text.contains("terraform.workspace") || text.contains("tofu.workspace"))
         };
-        let warning = |call: &Declared| {
+        let warning = |call: &TopLevelBlock| {
             let name = call.label(0).filter(|name| self.modules.contains_key(*name))?;
             let installed = list["Modules"].as_array().into_iter().flatten();
             let own = installed
@@ -288,7 +288,7 @@ impl Root {
         &mut self,
         arguments: &ImportTerraform,
         input: &Input,
-        call: &Declared,
+        call: &TopLevelBlock,
         source: String,
         version: Option<String>,
     ) -> Result<AddedModule, CommandError> {
