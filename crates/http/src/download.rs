@@ -92,7 +92,7 @@ impl Client {
                         None => target,
                     };
                 }
-                _ => return content(response, limits).await,
+                _ => return read_content(response, limits).await,
             }
         }
         Err(DownloadFailure::TooManyRedirects)
@@ -110,12 +110,13 @@ fn resolve(base: &Url, location: &str) -> Result<Url, DownloadFailure> {
     }
 }
 
-async fn content(response: Response<Body>, limits: Limits) -> Result<Bytes, DownloadFailure> {
+async fn read_content(response: Response<Body>, limits: Limits) -> Result<Bytes, DownloadFailure> {
     if response.status() != StatusCode::OK {
         return Err(DownloadFailure::Status(response.status()));
     }
     let is_plain = |encoding: &str| encoding.is_empty() || encoding.eq_ignore_ascii_case("identity");
-    let encoding = response.headers().get_all(CONTENT_ENCODING).iter().map(text).find(|it| !is_plain(it));
+    let encoding =
+        response.headers().get_all(CONTENT_ENCODING).iter().map(text).find(|encoding| !is_plain(encoding));
     match encoding {
         Some(encoding) => Err(DownloadFailure::Encoding(encoding)),
         None => Ok(read_body(response.into_body(), limits, |_, _| {}).await?),

@@ -35,7 +35,9 @@ impl Proxies {
     /// wins, as in curl. An empty variable counts as unset.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
         let first = |names: &[&'static str]| {
-            names.iter().find_map(|name| Some((*name, variable(name).filter(|it| !it.trim().is_empty())?)))
+            names
+                .iter()
+                .find_map(|name| Some((*name, variable(name).filter(|value| !value.trim().is_empty())?)))
         };
         let proxy = |lower, upper| {
             let (name, value) = first(&[lower, upper, "all_proxy", "ALL_PROXY"])?;

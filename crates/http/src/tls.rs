@@ -33,7 +33,7 @@ impl Roots {
         for path in paths {
             certificates.extend(certificates_at(path)?);
         }
-        Ok(Self(Arc::new(trusting(certificates, Leaves::NeedIssuer).into())))
+        Ok(Self(Arc::new(config_trusting(certificates, Leaves::NeedIssuer).into())))
     }
 
     /// Like [`read`](Self::read) for one path, which must hold a certificate.
@@ -43,18 +43,18 @@ impl Roots {
             let reason = io::Error::new(io::ErrorKind::InvalidData, "found no `-----BEGIN CERTIFICATE-----`");
             return Err(RootsError { path: path.to_owned(), source: pem::Error::Io(reason) });
         }
-        Ok(Self(Arc::new(trusting(certificates, Leaves::NeedIssuer).into())))
+        Ok(Self(Arc::new(config_trusting(certificates, Leaves::NeedIssuer).into())))
     }
 
     /// These certificates, in DER, and no others. As for kubectl, one may be a server's own without its issuer's.
     pub fn of_kubeconfig(certificates: &[Vec<u8>]) -> Self {
         let certificates = certificates.iter().cloned().map(CertificateDer::from).collect();
-        Self(Arc::new(trusting(certificates, Leaves::StandAlone).into()))
+        Self(Arc::new(config_trusting(certificates, Leaves::StandAlone).into()))
     }
 
     /// The settings of a TLS client that trusts them, and has no certificate of its own.
     pub fn config(&self) -> ClientConfig {
-        self.0.get_or_init(|| trusting(system_certificates(), Leaves::NeedIssuer)).clone()
+        self.0.get_or_init(|| config_trusting(system_certificates(), Leaves::NeedIssuer)).clone()
     }
 
     #[cfg(test)]
@@ -66,10 +66,11 @@ impl Roots {
 /// The configuration for a connection without TLS. `reqwest` needs one even then, and its own would
 /// read the system's certificates.
 pub(crate) fn unused_config() -> ClientConfig {
-    trusting(Vec::new(), Leaves::NeedIssuer)
+    config_trusting(Vec::new(), Leaves::NeedIssuer)
 }
 
-fn trusting(certificates: Vec<CertificateDer<'static>>, leaves: Leaves) -> ClientConfig {
+/// A client configuration that trusts only these certificates.
+fn config_trusting(certificates: Vec<CertificateDer<'static>>, leaves: Leaves) -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(certificates.iter().cloned());
     let roots = Arc::new(roots);

@@ -13,7 +13,7 @@ pub fn parse_url(text: &str) -> Option<Url> {
     }
     let uri: Uri = text.split('#').next()?.parse().ok()?;
     let is_web = matches!(uri.scheme_str()?, "http" | "https") && !uri.host()?.is_empty();
-    Url::parse(text).ok().filter(|_| is_web)
+    if is_web { Url::parse(text).ok() } else { None }
 }
 
 /// The URL without its user name, password and fragment, none of which is ever sent.

@@ -19,7 +19,7 @@ pub(crate) struct Verifier {
     pub(crate) leaves: Leaves,
 }
 
-/// Whether a trusted server certificate that is no authority's needs a trusted issuer too.
+/// Whether a trusted server certificate that is not a CA certificate also needs a trusted issuer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Leaves {
     NeedIssuer,

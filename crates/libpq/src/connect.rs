@@ -36,7 +36,7 @@ pub fn connect(settings: &Settings) -> BoxFuture<'_, Result<Connected, ConnectEr
     Box::pin(async move {
         let mut dialer = Dialer { settings, attempts: Vec::new(), note: None, is_rejected: false };
         for server in ordered(settings, settings.servers.iter().collect()) {
-            if let Some(connected) = dialer.server(server).await {
+            if let Some(connected) = dialer.try_server(server).await {
                 return Ok(connected);
             }
             if dialer.is_rejected {
@@ -48,6 +48,7 @@ pub fn connect(settings: &Settings) -> BoxFuture<'_, Result<Connected, ConnectEr
     })
 }
 
+/// Shuffles the items if `load_balance_hosts` asks for it.
 fn ordered<T>(settings: &Settings, mut items: Vec<T>) -> Vec<T> {
     if settings.shuffles {
         items.sort_by_cached_key(|_| random_bytes::<8>());
@@ -55,16 +56,19 @@ fn ordered<T>(settings: &Settings, mut items: Vec<T>) -> Vec<T> {
     items
 }
 
+/// Tries servers one after another, and collects the failures for the error.
 struct Dialer<'s> {
     settings: &'s Settings,
     attempts: Vec<(String, Cause)>,
+    /// The reason that the password file was ignored.
     note: Option<String>,
     /// A server rejected the login. As in libpq, no other is tried then.
     is_rejected: bool,
 }
 
 impl Dialer<'_> {
-    async fn server(&mut self, server: &Server) -> Option<Connected> {
+    /// Tries each address of one server.
+    async fn try_server(&mut self, server: &Server) -> Option<Connected> {
         let Server { host, port, .. } = server;
         let mut config = self.settings.common.clone();
         config.port(*port);
@@ -74,9 +78,9 @@ impl Dialer<'_> {
         if host.starts_with('/') && server.address.is_none() {
             config.host(host);
             // PostgreSQL has no TLS on sockets, and libpq ignores `sslmode` there.
-            return self.address(config, SslMode::Disable, &format!("{host}/.s.PGSQL.{port}")).await;
+            return self.try_address(config, SslMode::Disable, &format!("{host}/.s.PGSQL.{port}")).await;
         }
-        let addresses = match self.in_time(addresses(server)).await {
+        let addresses = match self.with_timeout(addresses(server)).await {
             Ok(addresses) => addresses,
             Err(cause) => return self.failed(format!("{host}:{port}"), cause),
         };
@@ -87,7 +91,7 @@ impl Dialer<'_> {
             let place =
                 if name.parse() == Ok(address) { socket.to_string() } else { format!("{name} ({socket})") };
             config.host(name).hostaddr(address);
-            let connected = self.address(config, self.settings.mode, &place).await;
+            let connected = self.try_address(config, self.settings.mode, &place).await;
             if connected.is_some() || self.is_rejected {
                 return connected;
             }
@@ -108,7 +112,7 @@ impl Dialer<'_> {
     }
 
     /// Tries one address, twice if the mode allows both ways and the first is rejected.
-    async fn address(&mut self, mut config: Config, mode: SslMode, place: &str) -> Option<Connected> {
+    async fn try_address(&mut self, mut config: Config, mode: SslMode, place: &str) -> Option<Connected> {
         let ways: &[Negotiate] = match mode {
             SslMode::Disable => &[Negotiate::Disable],
             SslMode::Allow => &[Negotiate::Disable, Negotiate::Require],
@@ -134,7 +138,7 @@ impl Dialer<'_> {
                 }
             };
             config.ssl_mode(way);
-            let cause = match self.in_time(session(&config, tls.clone())).await {
+            let cause = match self.with_timeout(open_session(&config, tls.clone())).await {
                 Ok(connected) => return Some(connected),
                 Err(cause) => cause,
             };
@@ -157,7 +161,7 @@ impl Dialer<'_> {
         None
     }
 
-    async fn in_time<T>(&self, work: impl Future<Output = Result<T, Cause>>) -> Result<T, Cause> {
+    async fn with_timeout<T>(&self, work: impl Future<Output = Result<T, Cause>>) -> Result<T, Cause> {
         let Some(limit) = self.settings.connect_timeout() else { return work.await };
         tokio::time::timeout(limit, work).await.unwrap_or(Err(Cause::Silent(limit)))
     }
@@ -171,7 +175,8 @@ async fn addresses(server: &Server) -> Result<Vec<IpAddr>, Cause> {
     Ok(found.map(|address| address.ip()).collect())
 }
 
-async fn session(config: &Config, tls: Tls) -> Result<Connected, Cause> {
+/// Logs in, and runs a first query that detects a connection pooler.
+async fn open_session(config: &Config, tls: Tls) -> Result<Connected, Cause> {
     let (client, mut connection) = config.connect(tls).await.map_err(Cause::Driver)?;
     let name = config.get_application_name();
     // The connection gets its task only afterwards, so that a time-out here closes the socket.

@@ -56,8 +56,8 @@ impl Parser {
             ("requiressl", _) => ("sslmode", "prefer".to_owned()),
             _ => (word, value),
         };
-        let is_name =
-            (1..=40).contains(&word.len()) && word.bytes().all(|it| it.is_ascii_alphabetic() || it == b'_');
+        let is_name = (1..=40).contains(&word.len())
+            && word.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'_');
         match keyword(word) {
             Some(keyword) => {
                 self.after_password = keyword.ends_with("password");
@@ -77,7 +77,9 @@ impl Parser {
     fn pairs(&mut self, text: &str) -> Result<(), SettingsError> {
         let mut rest = text.trim_ascii_start();
         while !rest.is_empty() {
-            let end = rest.find(|it: char| it == '=' || it.is_ascii_whitespace()).unwrap_or(rest.len());
+            let end = rest
+                .find(|character: char| character == '=' || character.is_ascii_whitespace())
+                .unwrap_or(rest.len());
             let (word, after) = rest.split_at(end);
             let after = after.trim_ascii_start().strip_prefix('=').ok_or_else(|| self.no_equals())?;
             let (value, after) = value(after.trim_ascii_start())?;
@@ -158,7 +160,7 @@ fn host_and_port(server: &str) -> Result<(&str, &str), SettingsError> {
 
 fn decoded(text: &str) -> Result<String, SettingsError> {
     let is_escape =
-        |rest: &str| rest.get(..2).is_some_and(|two| two.bytes().all(|it| it.is_ascii_hexdigit()));
+        |rest: &str| rest.get(..2).is_some_and(|two| two.bytes().all(|byte| byte.is_ascii_hexdigit()));
     if !text.split('%').skip(1).all(is_escape) {
         return Err(Malformed(BAD_ESCAPE));
     }

@@ -21,7 +21,7 @@ pub enum SettingsError {
     Invalid {
         /// The parameter.
         keyword: &'static str,
-        /// What it may be.
+        /// The allowed values.
         expected: &'static str,
     },
     /// A parameter of libpq that is not implemented.
@@ -95,7 +95,7 @@ impl Error for ConnectError {}
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Driver(error) => f.write_str(&in_words(error)),
+            Self::Driver(error) => f.write_str(&driver_message(error)),
             Self::Io(error) => error.fmt(f),
             Self::Silent(after) => write!(f, "no response within {} s (`connect_timeout`)", after.as_secs()),
             Self::Settings(error) => error.fmt(f),
@@ -103,14 +103,16 @@ impl fmt::Display for Cause {
     }
 }
 
-fn in_words(error: &tokio_postgres::Error) -> String {
-    if let Some(said) = error.as_db_error() {
-        return said.message().to_owned();
+fn driver_message(error: &tokio_postgres::Error) -> String {
+    if let Some(db_error) = error.as_db_error() {
+        return db_error.message().to_owned();
     }
     let innermost = std::iter::successors(error.source(), |&cause| cause.source()).last();
     if let Some(rejection) = Rejection::of(error) {
-        let cause = innermost.filter(|_| rejection.has_clear_cause()).map(|cause| format!("{cause}: "));
-        return cause.unwrap_or_default() + advice(rejection);
+        return match innermost {
+            Some(cause) if rejection.has_clear_cause() => format!("{cause}: {}", advice(rejection)),
+            _ => advice(rejection).to_owned(),
+        };
     }
     match innermost.map(ToString::to_string) {
         None => error.to_string(),
@@ -148,9 +150,9 @@ fn advice(rejection: Rejection) -> &'static str {
 
 /// Whether the connection is gone, so that the last statement may or may not have taken effect.
 pub fn is_lost(error: &tokio_postgres::Error) -> bool {
-    let Some(said) = error.as_db_error() else { return true };
-    let state = said.code().code();
+    let Some(db_error) = error.as_db_error() else { return true };
+    let state = db_error.code().code();
     // A connection pooler reports the loss of its server as class 08.
     let is_of_connection = state.starts_with("08") || state.starts_with("57P") || state == "40003";
-    is_of_connection || matches!(said.parsed_severity(), Some(Severity::Fatal | Severity::Panic))
+    is_of_connection || matches!(db_error.parsed_severity(), Some(Severity::Fatal | Severity::Panic))
 }

@@ -47,7 +47,7 @@ pub(crate) const KEYWORDS: [(&str, &str); 41] = [
 
 /// The keyword of this spelling.
 pub(crate) fn keyword(word: &str) -> Option<&'static str> {
-    // The name that the Rust driver has for it, which earlier releases accepted.
+    // `keepalives_retries` is the Rust driver's name for the parameter.
     let word = if word == "keepalives_retries" { "keepalives_count" } else { word };
     KEYWORDS.iter().map(|(keyword, _)| *keyword).find(|keyword| *keyword == word)
 }

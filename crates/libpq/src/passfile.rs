@@ -7,12 +7,12 @@ use std::path::Path;
 
 /// The password for a host, a port, a database and a user, or why the file was ignored.
 pub(crate) fn password(path: &Path, wanted: [&str; 4]) -> Result<Option<Secret<String>>, String> {
-    let Ok(about) = std::fs::metadata(path) else { return Ok(None) };
+    let Ok(metadata) = std::fs::metadata(path) else { return Ok(None) };
     let shown = path.display();
-    if !about.is_file() {
+    if !metadata.is_file() {
         return Err(format!("the password file `{shown}` was ignored, since it is not a regular file"));
     }
-    if about.permissions().mode() & 0o077 != 0 {
+    if metadata.permissions().mode() & 0o077 != 0 {
         return Err(format!(
             "the password file `{shown}` was ignored, since other users can access it: run `chmod 600 {shown}`"
         ));
@@ -28,7 +28,7 @@ fn find(text: &str, wanted: [&str; 4]) -> Option<Secret<String>> {
         for wanted in wanted {
             rest = match rest.strip_prefix("*:") {
                 Some(rest) => rest,
-                None => after(rest, wanted)?,
+                None => strip_field(rest, wanted)?,
             };
         }
         Some(Secret::new(field(rest)))
@@ -36,8 +36,9 @@ fn find(text: &str, wanted: [&str; 4]) -> Option<Secret<String>> {
     text.lines().filter(|line| !line.starts_with('#')).find_map(matching)
 }
 
-/// What follows a field that has this value. As in libpq, the colons of an IPv6 address need no backslash.
-fn after<'l>(line: &'l str, value: &str) -> Option<&'l str> {
+/// The rest of the line, if its first field has this value. As in libpq, the colons of an IPv6 address need no
+/// backslash.
+fn strip_field<'l>(line: &'l str, value: &str) -> Option<&'l str> {
     let mut rest = line;
     for character in value.chars() {
         rest = rest.strip_prefix('\\').unwrap_or(rest).strip_prefix(character)?;
@@ -49,7 +50,7 @@ fn after<'l>(line: &'l str, value: &str) -> Option<&'l str> {
 fn field(text: &str) -> String {
     let mut characters = text.chars();
     let mut value = String::new();
-    while let Some(character) = characters.next().filter(|it| *it != ':') {
+    while let Some(character) = characters.next().filter(|character| *character != ':') {
         value.push(if character == '\\' { characters.next().unwrap_or('\\') } else { character });
     }
     value
@@ -70,7 +71,11 @@ mod tests {
             (["#h", "1", "d", "v"], None),
             (["h", "1", "d", "uu"], None),
         ] {
-            assert_eq!(find(text, wanted).as_ref().map(|it| it.expose().as_str()), expected, "{wanted:?}");
+            assert_eq!(
+                find(text, wanted).as_ref().map(|password| password.expose().as_str()),
+                expected,
+                "{wanted:?}"
+            );
         }
     }
 }

@@ -13,7 +13,8 @@ pub(crate) fn fill(
     surroundings: &Surroundings,
 ) -> Result<(), SettingsError> {
     let own = surroundings.file(surroundings.variable("PGSERVICEFILE"), ".pg_service.conf");
-    let system = surroundings.variable("PGSYSCONFDIR").map(|it| Path::new(it).join("pg_service.conf"));
+    let system =
+        surroundings.variable("PGSYSCONFDIR").map(|directory| Path::new(directory).join("pg_service.conf"));
     for path in own.into_iter().chain(system) {
         let Some(text) = read(&path)? else { continue };
         match fill_from(parameters, service, text.expose()) {
@@ -35,7 +36,7 @@ fn fill_from(parameters: &mut Parameters, service: &str, text: &str) -> Result<b
     let section = lines.take_while(|(_, line)| !line.starts_with('['));
     for (number, line) in section.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
         let (word, value) = line.split_once('=').ok_or(number)?;
-        parameters.fall_back(keyword(word).filter(|it| *it != "service").ok_or(number)?, value);
+        parameters.fall_back(keyword(word).filter(|name| *name != "service").ok_or(number)?, value);
     }
     Ok(true)
 }
@@ -50,7 +51,7 @@ mod tests {
             "[ab]\nhost=no\n[a]\n# why\n\n host=h\nuser=u v\n[b]\nport=1\n[c]\nservice=a\n[d]\nhost = h";
         let mut found = Parameters::parse("host=given").unwrap();
         assert_eq!(fill_from(&mut found, "a", text), Ok(true));
-        assert_eq!(["host", "user", "port"].map(|it| found.get(it)), [Some("given"), Some("u v"), None]);
+        assert_eq!(["host", "user", "port"].map(|name| found.get(name)), [Some("given"), Some("u v"), None]);
         let results = ["x", "c", "d"].map(|name| fill_from(&mut found, name, text));
         assert_eq!(results, [Ok(false), Err(11), Err(13)]);
     }

@@ -33,7 +33,7 @@ pub struct Settings {
     pub(crate) passfile: Option<PathBuf>,
     pub(crate) mode: SslMode,
     pub(crate) tls: TlsFiles,
-    /// What is the same for every server. It has no password.
+    /// The driver settings that all servers share. It has no password.
     pub(crate) common: Config,
     timeout: Option<Duration>,
 }
@@ -46,7 +46,7 @@ pub(crate) struct Server {
     /// The address to use without looking the name up.
     pub(crate) address: Option<IpAddr>,
     pub(crate) port: u16,
-    /// What the password file calls the host.
+    /// The host's name in the password file.
     pub(crate) in_passfile: String,
 }
 
@@ -67,7 +67,7 @@ impl Settings {
     /// # Errors
     /// [`SettingsError`], which never has a password.
     pub fn resolve(text: &str, surroundings: &Surroundings) -> Result<Self, SettingsError> {
-        let given = completed(Parameters::parse(text)?, surroundings)?;
+        let given = with_fallbacks(Parameters::parse(text)?, surroundings)?;
         if let Some(keyword) = UNSUPPORTED.into_iter().find(|keyword| given.get(keyword).is_some()) {
             return Err(SettingsError::Unsupported(keyword));
         }
@@ -101,7 +101,8 @@ impl Settings {
     }
 }
 
-fn completed(mut given: Parameters, surroundings: &Surroundings) -> Result<Parameters, SettingsError> {
+/// Fills in missing parameters from the service file, then from the variables.
+fn with_fallbacks(mut given: Parameters, surroundings: &Surroundings) -> Result<Parameters, SettingsError> {
     if let Some(name) = given.get("service").or(surroundings.variable("PGSERVICE")).map(str::to_owned) {
         service::fill(&mut given, &name, surroundings)?;
     }
@@ -251,7 +252,10 @@ mod tests {
 
     fn places(text: &str, variables: &[(&str, &str)]) -> Vec<String> {
         let servers = resolved(text, variables).unwrap().servers;
-        servers.iter().map(|it| format!("{}:{} {}", it.host, it.port, it.in_passfile)).collect()
+        servers
+            .iter()
+            .map(|server| format!("{}:{} {}", server.host, server.port, server.in_passfile))
+            .collect()
     }
 
     #[test]

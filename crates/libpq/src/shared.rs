@@ -52,7 +52,7 @@ pub fn check_shared(text: &str) -> Result<String, SharingError> {
             || keyword == "sslrootcert" && given.get(keyword) == Some("system")
     };
     // An empty value counts too, since it hides the user's variable.
-    if let Some((keyword, _)) = KEYWORDS.into_iter().find(|(it, _)| given.has(it) && !is_allowed(it)) {
+    if let Some((keyword, _)) = KEYWORDS.into_iter().find(|(name, _)| given.has(name) && !is_allowed(name)) {
         return Err(if keyword.ends_with("password") {
             SharingError::Password
         } else {
@@ -65,7 +65,10 @@ pub fn check_shared(text: &str) -> Result<String, SharingError> {
     let is_visible = ADDRESS.iter().all(|keyword| visible.get(keyword) == given.get(keyword));
     let is_remote = |host: &str| !host.is_empty() && !host.starts_with(['/', '@']);
     let has_hosts = given.get("host").is_some_and(|hosts| hosts.split(',').all(is_remote));
-    place(&given).filter(|_| is_visible && has_hosts).ok_or(SharingError::NoAddress)
+    if !is_visible || !has_hosts {
+        return Err(SharingError::NoAddress);
+    }
+    place(&given).ok_or(SharingError::NoAddress)
 }
 
 /// The servers and the database that a connection string names, as `host:port/database`. `None` if it leaves one out.

@@ -1,4 +1,4 @@
-//! What libpq takes from the process and the machine.
+//! The defaults that libpq takes from the process and the machine: variables, the home directory and the user's name.
 
 use crate::SettingsError;
 use formwork_secret::Secret;
@@ -26,7 +26,7 @@ pub struct Surroundings {
 }
 
 impl Surroundings {
-    /// Those of this process.
+    /// Reads the surroundings of this process.
     pub fn of_process() -> Self {
         let variables = std::env::vars_os().filter_map(|(name, value)| {
             let name = name.into_string().ok().filter(|name| name.starts_with("PG"))?;

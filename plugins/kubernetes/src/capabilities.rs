@@ -11,7 +11,7 @@ pub(crate) const CAPABILITIES: &str = "K8S::Target::Capabilities";
 const UNTYPED_VERSIONS: [&str; 4] =
     ["authentication.k8s.io/v1", "authorization.k8s.io/v1", "autoscaling/v1", "events.k8s.io/v1"];
 
-/// A cluster's own account of itself.
+/// The version and the APIs that a cluster reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Discovery {
     /// Such as `v1.31.4-eks-2d5f260`.
@@ -39,7 +39,7 @@ pub struct Capabilities {
 }
 
 impl Capabilities {
-    /// Those of a new cluster of a minor version. Nothing is known of one that is older than the schema.
+    /// The capabilities of a new cluster of a minor version. Nothing is known of one that is older than the schema.
     pub(crate) fn assumed(minor: u32) -> Self {
         let mut assumed = Self {
             version: format!("v1.{minor}.0"),
@@ -54,7 +54,7 @@ impl Capabilities {
         assumed
     }
 
-    /// Those of a cluster; `None` if its version is malformed.
+    /// The capabilities of a cluster; `None` if its version is malformed.
     pub(crate) fn of_cluster(discovery: &Discovery) -> Option<Self> {
         let mut apis = BTreeSet::new();
         for (api_version, kinds) in &discovery.apis {

@@ -6,7 +6,7 @@ use formwork_secret::Redactor;
 use std::time::Duration;
 
 /// The longest message that is shown, in characters. The server can quote a whole pod template.
-const LONGEST_MESSAGE: usize = 800;
+const MAX_MESSAGE_CHARS: usize = 800;
 
 /// The attempts of a call that waits for the server. They take between 90 seconds and three minutes.
 const PATIENT_ATTEMPTS: u32 = 16;
@@ -81,7 +81,8 @@ impl Failure {
     /// Interprets a response whose status is not a success.
     pub(crate) fn of_response(status: u16, body: &[u8]) -> Self {
         let parsed: Json = serde_json::from_slice(body).unwrap_or_default();
-        let Some(message) = parsed["message"].as_str().filter(|_| parsed["kind"] == "Status") else {
+        let message = if parsed["kind"] == "Status" { parsed["message"].as_str() } else { None };
+        let Some(message) = message else {
             let text = String::from_utf8_lossy(body);
             let message = format!("the server responded with status {status}: {}", text.trim());
             return Self::new(if status == 404 { Cause::NoKind } else { cause_of(status, "") }, message);
@@ -132,7 +133,7 @@ impl Failure {
         })
     }
 
-    /// The failure as it may be shown. Secrets go first: shortening could cut one in two.
+    /// The failure as it may be shown. Secrets are redacted first: shortening could cut one in two.
     pub(crate) fn shown(self, secrets: &Redactor) -> Self {
         Self { message: shortened(&secrets.redact(&self.message)), ..self }
     }
@@ -168,16 +169,16 @@ fn malformed_field(message: &str) -> Option<&str> {
     Some(rest.split_once(": ")?.0)
 }
 
-/// One line of bounded length. The server's reason is at the end, so the middle goes.
+/// One line of bounded length. The server's reason is at the end, so the middle is cut.
 fn shortened(message: &str) -> String {
     let line = message.split_whitespace().collect::<Vec<_>>().join(" ");
     let length = line.chars().count();
-    if length <= LONGEST_MESSAGE {
+    if length <= MAX_MESSAGE_CHARS {
         return line;
     }
-    let kept = LONGEST_MESSAGE / 4;
-    let (start, end): (String, String) =
-        (line.chars().take(kept).collect(), line.chars().skip(length - kept).collect());
+    let kept = MAX_MESSAGE_CHARS / 4;
+    let start: String = line.chars().take(kept).collect();
+    let end: String = line.chars().skip(length - kept).collect();
     format!("{start} … {end}")
 }
 

@@ -121,8 +121,8 @@ impl Kind {
 
 /// Whether the name of a group, a version or a kind can be part of a path and of a string literal as it is.
 pub(crate) fn is_word(name: &str) -> bool {
-    name.starts_with(|it: char| it.is_ascii_alphanumeric())
-        && name.chars().all(|it| it.is_ascii_alphanumeric() || matches!(it, '-' | '.'))
+    name.starts_with(|character: char| character.is_ascii_alphanumeric())
+        && name.chars().all(|character| character.is_ascii_alphanumeric() || matches!(character, '-' | '.'))
 }
 
 /// The first word of a group's name.

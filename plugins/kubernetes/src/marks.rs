@@ -1,4 +1,5 @@
-//! The annotations and labels with which Helm, Argo CD and Flux are told how to treat an object. No I/O.
+//! *Marks*: the annotations and labels that tell Helm, Argo CD and Flux how to treat an object, such as not to delete
+//! it. Formwork follows some of them and warns about the others. No I/O.
 
 use crate::helm::annotations::{RESOURCE_POLICY, is_kept};
 use crate::kinds;
@@ -94,7 +95,7 @@ impl Mark {
         Self::first_of(object, &AGAINST_DELETES)
     }
 
-    /// The mark of any tool that keeps a live object from going with another.
+    /// The mark of any tool that keeps a live object from being deleted along with another.
     pub(crate) fn against_delete(live: &Json) -> Option<Self> {
         if is_kept(live) {
             return Some(Self { field: Field::Annotation, key: RESOURCE_POLICY, value: "keep" });
@@ -204,7 +205,7 @@ static NOTICES: [Notice; 11] = [
 ];
 
 /// The objects that have one kind of mark.
-struct Bearers<P> {
+struct MarkedObjects<P> {
     /// The name and the place of the first.
     first: (String, P),
     count: usize,
@@ -212,7 +213,7 @@ struct Bearers<P> {
 }
 
 /// The marks of many objects that Formwork does not follow, for one warning about each kind. `P` is an object's place.
-pub(crate) struct Unfollowed<P>(BTreeMap<&'static Notice, Bearers<P>>);
+pub(crate) struct Unfollowed<P>(BTreeMap<&'static Notice, MarkedObjects<P>>);
 
 impl<P: Clone> Unfollowed<P> {
     pub(crate) fn new() -> Self {
@@ -237,16 +238,16 @@ impl<P: Clone> Unfollowed<P> {
         if words.is_empty() {
             return;
         }
-        let bearers = self.0.entry(notice).or_insert_with(|| Bearers {
+        let marked = self.0.entry(notice).or_insert_with(|| MarkedObjects {
             first: (name.to_owned(), place.clone()),
             count: 0,
             values: BTreeSet::new(),
         });
-        bearers.count += 1;
+        marked.count += 1;
         // Only keywords are shown: waves and the names of objects would make the list long.
         let is_keyword =
             |word: &str| word.chars().all(|letter| letter.is_ascii_alphabetic() || letter == '=');
-        bearers
+        marked
             .values
             .extend(words.iter().filter(|(_, word)| is_keyword(word)).map(|(_, word)| (*word).to_owned()));
     }
@@ -254,7 +255,7 @@ impl<P: Clone> Unfollowed<P> {
     /// The warnings, each with the place of its first object.
     pub(crate) fn warnings(self) -> Vec<(String, P)> {
         let mut warnings = Vec::new();
-        for (notice, Bearers { first: (name, place), count, values }) in self.0 {
+        for (notice, MarkedObjects { first: (name, place), count, values }) in self.0 {
             let values = values.into_iter().collect::<Vec<_>>().join(", ");
             let mark =
                 if values.is_empty() { notice.key.to_owned() } else { format!("{}: {values}", notice.key) };

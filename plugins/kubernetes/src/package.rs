@@ -79,7 +79,7 @@ pub fn files() -> Vec<(String, String)> {
     std::iter::once(("formae-plugin.pkl".to_owned(), text)).chain(schema).collect()
 }
 
-/// What the plugin's process announces, and the optional calls that it answers.
+/// The announcement of the plugin's process, and the optional calls that it supports.
 pub fn announcement() -> (Announcement, Description) {
     let plugin = KubernetesPlugin::new();
     (Announcement::of(&plugin, ABOUT.name, ABOUT.version), Description::of(&plugin))

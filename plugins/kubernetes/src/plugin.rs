@@ -1,4 +1,7 @@
-//! The plugin: requests as calls to a cluster, and their outcomes as answers.
+//! Implements [`ResourcePlugin`]: each request from Formwork becomes calls to a cluster, whose outcome is the response.
+//!
+//! Two kinds of resource take their own paths: a Helm *phase*, which runs a release's hooks and is not an object of the
+//! cluster, and the use of a namespace that several resources share.
 
 use crate::calls::namespaces::{self, Created};
 use crate::calls::{self, Waits};
@@ -8,7 +11,9 @@ use crate::failure::{Cause, Failure};
 use crate::helm::phase;
 use crate::kinds::{self, CUSTOM_RESOURCE};
 use crate::object::namespace_use::NamespaceUse;
-use crate::object::{Declared, Identity, Secrets, Type, adopted_from_helm, observed, shows_helms_fields};
+use crate::object::{
+    DeclaredObject, Identity, Secrets, Type, adopted_from_helm, observed, shows_helms_fields,
+};
 use async_trait::async_trait;
 use formwork_core_model::{Json, LookupRule, Path, Secret, TypeName, WireCode};
 use formwork_plugin::{
@@ -58,7 +63,7 @@ impl KubernetesPlugin {
         let plain = calls::helm::without_instruction(config);
         let config = plain.as_ref().unwrap_or(config);
         let session = self.connect(context, config).await?;
-        self.servers.demand_same(context.operation.as_ref(), config, session.host())?;
+        self.servers.check_same(context.operation.as_ref(), config, session.host())?;
         Ok(session)
     }
 
@@ -146,7 +151,7 @@ impl ResourcePlugin for KubernetesPlugin {
         let scope = async {
             let session = self.connect(context, &request.target_config).await?;
             // This call is the first of an operation. After a switch it must still answer, so that the host notices.
-            _ = self.servers.demand_same(context.operation.as_ref(), &request.target_config, session.host());
+            _ = self.servers.check_same(context.operation.as_ref(), &request.target_config, session.host());
             calls::scope(&session).await
         };
         scope.await.map(Scope::new).map_err(|failure| match failure.code() {
@@ -195,7 +200,7 @@ impl ResourcePlugin for KubernetesPlugin {
         }
         let sent = request.properties.expose();
         let rejected = |failure: Failure| {
-            Ok(Opinion::default().reject(Declared::path_of(of, sent, &failure), plain(failure).message))
+            Ok(Opinion::default().reject(DeclaredObject::path_of(of, sent, &failure), plain(failure).message))
         };
         // These do not need every value, so they also cover what a dry run cannot try yet.
         let checked = async {
@@ -215,7 +220,7 @@ impl ResourcePlugin for KubernetesPlugin {
         if !request.unknown_paths.is_empty() && !calls::has_new_namespace(&request) {
             return Ok(warned(Opinion::default()));
         }
-        let mut declared = match Declared::new(of, sent, &request.secret_paths) {
+        let mut declared = match DeclaredObject::new(of, sent, &request.secret_paths) {
             Ok(declared) => declared,
             Err(failure) => return rejected(failure),
         };
@@ -265,16 +270,11 @@ impl ResourcePlugin for KubernetesPlugin {
         let created = async {
             let sent = request.properties.expose();
             let mut declared =
-                Declared::new(Type::named(&request.resource_type)?, sent, &request.secret_paths)?;
+                DeclaredObject::new(Type::named(&request.resource_type)?, sent, &request.secret_paths)?;
             let session = self.open(context, &request.target_config).await?;
             if phase::is_declared(sent) {
-                return calls::helm::write(
-                    &session,
-                    context,
-                    Operation::Create,
-                    (sent, &request.secret_paths),
-                )
-                .await;
+                return calls::helm::write(&session, context, Operation::Create, sent, &request.secret_paths)
+                    .await;
             }
             calls::helm::settle(&session, &mut declared).await?;
             calls::preflight(&session, request.target_config.expose(), declared.identity.of, sent).await?;
@@ -290,7 +290,7 @@ impl ResourcePlugin for KubernetesPlugin {
             let identity = &declared.identity;
             match live.map_err(|failure| failure.shown(&declared.secrets)) {
                 Ok(live) => {
-                    Ok(self.waits.written(Operation::Create, (identity.native_id(), identity), sent, &live))
+                    Ok(self.waits.written(Operation::Create, identity.native_id(), identity, sent, &live))
                 }
                 // The id lets the engine recognise the object that the create was to replace.
                 Err(failure) if failure.cause == Cause::Exists => Ok(ProgressResult {
@@ -323,14 +323,14 @@ impl ResourcePlugin for KubernetesPlugin {
             }) {
                 return Ok(None);
             }
-            let identity =
-                Identity::parse(of, &native_id)?.in_version(prior.and_then(|it| it["apiVersion"].as_str()));
+            let identity = Identity::parse(of, &native_id)?
+                .in_version(prior.and_then(|prior| prior["apiVersion"].as_str()));
             let session = self.open(context, &target_config).await?;
             let found = calls::find(&session, &identity).await?;
             Ok(match found {
                 Some(found) => {
                     // An adoption passes the declaration, which has no outputs.
-                    if prior.is_none_or(|it| it["uid"].is_null()) {
+                    if prior.is_none_or(|prior| prior["uid"].is_null()) {
                         identity.check_scope(&found.live)?;
                     }
                     let mut shown = observed(of, &found.live, prior, secrets);
@@ -368,25 +368,20 @@ impl ResourcePlugin for KubernetesPlugin {
                 return namespaces::update(&session, &used, sent).await;
             }
             let identity = Identity::parse(of, &request.native_id)?;
-            let mut declared = Declared::new(of, sent, &request.secret_paths)?;
+            let mut declared = DeclaredObject::new(of, sent, &request.secret_paths)?;
             declared.keep(sent, &request.kept_paths);
             let session = self.open(context, &request.target_config).await?;
             if phase::is_declared(sent) {
-                return calls::helm::write(
-                    &session,
-                    context,
-                    Operation::Update,
-                    (sent, &request.secret_paths),
-                )
-                .await;
+                return calls::helm::write(&session, context, Operation::Update, sent, &request.secret_paths)
+                    .await;
             }
             calls::helm::settle_update(&session, context, &mut declared).await?;
             calls::preflight(&session, request.target_config.expose(), of, sent).await?;
-            calls::demand_claims_stay(&session, &identity, &request.prior_properties, sent).await?;
+            calls::check_claims_stay(&session, &identity, &request.prior_properties, sent).await?;
             let live =
                 calls::update(&session, context, &identity, &request.prior_properties, &mut declared).await;
             let live = live.map_err(|failure| failure.shown(&declared.secrets))?;
-            Ok(self.waits.written(Operation::Update, (request.native_id.clone(), &identity), sent, &live))
+            Ok(self.waits.written(Operation::Update, request.native_id.clone(), &identity, sent, &live))
         };
         progress(Operation::Update, updated.await)
     }
@@ -406,8 +401,8 @@ impl ResourcePlugin for KubernetesPlugin {
             } else {
                 let identity = Identity::parse(Type::named(&request.resource_type)?, &request.native_id)?;
                 let session = self.open(context, &request.target_config).await?;
-                calls::demand_unmarked(&session, &identity, &Json::Null, &Json::Null).await?;
-                calls::delete_for_good(&session, &identity).await?
+                calls::check_unmarked(&session, &identity, &Json::Null, &Json::Null).await?;
+                calls::delete_permanently(&session, &identity).await?
             };
             Ok(Waits::deleted(request.native_id.clone(), left.as_ref()))
         };
@@ -439,7 +434,7 @@ impl ResourcePlugin for KubernetesPlugin {
             if phase::has_id(&delete.resource_type, &delete.native_id) {
                 return calls::helm::delete(&session, context, delete, desired_properties).await;
             }
-            calls::demand_unmarked(&session, &identity, prior_properties, desired_properties).await?;
+            calls::check_unmarked(&session, &identity, prior_properties, desired_properties).await?;
             let left =
                 calls::delete_replaced(&session, &identity, prior_properties, desired_properties).await?;
             Ok(Waits::deleted(delete.native_id.clone(), left.as_ref()))
@@ -467,6 +462,9 @@ impl ResourcePlugin for KubernetesPlugin {
             let of = Type::named(&request.resource_type)?;
             calls::list(&self.open(context, &request.target_config).await?, of, &request).await
         };
-        Ok(listed.await.map_err(plain).unwrap_or_else(|it| ListResult::failure(it.code(), it.message)))
+        Ok(listed
+            .await
+            .map_err(plain)
+            .unwrap_or_else(|failure| ListResult::failure(failure.code(), failure.message)))
     }
 }

@@ -1,4 +1,5 @@
-//! What the planner asks about a declaration, beyond its schema. No I/O.
+//! Facts about a declared object that the planner needs beyond its schema: its *tier* (its place in the order in which
+//! a cluster's objects are applied), its id and its secret fields. No I/O.
 
 use crate::helm::phase::{self, Stage};
 use crate::kinds::{self, CUSTOM_RESOURCE};
@@ -14,14 +15,18 @@ const CUSTOM: Tier = Tier::not_awaited(6);
 pub fn tier(type_name: &TypeName, properties: TextAt<'_>) -> Option<Tier> {
     let kind = if type_name.as_str() == CUSTOM_RESOURCE {
         let [api_version, kind] =
-            ["apiVersion", "kind"].map(|it| properties(&Path::of([it])).unwrap_or_default());
+            ["apiVersion", "kind"].map(|field| properties(&Path::of([field])).unwrap_or_default());
         // With the Secrets: it must not wait for workloads, and those that its hooks need must not wait for it.
         let name = properties(&Path::of(["metadata", "name"]));
-        if api_version == phase::API_VERSION && name.is_some_and(|it| it.ends_with(&Stage::Before.name(""))) {
+        if api_version == phase::API_VERSION
+            && name.is_some_and(|name| name.ends_with(&Stage::Before.name("")))
+        {
             return Some(Tier::awaited(2));
         }
         let mut known = kinds::all().iter();
-        let Some(kind) = known.find(|it| it.kind == kind && it.group == group_of(&api_version)) else {
+        let Some(kind) =
+            known.find(|built_in| built_in.kind == kind && built_in.group == group_of(&api_version))
+        else {
             return Some(CUSTOM);
         };
         kind
@@ -62,12 +67,12 @@ pub fn declares_id(type_name: &TypeName, native_id: &NativeId, properties: TextA
     let Ok(identity) = Type::named(type_name).and_then(|of| Identity::parse(of, native_id)) else {
         return false;
     };
-    let [namespace, name] = ["namespace", "name"].map(|it| properties(&Path::of(["metadata", it])));
-    let [api_version, kind] = ["apiVersion", "kind"].map(|it| properties(&Path::of([it])));
-    name.is_some_and(|it| it == identity.name)
-        && namespace.is_none_or(|it| it == identity.namespace)
-        && api_version.is_none_or(|it| group_of(&it) == group_of(&identity.api_version))
-        && kind.is_none_or(|it| it == identity.kind)
+    let [namespace, name] = ["namespace", "name"].map(|field| properties(&Path::of(["metadata", field])));
+    let [api_version, kind] = ["apiVersion", "kind"].map(|field| properties(&Path::of([field])));
+    name.is_some_and(|name| name == identity.name)
+        && namespace.is_none_or(|namespace| namespace == identity.namespace)
+        && api_version.is_none_or(|version| group_of(&version) == group_of(&identity.api_version))
+        && kind.is_none_or(|kind| kind == identity.kind)
 }
 
 /// The annotation that lets a namespace's create use an existing one.

@@ -20,14 +20,15 @@ fn issued(name: &str, change: fn(&mut CertificateParams)) -> (Certificate, Vec<u
 async fn is_accepted(certificate: &Certificate, roots: Roots) -> bool {
     let server = start(Some(certificate));
     let client = Client::new(Proxies::default(), roots);
-    let error = post(&client, server.url(), PATIENCE).await.err().map(|it| with_causes(&it));
-    assert!(error.as_ref().is_none_or(|it| it.contains("certificate")), "{error:?}");
+    let error = post(&client, server.url(), PATIENCE).await.err().map(|error| with_causes(&error));
+    assert!(error.as_ref().is_none_or(|message| message.contains("certificate")), "{error:?}");
     error.is_none()
 }
 
 #[tokio::test]
 async fn only_a_kubeconfig_can_trust_it() {
-    let ((certificate, own), (_, other)) = (issued("localhost", |_| {}), issued("localhost", |_| {}));
+    let (certificate, own) = issued("localhost", |_| {});
+    let (_, other) = issued("localhost", |_| {});
     assert!(is_accepted(&certificate, Roots::of_kubeconfig(&[own])).await);
     assert!(!is_accepted(&certificate, Roots::of_kubeconfig(&[other])).await);
     assert!(!is_accepted(&certificate, roots(&certificate)).await);
@@ -37,9 +38,9 @@ async fn only_a_kubeconfig_can_trust_it() {
 async fn its_name_its_validity_and_its_purpose_are_checked() {
     for (certificate, own) in [
         issued("other.invalid", |_| {}),
-        issued("localhost", |it| it.not_after = date_time_ymd(2001, 1, 1)),
-        issued("localhost", |it| it.not_before = date_time_ymd(3000, 1, 1)),
-        issued("localhost", |it| it.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth]),
+        issued("localhost", |params| params.not_after = date_time_ymd(2001, 1, 1)),
+        issued("localhost", |params| params.not_before = date_time_ymd(3000, 1, 1)),
+        issued("localhost", |params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth]),
     ] {
         assert!(!is_accepted(&certificate, Roots::of_kubeconfig(&[own])).await, "{}", certificate.pem());
     }

@@ -57,7 +57,7 @@ async fn an_error_names_the_last_url_and_a_login_goes_nowhere() {
     let error = download(&Client::default(), &url).await.unwrap_err();
     assert!(matches!(error.failure, DownloadFailure::Status(StatusCode::NOT_FOUND)), "{error:?}");
     assert_eq!(error.url, server.at("/missing"));
-    assert!(server.requests().iter().all(|it| !it.head.contains("authorization")));
+    assert!(server.requests().iter().all(|request| !request.head.contains("authorization")));
 }
 
 #[tokio::test]

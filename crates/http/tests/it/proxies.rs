@@ -22,7 +22,12 @@ async fn a_plain_request_goes_to_the_proxy_with_its_login_after_each_redirect() 
     let second = server.at("/ok");
     download(&through(&with_login(proxy.url()), Roots::default()), &first).await.unwrap();
     assert_eq!(proxy.request_lines(), [format!("GET {first}"), format!("GET {second}")]);
-    assert!(proxy.requests().iter().all(|it| it.head.contains("proxy-authorization: Basic YWRhOnBAc3M=")));
+    assert!(
+        proxy
+            .requests()
+            .iter()
+            .all(|request| request.head.contains("proxy-authorization: Basic YWRhOnBAc3M="))
+    );
     assert_eq!(server.requests(), []);
 }
 

@@ -72,7 +72,7 @@ impl<'d> Certificate<'d> {
             attribute.expect(OID).filter(|oid| *oid == COMMON_NAME)?;
             str::from_utf8(attribute.element()?.1).ok()
         });
-        found.is_some_and(|name| stands_for(name, host))
+        found.is_some_and(|name| matches_host(name, host))
     }
 
     /// The `tls-server-end-point` channel binding of RFC 5929; `None` if the signature names no hash.
@@ -87,8 +87,8 @@ impl<'d> Certificate<'d> {
     }
 }
 
-/// A leading `*` stands for one label.
-fn stands_for(name: &str, host: &str) -> bool {
+/// Whether a certificate's name matches a host. A leading `*` matches one label.
+fn matches_host(name: &str, host: &str) -> bool {
     match (name.strip_prefix("*."), host.split_once('.')) {
         (Some(domain), Some((label, rest))) => !label.is_empty() && domain.eq_ignore_ascii_case(rest),
         _ => name.eq_ignore_ascii_case(host),
@@ -127,7 +127,7 @@ mod tests {
     #[test]
     fn a_wildcard_stands_for_one_label() {
         let hosts = ["db.Example.com", "example.com", "a.db.example.com", ".example.com"];
-        assert_eq!(hosts.map(|host| stands_for("*.example.com", host)), [true, false, false, false]);
+        assert_eq!(hosts.map(|host| matches_host("*.example.com", host)), [true, false, false, false]);
     }
 
     #[test]

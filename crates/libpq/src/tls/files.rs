@@ -38,7 +38,11 @@ impl TlsFiles {
         Ok(Self {
             root: file("sslrootcert", ROOT),
             revoked: file("sslcrl", ".postgresql/root.crl"),
-            certificate: file("sslcert", ".postgresql/postgresql.crt").filter(|_| sends != Some(false)),
+            certificate: if sends == Some(false) {
+                None
+            } else {
+                file("sslcert", ".postgresql/postgresql.crt")
+            },
             key: file("sslkey", ".postgresql/postgresql.key"),
             rest: TlsOptions {
                 versions: oldest..=newest,
@@ -53,14 +57,14 @@ impl TlsFiles {
     pub(crate) fn read(&self, mode: SslMode) -> Result<TlsOptions, SettingsError> {
         let authorities = match self.root.as_deref() {
             Some(root) if root == Path::new("system") => Some(Authorities::System),
-            root => public(root)?.map(Authorities::Pem),
+            root => read_public(root)?.map(Authorities::Pem),
         };
         let trust = match authorities {
             Some(authorities) => Some(Trust {
                 authorities,
                 checks_name: mode == SslMode::VerifyFull,
                 accepts_legacy: true,
-                revoked: public(self.revoked.as_deref())?,
+                revoked: read_public(self.revoked.as_deref())?,
             }),
             None if mode < SslMode::VerifyCa => None,
             None => {
@@ -68,7 +72,7 @@ impl TlsFiles {
                 return Err(SettingsError::NoRootCertificate(path));
             }
         };
-        let identity = match public(self.certificate.as_deref())? {
+        let identity = match read_public(self.certificate.as_deref())? {
             Some(chain) => Some((chain, self.private_key()?)),
             None => None,
         };
@@ -78,16 +82,17 @@ impl TlsFiles {
     fn private_key(&self) -> Result<Secret<String>, SettingsError> {
         let path = self.key.as_deref().ok_or(invalid("sslkey", "given with `sslcert`"))?;
         let unreadable = |reason| SettingsError::File { path: path.to_owned(), reason };
-        let about = std::fs::metadata(path).map_err(unreadable)?;
+        let metadata = std::fs::metadata(path).map_err(unreadable)?;
         // A key of root's may be readable by a group, as mounted secrets are.
-        let forbidden = if about.uid() == 0 { 0o037 } else { 0o077 };
-        if about.mode() & forbidden != 0 {
+        let forbidden = if metadata.uid() == 0 { 0o037 } else { 0o077 };
+        if metadata.mode() & forbidden != 0 {
             return Err(SettingsError::ExposedKey(path.to_owned()));
         }
         read(path)?.ok_or_else(|| unreadable(io::ErrorKind::NotFound.into()))
     }
 }
 
-fn public(path: Option<&Path>) -> Result<Option<String>, SettingsError> {
+/// Reads a file that holds no secret. `None` if there is no path or no such file.
+fn read_public(path: Option<&Path>) -> Result<Option<String>, SettingsError> {
     Ok(path.map(read).transpose()?.flatten().map(Secret::into_exposed))
 }

@@ -70,7 +70,7 @@ pub enum TlsError {
     /// The authorities or the revocation lists do not parse.
     #[error("`sslrootcert` or `sslcrl` is invalid: {0}")]
     Authority(String),
-    /// There is not one authority.
+    /// No authority was found.
     #[error("`sslrootcert` has no certificate in PEM")]
     NoAuthority,
     /// The client's certificate or key can't be used.
@@ -96,8 +96,10 @@ impl Tls {
     pub fn new(options: &TlsOptions) -> Result<Self, TlsError> {
         let provider = Arc::new(ring::default_provider());
         let versions = [(3, &version::TLS13), (2, &version::TLS12)].into_iter();
-        let versions: Vec<_> =
-            versions.filter(|(minor, _)| options.versions.contains(minor)).map(|it| it.1).collect();
+        let versions: Vec<_> = versions
+            .filter(|(minor, _)| options.versions.contains(minor))
+            .map(|(_, version)| version)
+            .collect();
         let builder = ClientConfig::builder_with_provider(provider.clone()).with_protocol_versions(&versions);
         let verifier = Arc::new(Verifier::of(options.trust.as_ref(), provider)?);
         let builder =
@@ -110,7 +112,9 @@ impl Tls {
             }
         };
         config.enable_sni = options.sends_name;
-        config.alpn_protocols.extend(options.names_protocol.then(|| b"postgresql".to_vec()));
+        if options.names_protocol {
+            config.alpn_protocols.push(b"postgresql".to_vec());
+        }
         Ok(Self { config: Arc::new(config), used: Arc::default() })
     }
 

@@ -74,7 +74,11 @@ impl Verifier {
     /// Checks an X.509 version 1 certificate, which the TLS library does not read. It must be pinned, or be signed
     /// directly by a pinned one. Returns whether it is.
     fn trusts_version_1(&self, der: &CertificateDer<'_>, now: UnixTime) -> Result<bool, Error> {
-        let Some(certificate) = Certificate::parse(der).filter(|_| !self.checks_revocation) else {
+        // Revocation lists are not consulted here, so the certificate cannot be trusted if they must be.
+        if self.checks_revocation {
+            return Ok(false);
+        }
+        let Some(certificate) = Certificate::parse(der) else {
             return Ok(false);
         };
         let (from, until) = certificate.validity().ok_or(CertificateError::BadEncoding)?;
@@ -87,13 +91,16 @@ impl Verifier {
             let anchor = webpki::anchor_from_trusted_cert(authority).ok()?;
             let key = webpki::spki_for_anchor(&anchor);
             let key = webpki::RawPublicKeyEntity::try_from(&key).ok()?;
-            let mut fitting =
-                self.algorithms.all.iter().filter(|it| *it.signature_alg_id() == *certificate.algorithm);
+            let mut fitting = self
+                .algorithms
+                .all
+                .iter()
+                .filter(|algorithm| *algorithm.signature_alg_id() == *certificate.algorithm);
             let is_issuer = *anchor.subject == *certificate.issuer && anchor.name_constraints.is_none();
             Some(
                 is_issuer
-                    && fitting.any(|it| {
-                        key.verify_signature(*it, certificate.signed, certificate.signature).is_ok()
+                    && fitting.any(|algorithm| {
+                        key.verify_signature(*algorithm, certificate.signed, certificate.signature).is_ok()
                     }),
             )
         };

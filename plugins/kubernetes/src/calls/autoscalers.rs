@@ -1,5 +1,5 @@
-//! Shares a workload's count with its autoscaler. The declared count is written only when it changes, or when the autoscaler
-//! goes.
+//! Keeps Formwork and an autoscaler from fighting over a workload's replica count. The declared count is written only
+//! when it changes, or when the autoscaler is deleted.
 
 use super::{collection, delete, escaped, find};
 use crate::connection::{Route, Session};
@@ -7,7 +7,7 @@ use crate::failure::{Cause, Failure};
 use crate::object::replicas::{
     COUNT_ANNOTATION, ScaleTarget, is_autoscaler, is_marked_autoscaled, replicas, was_scaled_by,
 };
-use crate::object::{Declared, Identity, MANAGER, Type, is_terminating, items, text};
+use crate::object::{DeclaredObject, Identity, MANAGER, Type, is_terminating, items, text};
 use formwork_core_model::Json;
 use kube::core::params::{ListParams, Patch, PatchParams};
 use serde_json::json;
@@ -51,7 +51,7 @@ pub(super) enum Count {
     TakenBack,
 }
 
-/// Whether an autoscaler in the cluster is at work on a workload. One that never scales to zero is off at that count.
+/// Whether an active autoscaler targets a workload. One that never scales to zero is inactive at zero replicas.
 async fn has_autoscaler(session: &Session, live: &Json) -> Result<bool, Failure> {
     for kind in &KINDS {
         let api = Route {
@@ -60,7 +60,7 @@ async fn has_autoscaler(session: &Session, live: &Json) -> Result<bool, Failure>
             namespaced: true,
         };
         let request = collection(&api, text(&live["metadata"]["namespace"])).list(&ListParams::default());
-        let is_at_work = |autoscaler: &Json| {
+        let is_active = |autoscaler: &Json| {
             let spec = &autoscaler["spec"];
             let reaches_zero = spec[kind.minimum].as_u64().unwrap_or(kind.default_minimum) == 0
                 || spec["idleReplicaCount"] == 0;
@@ -69,7 +69,7 @@ async fn has_autoscaler(session: &Session, live: &Json) -> Result<bool, Failure>
                 && (reaches_zero || replicas(live) != Some(0))
         };
         let is_found = match session.send(request).await {
-            Ok(list) => items(&list.body["items"]).iter().any(is_at_work),
+            Ok(list) => items(&list.body["items"]).iter().any(is_active),
             Err(failure) if failure.cause == Cause::Denied => was_scaled_by(live, kind.manager),
             Err(failure) if matches!(failure.cause, Cause::NoKind | Cause::Missing) => false,
             Err(failure) => return Err(failure),
@@ -103,11 +103,11 @@ pub(crate) async fn hide_scaling(
 }
 
 /// Decides the effect of an update on the count, and changes the declaration for it.
-pub(super) async fn settle_count(
+pub(super) async fn resolve_count(
     session: &Session,
     live: &Json,
     prior: &Json,
-    declared: &mut Declared,
+    declared: &mut DeclaredObject,
 ) -> Result<Count, Failure> {
     let Some(current) = replicas(live) else { return Ok(Count::Declared) };
     let before = replicas(prior);
@@ -132,9 +132,12 @@ pub(super) async fn settle_count(
     Ok(Count::Declared)
 }
 
-/// [`delete`] for an object that has no successor. If it is an autoscaler, its workload gets the count that an update has taken
-/// back once more: that update's rollout comes first, and the autoscaler may have scaled meanwhile.
-pub(crate) async fn delete_for_good(session: &Session, identity: &Identity) -> Result<Option<Json>, Failure> {
+/// [`delete`] for an object that is not being replaced. If it is an autoscaler, its workload's declared count is then
+/// written again, because the autoscaler may have scaled it since the update that set the count.
+pub(crate) async fn delete_permanently(
+    session: &Session,
+    identity: &Identity,
+) -> Result<Option<Json>, Failure> {
     let workload = workload_of(session, identity).await?;
     let left = delete(session, identity).await?;
     if let Some(workload) = workload {

@@ -1,18 +1,19 @@
-//! What the plan learns from the server: a dry run of each create and update.
+//! Checks each planned create and update with a server-side dry run. The result is an [`Opinion`]: the plugin's
+//! warnings, rejections and corrections for the plan.
 
-use super::autoscalers::{Count, settle_count};
+use super::autoscalers::{Count, resolve_count};
 use super::helm::stored_manifests;
 use super::wait::dropped_note;
 use super::write::{Mode, try_create, try_update, updatable};
 use super::{collection, find, has_expired, resolve};
-use crate::connection::{Answer, Session};
+use crate::connection::{ApiResponse, Session};
 use crate::failure::{Cause, Failure};
 use crate::marks::Mark;
 use crate::object::namespace_use::NamespaceUse;
 use crate::object::replicas::replicas;
 use crate::object::{
-    Declared, Identity, MANAGER, Secrets, Type, check_overwrite, is_aggregation_remnant, is_applied_by_us,
-    is_unwritten, manifest_of, properties, record_helms_keys, released,
+    DeclaredObject, Identity, MANAGER, Secrets, Type, check_overwrite, is_aggregation_remnant,
+    is_applied_by_us, is_unwritten, manifest_of, properties, record_helms_keys, released,
 };
 use crate::{kinds, schema};
 use formwork_core_model::{Json, Path, TypeName};
@@ -43,7 +44,7 @@ const GATEKEEPERS: [&str; 15] = [
 pub(crate) async fn dry_run(
     session: &Session,
     request: &PlanChangeRequest,
-    declared: &mut Declared,
+    declared: &mut DeclaredObject,
 ) -> Result<Opinion, Failure> {
     if let Some(opinion) = super::namespaces::dry_run(session, request, &declared.identity).await? {
         return Ok(opinion);
@@ -61,14 +62,16 @@ pub(crate) async fn dry_run(
     let sent = request.properties.expose();
     match tried {
         Ok(None) => {}
-        Ok(Some(Answer { body, warnings })) => {
+        Ok(Some(ApiResponse { body, warnings })) => {
             let answer = properties(of, &body, Some(sent), Secrets::Omit);
             opinion.warnings.extend(dropped_note(&declared.identity, sent, &answer));
             let redacted =
                 |warning: &String| format!("the server warns: {}", declared.secrets.redact(warning));
             opinion.warnings.extend(warnings.iter().map(redacted));
         }
-        Err(failure) => return judge(opinion, &declared.identity, sent, failure.shown(&declared.secrets)),
+        Err(failure) => {
+            return opinion_on_failure(opinion, &declared.identity, sent, failure.shown(&declared.secrets));
+        }
     }
     Ok(opinion)
 }
@@ -102,9 +105,9 @@ pub(crate) async fn check_adoption(
 
 async fn create(
     session: &Session,
-    declared: &mut Declared,
+    declared: &mut DeclaredObject,
     opinion: &mut Opinion,
-) -> Result<Option<Answer>, Failure> {
+) -> Result<Option<ApiResponse>, Failure> {
     match try_create(session, declared, Mode::DryRun).await {
         Err(failure) if failure.cause == Cause::Conflict => {}
         Err(failure) if failure.cause == Cause::NoNamespace => {
@@ -143,7 +146,7 @@ pub(crate) fn has_new_namespace(request: &PlanChangeRequest) -> bool {
 
 /// Tries an object of a namespace that does not exist yet in the default one. Only what would be invalid in any
 /// namespace counts. A Secret is not shown to the webhooks of another namespace.
-async fn validate_elsewhere(session: &Session, declared: &Declared) -> Result<(), Failure> {
+async fn validate_elsewhere(session: &Session, declared: &DeclaredObject) -> Result<(), Failure> {
     if declared.identity.kind == "Secret" {
         return Ok(());
     }
@@ -163,13 +166,13 @@ async fn update(
     session: &Session,
     identity: &Identity,
     prior: Option<&Json>,
-    declared: &mut Declared,
+    declared: &mut DeclaredObject,
     opinion: &mut Opinion,
-) -> Result<Option<Answer>, Failure> {
+) -> Result<Option<ApiResponse>, Failure> {
     let found = match updatable(session, identity, declared).await {
         // There is nothing left to update, so the changed Job runs again.
         Err(failure)
-            if failure.cause == Cause::Missing && prior.is_some_and(|it| has_expired(identity, it)) =>
+            if failure.cause == Cause::Missing && prior.is_some_and(|prior| has_expired(identity, prior)) =>
         {
             opinion.replace_paths.push(Path::root());
             return Ok(None);
@@ -183,7 +186,7 @@ async fn update(
         opinion.warnings.push(format!("is changed although it has {mark} in the cluster"));
     }
     let prior = manifest_of(identity.of, prior.unwrap_or(&Json::Null));
-    let count = settle_count(session, &found.live, &prior, declared).await?;
+    let count = resolve_count(session, &found.live, &prior, declared).await?;
     let keeps_removed_fields = released(&found.live, &prior, &declared.manifest).is_some();
     let answer = match try_update(session, &found, declared, Mode::DryRun).await {
         // A dry run cannot take fields from their managers, and what is left may be invalid beside the new ones.
@@ -214,7 +217,7 @@ async fn update(
 
 /// The immutable fields that need no replacement, given that the server has accepted an update. It does so if only a
 /// default or a spelling differs, or if its version can change the field.
-fn accepted_in_place(live: &Json, prior: &Json, declared: &Declared) -> Vec<Path> {
+fn accepted_in_place(live: &Json, prior: &Json, declared: &DeclaredObject) -> Vec<Path> {
     let manifest = &declared.manifest;
     // The server accepts this, and leaves the Service headless.
     if live["spec"]["clusterIP"] == "None" && manifest["spec"]["clusterIP"] != "None" {
@@ -233,7 +236,12 @@ fn accepted_in_place(live: &Json, prior: &Json, declared: &Declared) -> Vec<Path
 }
 
 /// Rejects the change, unless other steps of the plan may remove the cause.
-fn judge(opinion: Opinion, identity: &Identity, sent: &Json, failure: Failure) -> Result<Opinion, Failure> {
+fn opinion_on_failure(
+    opinion: Opinion,
+    identity: &Identity,
+    sent: &Json,
+    failure: Failure,
+) -> Result<Opinion, Failure> {
     let is_custom = matches!(identity.of, Type::Custom);
     let remedies: &[&str] = match failure.cause {
         Cause::Target | Cause::Unavailable | Cause::Throttled | Cause::Unknown => return Err(failure),
@@ -251,7 +259,7 @@ fn judge(opinion: Opinion, identity: &Identity, sent: &Json, failure: Failure) -
         Cause::Denied | Cause::Missing => &GATEKEEPERS,
         Cause::Credentials | Cause::Malformed | Cause::Invalid => &[],
     };
-    let mut opinion = opinion.reject(Declared::path_of(identity.of, sent, &failure), failure.message);
+    let mut opinion = opinion.reject(DeclaredObject::path_of(identity.of, sent, &failure), failure.message);
     let remedies = kinds::all().iter().filter(|kind| remedies.contains(&kind.kind));
     opinion.unless_changed = remedies.map(|kind| TypeName::from(kind.type_name.as_str())).collect();
     Ok(opinion)

@@ -16,15 +16,15 @@ const FAILURES: [&str; 5] = [
     "PodFailurePolicy",
 ];
 /// An event is written some time after the status, so it is looked for repeatedly.
-const LOOKS: usize = 6;
+const ATTEMPTS: usize = 6;
 const PAUSE: Duration = Duration::from_millis(500);
 
 fn is_job(identity: &Identity) -> bool {
     identity.kind == "Job" && identity.api_version == "batch/v1"
 }
 
-/// Whether a missing object is a Job that was meant to be removed. Only an answer has a uid, and a write of a Job is
-/// answered when that is complete, unless it is suspended or not awaited.
+/// Whether a missing object is a Job that its TTL has removed. The prior properties have a uid only if a write
+/// completed, which for a Job means that it finished, unless it is suspended or not awaited.
 pub(crate) fn has_expired(identity: &Identity, prior: &Json) -> bool {
     is_job(identity)
         && prior["uid"].is_string()
@@ -38,7 +38,7 @@ pub(super) async fn outcome(session: &Session, identity: &Identity, uid: &str) -
         return None;
     }
     let api = Route { api_version: "v1".to_owned(), plural: "events".to_owned(), namespaced: true };
-    let judge = |event: &Json| match text(&event["reason"]) {
+    let readiness_of = |event: &Json| match text(&event["reason"]) {
         "Completed" => Some(Readiness::Ready),
         reason if FAILURES.contains(&reason) => {
             Some(Readiness::Failed(format!("{reason}: {}", text(&event["message"]))))
@@ -46,9 +46,9 @@ pub(super) async fn outcome(session: &Session, identity: &Identity, uid: &str) -
         _ => None,
     };
     let parameters = ListParams::default().fields(&format!("involvedObject.uid={uid}"));
-    for _ in 0..LOOKS {
+    for _ in 0..ATTEMPTS {
         let events = session.send(collection(&api, &identity.namespace).list(&parameters)).await.ok()?.body;
-        if let Some(outcome) = items(&events["items"]).iter().find_map(judge) {
+        if let Some(outcome) = items(&events["items"]).iter().find_map(readiness_of) {
             return Some(outcome);
         }
         tokio::time::sleep(PAUSE).await;

@@ -1,7 +1,7 @@
 //! Deletes a `StatefulSet` that is replaced, so that its successor takes over its claims and, if it can, its pods.
 
 use super::write::{delete, delete_with};
-use super::{Found, api_of, collection, escaped, find, list_all};
+use super::{LiveObject, api_of, collection, escaped, find, list_all};
 use crate::connection::{Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::kinds;
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 pub(super) const CLAIM: &str = "PersistentVolumeClaim";
 /// How long one attempt waits for the controller to see a change.
-const PATIENCE: Duration = Duration::from_secs(5);
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The dependents that a deleted object leaves for its successor.
@@ -88,7 +88,7 @@ pub(crate) async fn delete_replaced(
 }
 
 /// Removes a set from the owners of its claims. A repetition after a crash completes it.
-async fn release_claims(session: &Session, identity: &Identity, set: &Found) -> Result<(), Failure> {
+async fn release_claims(session: &Session, identity: &Identity, set: &LiveObject) -> Result<(), Failure> {
     let parameters = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
     let deletes_claims = set.live["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete";
     if deletes_claims {
@@ -104,11 +104,11 @@ async fn release_claims(session: &Session, identity: &Identity, set: &Found) -> 
     };
     let uid = &set.live["metadata"]["uid"];
     let is_owned =
-        |claim: &&Json| items(&claim["metadata"]["ownerReferences"]).iter().any(|it| it["uid"] == *uid);
+        |claim: &&Json| items(&claim["metadata"]["ownerReferences"]).iter().any(|owner| owner["uid"] == *uid);
     let owned: Vec<&Json> = claims.iter().filter(is_owned).collect();
     if deletes_claims || !owned.is_empty() {
         // Until then, the controller would put the references back.
-        until_observed(session, identity).await?;
+        wait_until_observed(session, identity).await?;
     }
     let patch =
         Patch::Strategic(json!({"metadata": {"ownerReferences": [{"$patch": "delete", "uid": uid}]}}));
@@ -126,14 +126,14 @@ async fn release_claims(session: &Session, identity: &Identity, set: &Found) -> 
 }
 
 /// Waits until the controller has seen a set's latest change, if it has seen the set at all.
-async fn until_observed(session: &Session, identity: &Identity) -> Result<(), Failure> {
+async fn wait_until_observed(session: &Session, identity: &Identity) -> Result<(), Failure> {
     let started = Instant::now();
-    while let Some(Found { live, .. }) = find(session, identity).await? {
+    while let Some(LiveObject { live, .. }) = find(session, identity).await? {
         let observed = live["status"]["observedGeneration"].as_u64();
         if observed.is_none() || observed >= live["metadata"]["generation"].as_u64() {
             break;
         }
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > OBSERVE_TIMEOUT {
             let message = format!("the controller has not released the claims of {identity} yet");
             return Err(Failure::new(Cause::Conflict, message));
         }

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 const NATIVE_IDS: &str = "$nativeIds";
 const DEFAULT_PAGE: u32 = 100;
 /// The properties in one page, in bytes. Objects beyond that are listed by id only, and read singly.
-const MOST_BYTES: usize = 3 << 20;
+const MAX_PAGE_BYTES: usize = 3 << 20;
 
 /// A page of the objects that can be discovered, or of those that the request names.
 pub(crate) async fn list(session: &Session, of: Type, request: &ListRequest) -> Result<ListResult, Failure> {
@@ -26,9 +26,10 @@ pub(crate) async fn list(session: &Session, of: Type, request: &ListRequest) -> 
         |id: &&'_ str| id.split_once('/').map_or(String::new(), |(namespace, _)| namespace.to_owned());
     let namespaces: BTreeSet<String> =
         wanted.as_ref().map_or_else(|| [String::new()].into(), |ids| ids.iter().map(namespace_of).collect());
+    // A page token is `NAMESPACE/CONTINUE_TOKEN`, since the namespaces are listed one after another.
     let first = namespaces.first().map_or("", String::as_str);
     let (namespace, rest) =
-        request.page_token.as_deref().and_then(|it| it.split_once('/')).unwrap_or((first, ""));
+        request.page_token.as_deref().and_then(|token| token.split_once('/')).unwrap_or((first, ""));
 
     let size = if request.page_size == 0 { DEFAULT_PAGE } else { request.page_size };
     let mut parameters = ListParams::default().limit(size);
@@ -47,14 +48,14 @@ pub(crate) async fn list(session: &Session, of: Type, request: &ListRequest) -> 
 
     let mut result = ListResult::page(Vec::new(), next);
     let mut bytes = 0;
-    for live in page["items"].as_array_mut().into_iter().flatten().filter(|it| it.is_object()) {
+    for live in page["items"].as_array_mut().into_iter().flatten().filter(|item| item.is_object()) {
         let id = complete(kind, live);
         if !wanted.as_ref().map_or_else(|| !is_system(live), |ids| ids.contains(id.as_str())) {
             continue;
         }
         let shown = observed(of, live, None, Secrets::Omit);
         bytes += shown.to_string().len();
-        if bytes <= MOST_BYTES {
+        if bytes <= MAX_PAGE_BYTES {
             result.resource_properties.insert(id.clone(), shown);
         }
         result.native_ids.push(id);

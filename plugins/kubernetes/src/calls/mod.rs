@@ -1,4 +1,5 @@
-//! The plugin's calls, as requests to a cluster.
+//! Turns the calls that Formwork makes to the plugin (create, read, update, delete and the checks of a plan) into
+//! requests to a cluster. This file has the shared part: finding a kind's URL, and reading and listing objects.
 
 mod apis;
 mod autoscalers;
@@ -15,14 +16,14 @@ mod wait;
 mod write;
 
 pub(crate) use apis::{check_not_removed, discover};
-pub(crate) use autoscalers::{delete_for_good, hide_scaling};
-pub(crate) use contents::{contents, demand_unmarked};
+pub(crate) use autoscalers::{delete_permanently, hide_scaling};
+pub(crate) use contents::{check_unmarked, contents};
 pub(crate) use dry_run::{check_adoption, dry_run, has_new_namespace};
 pub(crate) use finished_jobs::has_expired;
 pub(crate) use handover::delete_replaced;
 pub(crate) use list::list;
 pub(crate) use preflight::{live_minor, preflight, untested};
-pub(crate) use review::{demand_claims_stay, needs_cluster, review};
+pub(crate) use review::{check_claims_stay, needs_cluster, review};
 pub(crate) use wait::{Waits, unobserved};
 pub(crate) use write::{create, delete, update};
 
@@ -83,7 +84,8 @@ async fn resolve(session: &Session, identity: &Identity) -> Result<Route, Failur
         other => other?,
     };
     let mut resources = items(&document["resources"]).iter();
-    let found = resources.find(|it| it["kind"] == **kind && !text(&it["name"]).contains('/'));
+    let found =
+        resources.find(|resource| resource["kind"] == **kind && !text(&resource["name"]).contains('/'));
     let found = found.ok_or_else(|| no_kind(session, identity))?;
     let plural = text(&found["name"]).to_owned();
     let namespaced = found["namespaced"] == true;
@@ -106,19 +108,20 @@ fn no_kind(session: &Session, identity: &Identity) -> Failure {
 }
 
 /// A live object, and where it is.
-pub(crate) struct Found {
+pub(crate) struct LiveObject {
     api: Route,
     pub(crate) live: Json,
 }
 
 /// Reads an object; `None` if it does not exist.
-pub(crate) async fn find(session: &Session, identity: &Identity) -> Result<Option<Found>, Failure> {
+pub(crate) async fn find(session: &Session, identity: &Identity) -> Result<Option<LiveObject>, Failure> {
     let unserved = match find_in_version(session, identity).await {
         Err(failure) if failure.cause == Cause::NoKind => failure,
         other => return other,
     };
     // The object outlives a version that is no longer served, but not its kind.
-    let groups = session.get("/apis").await.map_err(|it| Failure { cause: Cause::Unavailable, ..it })?;
+    let groups =
+        session.get("/apis").await.map_err(|failure| Failure { cause: Cause::Unavailable, ..failure })?;
     let Some(groups) = groups["groups"].as_array() else { return Err(unserved) };
     let group = groups.iter().find(|group| group["name"] == group_of(&identity.api_version));
     for version in group.map(|group| items(&group["versions"])).unwrap_or_default() {
@@ -130,11 +133,11 @@ pub(crate) async fn find(session: &Session, identity: &Identity) -> Result<Optio
     Ok(None)
 }
 
-async fn find_in_version(session: &Session, identity: &Identity) -> Result<Option<Found>, Failure> {
+async fn find_in_version(session: &Session, identity: &Identity) -> Result<Option<LiveObject>, Failure> {
     let api = resolve(session, identity).await?;
     let request = collection(&api, &identity.namespace).get(&escaped(&identity.name), &GetParams::default());
     match session.send(request).await {
-        Ok(answer) => Ok(Some(Found { api, live: answer.body })),
+        Ok(answer) => Ok(Some(LiveObject { api, live: answer.body })),
         Err(failure) => match failure.cause {
             Cause::Missing | Cause::NoNamespace => Ok(None),
             Cause::NoKind => Err(no_kind(session, identity)),

@@ -1,18 +1,19 @@
 //! Creates a namespace if it is missing, and deletes it when its creator and its last user are gone.
 //!
-//! The users may be in other projects, with other states, so the namespace lists them. One that Formwork did not create
-//! lists nobody, and is never written.
+//! A *user* is a resource with `createNamespace` that found the namespace already there. Users may be in other projects,
+//! with other states, so the namespace lists them in annotations. A namespace that Formwork did not create lists no
+//! users, and is never written.
 
-use super::contents::{Leaving, Remaining, demand_unmarked, remaining};
+use super::contents::{Leaving, Remaining, check_unmarked, remaining};
 use super::write::{Mode, try_create};
-use super::{Found, collection, escaped, find};
+use super::{LiveObject, collection, escaped, find};
 use crate::connection::Session;
 use crate::failure::{Cause, Failure};
 use crate::object::namespace_use::{
     LEFT_ANNOTATION, NAMESPACE_TYPE, NamespaceUse, USER_ANNOTATION, is_created_if_missing, is_left_to_users,
     users_of,
 };
-use crate::object::{Declared, Identity, MANAGER, TOKEN_ANNOTATION, is_terminating, text};
+use crate::object::{DeclaredObject, Identity, MANAGER, TOKEN_ANNOTATION, is_terminating, text};
 use formwork_core_model::{Json, Path, sha256_hex};
 use formwork_plugin::{CallContext, Operation, Opinion, PlanChangeRequest, ProgressResult};
 use kube::core::params::{DeleteParams, Patch, PatchParams, Preconditions};
@@ -20,7 +21,7 @@ use serde_json::json;
 use std::collections::BTreeSet;
 
 /// How often a call starts again when another user's write comes between its requests.
-const CONFLICTS: usize = 16;
+const MAX_CONFLICTS: usize = 16;
 const NOT_OWNED: &str = "this resource only uses its namespace, which `createNamespace` found there. To manage the \
     namespace, run `formwork state rm` for the resource, and import it";
 
@@ -62,7 +63,7 @@ pub(crate) async fn dry_run(
 pub(crate) async fn create(
     session: &Session,
     context: &CallContext,
-    declared: &mut Declared,
+    declared: &mut DeclaredObject,
 ) -> Result<Created, Failure> {
     // A repeated create has the same token, and so finds its own namespace or its own entry.
     let random = || formwork_secret::hex(&formwork_secret::random_bytes::<16>());
@@ -70,7 +71,7 @@ pub(crate) async fn create(
     declared.annotate(TOKEN_ANNOTATION, &token);
     let namespace = declared.identity.clone();
     let user = sha256_hex(token.as_bytes())[..12].to_owned();
-    for _ in 0..CONFLICTS {
+    for _ in 0..MAX_CONFLICTS {
         // Reading comes first, since a user of an existing namespace need not be allowed to create one.
         let Some(found) = find(session, &namespace).await? else {
             match try_create(session, declared, Mode::Write).await {
@@ -120,12 +121,12 @@ pub(crate) async fn update(
     Ok(ProgressResult::success(Operation::Update, used.native_id(), properties))
 }
 
-/// Ends a resource's use of its namespace, and deletes that if nobody else has one. Returns the namespace while it is
+/// Ends a resource's use of its namespace, and deletes the namespace if it is unused. Returns the namespace while it is
 /// being deleted.
 pub(crate) async fn delete(session: &Session, used: &NamespaceUse) -> Result<Option<Json>, Failure> {
     let mut leaving = Leaving::default();
     leaving.add(used);
-    for _ in 0..CONFLICTS {
+    for _ in 0..MAX_CONFLICTS {
         let Some(found) = find(session, &used.namespace).await? else { return Ok(None) };
         let stays = remaining(session, &found.live, &leaving, &BTreeSet::new()).await?;
         if is_terminating(&found.live) {
@@ -149,7 +150,7 @@ fn is_listed(live: &Json, used: &NamespaceUse) -> bool {
 }
 
 /// Records that a resource has gone from a namespace that stays.
-async fn leave(session: &Session, found: &Found, used: &NamespaceUse) -> Result<(), Failure> {
+async fn leave(session: &Session, found: &LiveObject, used: &NamespaceUse) -> Result<(), Failure> {
     let mut others = users_of(&found.live);
     let mut changes = serde_json::Map::new();
     if let Some(user) = &used.user
@@ -157,7 +158,7 @@ async fn leave(session: &Session, found: &Found, used: &NamespaceUse) -> Result<
     {
         changes.insert(format!("{USER_ANNOTATION}{user}"), Json::Null);
     }
-    // A namespace that outlasts all its users is nobody's, so a later one may not delete it.
+    // A namespace that outlasts all its users has no owner, so a later user may not delete it.
     let was_left = is_left_to_users(&found.live);
     let is_left = !others.is_empty() && (was_left || used.user.is_none());
     if is_left != was_left {
@@ -167,8 +168,8 @@ async fn leave(session: &Session, found: &Found, used: &NamespaceUse) -> Result<
 }
 
 /// With the resource version, the delete fails if a user has come since the namespace was read.
-async fn remove(session: &Session, found: &Found, identity: &Identity) -> Result<Option<Json>, Failure> {
-    demand_unmarked(session, identity, &Json::Null, &Json::Null).await?;
+async fn remove(session: &Session, found: &LiveObject, identity: &Identity) -> Result<Option<Json>, Failure> {
+    check_unmarked(session, identity, &Json::Null, &Json::Null).await?;
     let metadata = &found.live["metadata"];
     let parameters = DeleteParams::background().preconditions(Preconditions {
         uid: Some(text(&metadata["uid"]).to_owned()),
@@ -180,7 +181,7 @@ async fn remove(session: &Session, found: &Found, identity: &Identity) -> Result
 }
 
 /// Changes annotations, unless the namespace has changed since it was read.
-async fn annotate(session: &Session, found: &Found, annotations: &Json) -> Result<(), Failure> {
+async fn annotate(session: &Session, found: &LiveObject, annotations: &Json) -> Result<(), Failure> {
     let metadata = &found.live["metadata"];
     let patch =
         json!({"metadata": {"resourceVersion": metadata["resourceVersion"], "annotations": annotations}});

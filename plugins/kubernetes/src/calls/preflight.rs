@@ -25,8 +25,11 @@ pub(crate) async fn live_minor(session: &Session) -> Result<u32, Failure> {
 
 fn minor_of(version: &Json) -> Option<u32> {
     // Hosted clusters append `+`, and some builds fill in only `gitVersion`.
-    let leading = |text: &str| text.split(|it: char| !it.is_ascii_digit()).next()?.parse::<u32>().ok();
-    let of = |major: &str, minor: &str| leading(text(&version[minor])).filter(|_| version[major] == "1");
+    let leading =
+        |text: &str| text.split(|character: char| !character.is_ascii_digit()).next()?.parse::<u32>().ok();
+    let of = |major: &str, minor: &str| {
+        if version[major] == "1" { leading(text(&version[minor])) } else { None }
+    };
     of("emulationMajor", "emulationMinor")
         .or_else(|| of("major", "minor"))
         .or_else(|| leading(text(&version["gitVersion"]).strip_prefix("v1.")?))
@@ -53,7 +56,7 @@ pub(crate) async fn preflight(
             Err(_) => return Ok(None),
         },
     };
-    if let Some(Need { minor, field, subject }) = need.filter(|need| need.minor > live) {
+    if let Some(VersionRequirement { minor, field, subject }) = need.filter(|need| need.minor > live) {
         let message = format!("{subject} needs Kubernetes 1.{minor} or later, but the cluster runs 1.{live}");
         return Err(Failure::invalid(field, message));
     }
@@ -77,37 +80,42 @@ pub(crate) async fn untested(session: &Session) -> Option<String> {
 
 /// The part of a declaration that came with the latest version.
 #[derive(Debug, PartialEq, Eq)]
-struct Need {
+struct VersionRequirement {
     minor: u32,
     /// Its path, in the server's notation.
     field: String,
-    /// What a message calls it.
+    /// Its name in a message.
     subject: String,
 }
 
 /// `None` if the oldest version of the table has all of the declaration.
-fn newest_use(of: Type, properties: &Json) -> Option<Need> {
+fn newest_use(of: Type, properties: &Json) -> Option<VersionRequirement> {
     let kind = match of {
         Type::BuiltIn(kind) => kind,
         Type::Custom => kinds::by_manifest(text(&properties["apiVersion"]), text(&properties["kind"]))?,
     };
     let subject = format!("the kind `{}`", kind.kind);
-    let mut need = Need { minor: *kind.minors.start(), field: "kind".to_owned(), subject };
+    let mut need = VersionRequirement { minor: *kind.minors.start(), field: "kind".to_owned(), subject };
     walk(&manifest_of(of, properties), &Shape::Object(kind.class), "", &mut need);
     (need.minor > *MINORS.start()).then_some(need)
 }
 
-fn walk(value: &Json, shape: &Shape, path: &str, need: &mut Need) {
+/// Updates `need` with any field below `value` that needs a later version.
+fn walk(value: &Json, shape: &Shape, path: &str, need: &mut VersionRequirement) {
     match (shape, value) {
         (Shape::Object(class), Json::Object(members)) => {
             for (name, member) in members.iter().filter(|(_, member)| !member.is_null()) {
-                let Some(first) = TABLE.classes[*class].fields.iter().find(|it| it.name == name) else {
+                let Some(first) = TABLE.classes[*class].fields.iter().find(|field| field.name == name) else {
                     continue;
                 };
                 let field = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
                 let minor = *first.minors.start();
                 if minor > need.minor {
-                    *need = Need { minor, field: field.clone(), subject: format!("the field `{name}`") };
+                    *need = VersionRequirement {
+                        minor,
+                        field: field.clone(),
+                        subject: format!("the field `{name}`"),
+                    };
                 }
                 walk(member, &first.shape, &field, need);
             }
@@ -142,7 +150,7 @@ mod tests {
 
     #[test]
     fn the_newest_kind_or_field_is_found_in_any_class() {
-        let need = |of, properties: Json| newest_use(of, &properties).map(|it| (it.minor, it.field));
+        let need = |of, properties: Json| newest_use(of, &properties).map(|need| (need.minor, need.field));
         let pod = Type::BuiltIn(kinds::by_manifest("v1", "Pod").expect("a kind"));
         let spec =
             json!({"hostnameOverride": null, "volumes": [{"name": "a"}, {"image": {"reference": "b"}}]});

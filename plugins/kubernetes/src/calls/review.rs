@@ -1,6 +1,7 @@
-//! The review of a change: warnings of the data that goes with it, and the rejection of one that loses a marked claim.
+//! Reviews a planned change: warns of the data that it deletes, and rejects it if it would delete a claim that is
+//! marked to be kept.
 
-use super::contents::{deletes_claims_when_scaled, scaled_away};
+use super::contents::{deletes_claims_when_scaled, scale_down_refusal};
 use super::find;
 use super::handover::is_stateful_set;
 use crate::connection::Session;
@@ -29,7 +30,7 @@ pub(crate) async fn review(session: Option<&Session>, of: Type, request: &Review
             && let Some(desired) = &request.desired_properties
             && let Ok(set) = Identity::parse(of, &request.native_id)
             && let Err(failure) =
-                demand_claims_stay(session, &set, &request.prior_properties, desired.expose()).await
+                check_claims_stay(session, &set, &request.prior_properties, desired.expose()).await
             && failure.cause == Cause::Invalid
         {
             return Review::default().reject(Path::of(["spec", "replicas"]), failure.message);
@@ -46,8 +47,8 @@ pub(crate) async fn review(session: Option<&Session>, of: Type, request: &Review
     Review::default().warn(loss)
 }
 
-/// Refuses an update with which a `StatefulSet` loses a marked claim. The update asks again, as a restore needs.
-pub(crate) async fn demand_claims_stay(
+/// Rejects an update with which a `StatefulSet` loses a marked claim. The update repeats the check, which a restore needs.
+pub(crate) async fn check_claims_stay(
     session: &Session,
     identity: &Identity,
     prior: &Json,
@@ -55,7 +56,7 @@ pub(crate) async fn demand_claims_stay(
 ) -> Result<(), Failure> {
     if is_stateful_set(identity)
         && deletes_claims_when_scaled(desired)
-        && let Some(reason) = scaled_away(session, identity, prior, desired).await?
+        && let Some(reason) = scale_down_refusal(session, identity, prior, desired).await?
     {
         return Err(Failure::invalid("spec.replicas", reason));
     }

@@ -22,7 +22,7 @@ const NOT_READY: &str = formwork_core_model::Failure::NOT_READY;
 /// How long a controller's error may last before the wait fails, in seconds.
 const STALL_SECONDS: u64 = 30;
 /// How many declarations are remembered. Those of cancelled waits are never asked for.
-const MOST_REMEMBERED: usize = 10_000;
+const MAX_CACHED_ANSWERS: usize = 10_000;
 
 /// The content of a request id.
 #[derive(Serialize, Deserialize)]
@@ -63,7 +63,7 @@ impl Wait {
 
     /// A new object that can never become ready is replaced by the next apply. An older one may hold something of
     /// value, so the user decides.
-    fn failed_for_good(&self, message: &str) -> ProgressResult {
+    fn failed_permanently(&self, message: &str) -> ProgressResult {
         if self.operation != Operation::Create {
             return self.failed(format!("{message}; to run it again, apply with `--replace LABEL`"));
         }
@@ -75,8 +75,8 @@ impl Wait {
         now().saturating_sub(self.since)
     }
 
-    /// Goes on, or fails if the object's timeout has passed.
-    fn unless_late(&self, live: &Json, what: &str, note: String) -> Result<ProgressResult, String> {
+    /// Keeps waiting, or fails if the object's timeout has passed.
+    fn progress_or_timeout(&self, live: &Json, what: &str, note: String) -> Result<ProgressResult, String> {
         let limit = timeout(live).as_secs();
         if self.seconds() <= limit {
             Ok(self.in_progress(note))
@@ -96,7 +96,8 @@ impl Waits {
     pub(crate) fn written(
         &self,
         operation: Operation,
-        (id, identity): (NativeId, &Identity),
+        id: NativeId,
+        identity: &Identity,
         declared: &Json,
         live: &Json,
     ) -> ProgressResult {
@@ -112,7 +113,7 @@ impl Waits {
         let Some(note) = lost.or(note) else { return ProgressResult::success(operation, id, answer) };
         let wait = Wait::new(operation, id, live);
         let mut answers = self.answers();
-        if answers.len() >= MOST_REMEMBERED {
+        if answers.len() >= MAX_CACHED_ANSWERS {
             answers.pop_first();
         }
         answers.insert(wait.request_id(), Secret::new(answer));
@@ -141,10 +142,11 @@ impl Waits {
             None => Identity::parse(of, &wait.id)?.in_version(Some(&wait.api_version)),
         };
         let live = find(session, &identity).await?.map(|found| found.live);
+        // An object with another uid only has the same name, so the awaited one is gone.
         let live = live.filter(|live| live["metadata"]["uid"] == wait.uid);
         if wait.operation == Operation::Delete {
             let Some(live) = live else { return Ok(ProgressResult::deleted(wait.id)) };
-            let result = wait.unless_late(&live, "was not deleted", deletion(&live));
+            let result = wait.progress_or_timeout(&live, "was not deleted", deletion(&live));
             return Ok(result.unwrap_or_else(|reason| wait.failed(format!("{identity} {reason}"))));
         }
         let has_ended = |live: &Json| {
@@ -155,11 +157,11 @@ impl Waits {
             let first = self.answers().remove(request_id);
             return Ok(match outcome {
                 Some(Readiness::Ready) => ProgressResult {
-                    resource_properties: first.map(|it| it.expose().clone()),
+                    resource_properties: first.map(|answer| answer.expose().clone()),
                     ..ProgressResult::success(wait.operation, wait.id, Json::Null)
                 },
                 Some(Readiness::Failed(reason)) => {
-                    wait.failed_for_good(&format!("{identity} failed: {reason}"))
+                    wait.failed_permanently(&format!("{identity} failed: {reason}"))
                 }
                 _ => wait.failed(format!("{identity} was deleted before it was seen to be ready")),
             });
@@ -173,12 +175,12 @@ impl Waits {
             Readiness::Failed(reason) if runs_once(&live) => {
                 self.answers().remove(request_id);
                 let pods = trouble_of_pods(session, &identity, &live).await.unwrap_or_default();
-                return Ok(wait.failed_for_good(&format!("{identity} failed: {reason}{pods}")));
+                return Ok(wait.failed_permanently(&format!("{identity} failed: {reason}{pods}")));
             }
             Readiness::Failed(reason) => Err(format!("failed: {reason}")),
             Readiness::Stalled(reason) if wait.seconds() > STALL_SECONDS => Err(format!("failed: {reason}")),
             Readiness::Waiting(note) | Readiness::Stalled(note) => {
-                wait.unless_late(&live, "was not ready", note)
+                wait.progress_or_timeout(&live, "was not ready", note)
             }
         };
         match waiting {
@@ -227,7 +229,7 @@ pub(super) fn dropped_note(identity: &Identity, declared: &Json, answer: &Json) 
     (!fields.is_empty()).then(|| format!("the server drops {}: {reason}", fields.join(", ")))
 }
 
-/// What is wrong with one of a workload's pods. A controller only counts them.
+/// Describes the problem of one of a workload's pods. The workload's own status only counts them.
 pub(super) async fn trouble_of_pods(session: &Session, identity: &Identity, live: &Json) -> Option<String> {
     let labels = live["spec"]["selector"]["matchLabels"].as_object()?;
     let selector: Vec<String> = labels.iter().map(|(key, value)| format!("{key}={}", text(value))).collect();

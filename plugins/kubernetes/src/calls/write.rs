@@ -1,15 +1,15 @@
 //! Creates and updates by server-side apply, and deletes.
 
-use super::autoscalers::{Count, settle_count};
+use super::autoscalers::{Count, resolve_count};
 use super::helm::stored_manifests;
-use super::{Found, collection, escaped, find, no_kind, resolve};
-use crate::connection::{Answer, Route, Session};
+use super::{LiveObject, collection, escaped, find, no_kind, resolve};
+use crate::connection::{ApiResponse, Route, Session};
 use crate::failure::{Cause, Failure};
 use crate::marks::Mark;
 use crate::object::replicas::hold_count;
 use crate::object::{
-    Declared, Identity, MANAGER, TOKEN_ANNOTATION, Type, check_overwrite, group_of, is_aggregation_remnant,
-    is_terminating, is_unwritten, manifest_of, record_helms_keys, released, text,
+    DeclaredObject, Identity, MANAGER, TOKEN_ANNOTATION, Type, check_overwrite, group_of,
+    is_aggregation_remnant, is_terminating, is_unwritten, manifest_of, record_helms_keys, released, text,
 };
 use formwork_core_model::Json;
 use formwork_plugin::CallContext;
@@ -19,11 +19,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How often an update starts again when another write comes between its requests.
-const CONFLICTS: usize = 8;
+const MAX_CONFLICTS: usize = 8;
 /// How much longer each attempt of a create waits for a custom kind. Six attempts wait for about a minute in all.
-const KIND_PATIENCE: Duration = Duration::from_secs(4);
+const KIND_WAIT: Duration = Duration::from_secs(4);
 /// How long a custom resource that does not fit its schema waits for a change of its definition.
-const SCHEMA_PATIENCE: Duration = Duration::from_secs(2);
+const SCHEMA_WAIT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// The kinds whose deletion includes that of their pods.
@@ -41,7 +41,7 @@ pub(super) enum Mode {
 pub(crate) async fn create(
     session: &Session,
     context: &CallContext,
-    declared: &mut Declared,
+    declared: &mut DeclaredObject,
 ) -> Result<Json, Failure> {
     let token = context.token.map(|token| token.to_string());
     if let Some(token) = &token {
@@ -79,6 +79,7 @@ pub(crate) async fn create(
     if is_terminating(&live) {
         return Err(Failure::new(Cause::Terminating, format!("{identity} is still being deleted")));
     }
+    // The object has this call's token, so an earlier attempt created it.
     if token.is_some_and(|token| live["metadata"]["annotations"][TOKEN_ANNOTATION] == token) {
         return Ok(live);
     }
@@ -99,16 +100,16 @@ pub(crate) async fn create(
 /// single manager, so that later applies can remove fields.
 pub(super) async fn try_create(
     session: &Session,
-    declared: &mut Declared,
+    declared: &mut DeclaredObject,
     mode: Mode,
-) -> Result<Answer, Failure> {
+) -> Result<ApiResponse, Failure> {
     let api = resolve(session, &declared.identity).await?;
     if !api.namespaced {
         declared.identity.namespace.clear();
     } else if declared.identity.namespace.is_empty() {
         session.default_namespace().clone_into(&mut declared.identity.namespace);
     }
-    apply(session, &api, declared, ("resourceVersion", "1"), mode).await
+    apply(session, &api, declared, "resourceVersion", "1", mode).await
 }
 
 /// Updates an object, and returns it.
@@ -117,7 +118,7 @@ pub(crate) async fn update(
     context: &CallContext,
     identity: &Identity,
     prior: &Json,
-    declared: &mut Declared,
+    declared: &mut DeclaredObject,
 ) -> Result<Json, Failure> {
     let started = Instant::now();
     let mut conflicts = 0;
@@ -132,7 +133,7 @@ pub(crate) async fn update(
                 check_overwrite(identity, &found.live, &declared.manifest)?;
             }
             let prior = manifest_of(identity.of, prior);
-            let count = settle_count(session, &found.live, &prior, declared).await?;
+            let count = resolve_count(session, &found.live, &prior, declared).await?;
             let mut entries = None;
             if count == Count::Left && hold_count(&mut found.live) {
                 entries = found.live["metadata"]["managedFields"].as_array().cloned();
@@ -144,7 +145,7 @@ pub(crate) async fn update(
         };
         match outcome.await {
             Ok(answer) => return Ok(answer.body),
-            Err(failure) if failure.cause == Cause::Conflict && conflicts < CONFLICTS => conflicts += 1,
+            Err(failure) if failure.cause == Cause::Conflict && conflicts < MAX_CONFLICTS => conflicts += 1,
             Err(failure) if waits_for_definition(session, identity, &failure, started, context) => {}
             Err(failure) => return Err(failure),
         }
@@ -156,8 +157,8 @@ pub(crate) async fn update(
 pub(super) async fn updatable(
     session: &Session,
     identity: &Identity,
-    declared: &mut Declared,
-) -> Result<Found, Failure> {
+    declared: &mut DeclaredObject,
+) -> Result<LiveObject, Failure> {
     let wanted = &mut declared.identity;
     if group_of(&wanted.api_version) != group_of(&identity.api_version) {
         let message = format!("{identity} cannot move to another API group; declare it under a new label");
@@ -182,24 +183,26 @@ pub(super) async fn updatable(
 /// With the uid, the apply cannot create the object again if it has just been deleted.
 pub(super) async fn try_update(
     session: &Session,
-    found: &Found,
-    declared: &mut Declared,
+    found: &LiveObject,
+    declared: &mut DeclaredObject,
     mode: Mode,
-) -> Result<Answer, Failure> {
+) -> Result<ApiResponse, Failure> {
     let metadata = &found.live["metadata"];
     if let Some(token) = metadata["annotations"][TOKEN_ANNOTATION].as_str() {
         declared.annotate(TOKEN_ANNOTATION, token);
     }
-    apply(session, &found.api, declared, ("uid", text(&metadata["uid"])), mode).await
+    apply(session, &found.api, declared, "uid", text(&metadata["uid"]), mode).await
 }
 
+/// Sends a server-side apply, with the metadata field `precondition` set to `value`.
 async fn apply(
     session: &Session,
     api: &Route,
-    declared: &Declared,
-    (precondition, value): (&str, &str),
+    declared: &DeclaredObject,
+    precondition: &str,
+    value: &str,
     mode: Mode,
-) -> Result<Answer, Failure> {
+) -> Result<ApiResponse, Failure> {
     let identity = &declared.identity;
     let mut manifest = declared.manifest.clone();
     manifest["metadata"][precondition] = value.into();
@@ -218,7 +221,7 @@ async fn apply(
 async fn set_managers(
     session: &Session,
     identity: &Identity,
-    found: &Found,
+    found: &LiveObject,
     entries: &[Json],
 ) -> Result<(), Failure> {
     let version = &found.live["metadata"]["resourceVersion"];
@@ -238,13 +241,13 @@ fn waits_for_definition(
     started: Instant,
     context: &CallContext,
 ) -> bool {
-    let patience = match failure.cause {
+    let max_wait = match failure.cause {
         _ if !matches!(identity.of, Type::Custom) => return false,
-        Cause::NoKind => KIND_PATIENCE * context.attempt.saturating_sub(1) + SCHEMA_PATIENCE,
-        Cause::Malformed | Cause::Invalid => SCHEMA_PATIENCE,
+        Cause::NoKind => KIND_WAIT * context.attempt.saturating_sub(1) + SCHEMA_WAIT,
+        Cause::Malformed | Cause::Invalid => SCHEMA_WAIT,
         _ => return false,
     };
-    started.elapsed() < patience && Instant::now() + SCHEMA_PATIENCE < session.deadline
+    started.elapsed() < max_wait && Instant::now() + SCHEMA_WAIT < session.deadline
 }
 
 /// Starts a deletion, and returns the object if it is still there.
@@ -261,7 +264,7 @@ pub(super) async fn delete_with(
     identity: &Identity,
     policy: DeleteParams,
 ) -> Result<Option<Json>, Failure> {
-    let Some(Found { api, live }) = find(session, identity).await? else { return Ok(None) };
+    let Some(LiveObject { api, live }) = find(session, identity).await? else { return Ok(None) };
     if is_terminating(&live) {
         return Ok(Some(live));
     }

@@ -17,15 +17,15 @@ use tokio::time::{Instant, timeout_at};
 use tower::{BoxError, ServiceBuilder};
 
 /// How many requests are under way at once. Each needs a connection, and more handshakes cost more than they gain.
-const PARALLEL: usize = 16;
+const MAX_CONCURRENT_REQUESTS: usize = 16;
 /// The largest response that is read, in bytes.
-const LARGEST_RESPONSE: usize = 256 << 20;
+const MAX_RESPONSE_BYTES: usize = 256 << 20;
 /// How often a request that changes nothing is repeated after a response with `Retry-After`, as in kubectl.
-const MOST_REPEATS: usize = 10;
+const MAX_RETRIES: usize = 10;
 /// The time that a repeated request must have left.
 const TIME_TO_ANSWER: Duration = Duration::from_secs(2);
 
-/// A client, and what it has learnt of its server.
+/// A client for one API server, with caches of that server's responses.
 pub(super) struct Cluster {
     client: Client,
     /// The server's host and port, for messages.
@@ -59,7 +59,7 @@ pub(crate) struct Route {
 }
 
 /// A successful response.
-pub(crate) struct Answer {
+pub(crate) struct ApiResponse {
     pub(crate) body: Json,
     /// The server's warnings, such as of deprecations and pod security.
     pub(crate) warnings: Vec<String>,
@@ -75,7 +75,9 @@ impl Cluster {
         let mut renew_at = oidc::renew_at(user);
         // As for kubectl, credentials in the kubeconfig itself come first.
         let has_own = identity.is_some() || user.token.is_some() || user.username.is_some();
-        if let Some(exec) = user.exec.take().filter(|_| !has_own) {
+        // `exec` is taken out in either case, so that `kube` never runs the program itself.
+        let exec = user.exec.take();
+        if !has_own && let Some(exec) = exec {
             let credentials = program::run(&exec).await?;
             user.token = credentials.token.map(|token| token.expose().as_str().into());
             identity = credentials.identity;
@@ -85,7 +87,7 @@ impl Cluster {
         let client = tokio::task::spawn_blocking(move || client(&config, identity.as_ref())).await;
         let client =
             client.map_err(|_| Failure::new(Cause::Credentials, "the credentials are malformed"))??;
-        let permits = Semaphore::new(PARALLEL);
+        let permits = Semaphore::new(MAX_CONCURRENT_REQUESTS);
         let is_rejected = AtomicBool::new(false);
         Ok(Self {
             client,
@@ -172,12 +174,12 @@ impl Session {
     pub(crate) async fn send(
         &self,
         request: Result<hyper::Request<Vec<u8>>, kube::core::request::Error>,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<ApiResponse, Failure> {
         let request = request.map_err(|error| Failure::new(Cause::Invalid, error.to_string()))?;
         let is_dry_run = request.uri().query().is_some_and(|query| query.contains("dryRun=All"));
         let writes = request.method() != hyper::Method::GET && !is_dry_run;
         // The engine repeats a write, and shows that it waits.
-        let repeats = if writes { 0 } else { MOST_REPEATS };
+        let repeats = if writes { 0 } else { MAX_RETRIES };
         for _ in 0..repeats {
             let answer = self.send_once(request.clone(), false).await;
             let pause = answer.as_ref().err().and_then(|failure| failure.retry_after);
@@ -188,7 +190,11 @@ impl Session {
         self.send_once(request, writes).await
     }
 
-    async fn send_once(&self, request: hyper::Request<Vec<u8>>, writes: bool) -> Result<Answer, Failure> {
+    async fn send_once(
+        &self,
+        request: hyper::Request<Vec<u8>>,
+        writes: bool,
+    ) -> Result<ApiResponse, Failure> {
         let host = &self.cluster.host;
         let late = |cause| Failure::new(cause, format!("the server at {host} did not respond in time"));
         let permit = timeout_at(self.deadline, self.cluster.permits.acquire()).await;
@@ -200,26 +206,26 @@ impl Session {
         })
     }
 
-    async fn exchange(&self, request: hyper::Request<Vec<u8>>) -> Result<Answer, Failure> {
+    async fn exchange(&self, request: hyper::Request<Vec<u8>>) -> Result<ApiResponse, Failure> {
         let Cluster { client, host, is_rejected, .. } = &*self.cluster;
         let response =
-            client.send(request.map(Body::from)).await.map_err(|error| unanswered(&error, host))?;
+            client.send(request.map(Body::from)).await.map_err(|error| transport_failure(&error, host))?;
         let (head, body) = response.into_parts();
         let broken =
             |reason: String| Failure::new(Cause::Unknown, format!("the response of {host} {reason}"));
-        let body = Limited::new(body, LARGEST_RESPONSE).collect().await;
+        let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await;
         let body = body.map_err(|error| broken(format!("could not be read: {error}")))?.to_bytes();
         if head.status.is_success() {
             let warnings = head.headers.get_all(hyper::header::WARNING).iter();
-            return Ok(Answer {
+            return Ok(ApiResponse {
                 body: serde_json::from_slice(&body).map_err(|_| broken("is not JSON".to_owned()))?,
                 warnings: warnings.filter_map(|value| warning(value.as_bytes())).collect(),
             });
         }
         let failure = Failure::of_response(head.status.as_u16(), &body);
         if failure.cause != Cause::Credentials {
-            let may_pass = head.status.as_u16() == 429 || head.status.is_server_error();
-            let seconds = head.headers.get(hyper::header::RETRY_AFTER).filter(|_| may_pass);
+            let is_transient = head.status.as_u16() == 429 || head.status.is_server_error();
+            let seconds = if is_transient { head.headers.get(hyper::header::RETRY_AFTER) } else { None };
             let seconds = seconds.and_then(|value| value.to_str().ok()?.trim().parse().ok());
             return Err(Failure { retry_after: seconds.map(Duration::from_secs), ..failure });
         }
@@ -236,7 +242,8 @@ fn warning(header: &[u8]) -> Option<String> {
     serde_json::from_slice(&header[start..]).ok()
 }
 
-fn unanswered(error: &kube::Error, host: &str) -> Failure {
+/// Classifies an error that left a request without a response.
+fn transport_failure(error: &kube::Error, host: &str) -> Failure {
     let chain = || std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source());
     if let Some(error) = chain().find_map(|error| error.downcast_ref::<AuthError>()) {
         return no_credentials(error);

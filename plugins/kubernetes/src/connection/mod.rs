@@ -10,7 +10,7 @@ mod target;
 mod tls;
 mod transport;
 
-pub(crate) use cluster::{Answer, Route, Session};
+pub(crate) use cluster::{ApiResponse, Route, Session};
 pub(crate) use servers::Servers;
 
 use crate::failure::Failure;
@@ -27,7 +27,7 @@ use tokio::time::Instant;
 const LIFETIME: Duration = Duration::from_secs(300);
 /// How long a failure to build a client, or a rejection of its credentials, is the answer to further calls. It keeps
 /// concurrent calls from each running a credential program.
-const REST: Duration = Duration::from_secs(1);
+const FAILURE_LIFETIME: Duration = Duration::from_secs(1);
 
 /// The session of a command that runs for the user, in the user's directory, as kubectl does.
 pub(crate) async fn of_user(
@@ -45,20 +45,21 @@ pub(crate) async fn of_user(
 #[derive(Default)]
 pub(crate) struct Connections(Mutex<HashMap<String, Arc<Slot>>>);
 
-type Slot = tokio::sync::Mutex<Option<Built>>;
+type Slot = tokio::sync::Mutex<Option<CachedCluster>>;
 
 /// The result of building a client.
-struct Built {
+struct CachedCluster {
     cluster: Result<Arc<Cluster>, Failure>,
     at: Instant,
     /// When the target's files had last changed.
     modified: Vec<Option<SystemTime>>,
 }
 
-impl Built {
+impl CachedCluster {
     fn is_current(&self) -> bool {
         let age = self.at.elapsed();
-        age < REST || age < LIFETIME && self.cluster.as_ref().is_ok_and(|cluster| cluster.has_credentials())
+        age < FAILURE_LIFETIME
+            || age < LIFETIME && self.cluster.as_ref().is_ok_and(|cluster| cluster.has_credentials())
     }
 }
 
@@ -69,13 +70,18 @@ impl Connections {
         let slot = self.slot(sha256_hex(&canonical_bytes(config.expose())));
         let connect = async {
             let mut slot = slot.lock().await;
-            let modified: Vec<_> =
-                target.files().iter().map(|file| file.metadata().and_then(|it| it.modified()).ok()).collect();
-            if let Some(built) = slot.as_ref().filter(|it| it.modified == modified && it.is_current()) {
+            let modified: Vec<_> = target
+                .files()
+                .iter()
+                .map(|file| file.metadata().and_then(|metadata| metadata.modified()).ok())
+                .collect();
+            if let Some(built) =
+                slot.as_ref().filter(|built| built.modified == modified && built.is_current())
+            {
                 return built.cluster.clone();
             }
             let cluster = async { Cluster::connect(target.config().await?).await.map(Arc::new) }.await;
-            *slot = Some(Built { cluster: cluster.clone(), at: Instant::now(), modified });
+            *slot = Some(CachedCluster { cluster: cluster.clone(), at: Instant::now(), modified });
             cluster
         };
         let cluster =
@@ -87,7 +93,9 @@ impl Connections {
         let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !slots.contains_key(&key) {
             // Rotating tokens make a new key each time.
-            let is_old = |built: &Option<Built>| built.as_ref().is_some_and(|it| it.at.elapsed() > LIFETIME);
+            let is_old = |built: &Option<CachedCluster>| {
+                built.as_ref().is_some_and(|built| built.at.elapsed() > LIFETIME)
+            };
             slots.retain(|_, slot| !slot.try_lock().is_ok_and(|built| is_old(&built)));
         }
         Arc::clone(slots.entry(key).or_default())

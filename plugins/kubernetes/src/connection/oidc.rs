@@ -17,8 +17,8 @@ const MARGIN: u64 = 5;
 
 /// When a user's token must be renewed; `None` for another kind of user, or a token that does not say.
 pub(super) fn renew_at(user: &AuthInfo) -> Option<SystemTime> {
-    let provider = user.auth_provider.as_ref().filter(|it| it.name == "oidc")?;
-    let Some(token) = provider.config.get("id-token").filter(|it| !it.is_empty()) else {
+    let provider = user.auth_provider.as_ref().filter(|provider| provider.name == "oidc")?;
+    let Some(token) = provider.config.get("id-token").filter(|token| !token.is_empty()) else {
         return Some(SystemTime::UNIX_EPOCH);
     };
     let claims: Json =
@@ -35,7 +35,7 @@ pub(super) async fn renew(files: &[PathBuf], context: Option<&str>) -> Failure {
     let mut command = program::as_user("kubectl");
     command.env("KUBECONFIG", std::env::join_paths(files).unwrap_or_default());
     command.args(["get", "--raw=/version", "--request-timeout=20s"]);
-    command.args(context.map(|it| format!("--context={it}")));
+    command.args(context.map(|name| format!("--context={name}")));
     let finished = async { program::finish("kubectl", command.spawn()?).await }.await;
     let reason = match finished {
         Ok((_, _, messages)) => {

@@ -13,8 +13,8 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The time for each request, and the most bytes of its response.
-const LIMITS: (Duration, usize) = (Duration::from_secs(20), 1 << 20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
 /// Each region's name, the host of its API, and that of its OAuth service.
 const REGIONS: [(&str, &str, &str); 3] = [
     ("ovh-eu", "eu.api.ovh.com", "www.ovh.com"),
@@ -26,7 +26,7 @@ const REGIONS: [(&str, &str, &str); 3] = [
 pub(super) fn path(auth: &Json) -> Result<String, Failure> {
     let id = |key: &str| {
         let id =
-            text(auth, key)?.filter(|it| it.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-'));
+            text(auth, key)?.filter(|id| id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-'));
         id.ok_or_else(|| unusable(format!("the target needs an `Auth.{key}` of letters, digits and `-`")))
     };
     Ok(format!("/cloud/project/{}/kube/{}/kubeconfig", id("ServiceName")?, id("ClusterId")?))
@@ -64,25 +64,29 @@ impl Account {
         let mut current = "";
         let mut found = None;
         for line in self.files.expose().lines().map(str::trim) {
-            if let Some(name) = line.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
+            if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
                 current = name;
-            } else if let Some((_, value)) =
-                line.split_once('=').filter(|it| current == section && it.0.trim() == key)
+            } else if current == section
+                && let Some((name, value)) = line.split_once('=')
+                && name.trim() == key
             {
                 found = Some(value.trim().trim_matches('"').to_owned());
             }
         }
-        (self.variable)(&format!("OVH_{}", key.to_ascii_uppercase())).filter(|it| !it.is_empty()).or(found)
+        (self.variable)(&format!("OVH_{}", key.to_ascii_uppercase()))
+            .filter(|value| !value.is_empty())
+            .or(found)
     }
 
     async fn user(&self, path: &str) -> Result<Secret<Json>, Failure> {
         let endpoint = self.setting("default", "endpoint").unwrap_or_else(|| "ovh-eu".to_owned());
-        let region = REGIONS.into_iter().find(|it| it.0 == endpoint);
-        let api = region.map_or_else(|| endpoint.clone(), |it| format!("https://{}/1.0", it.1));
-        let headers = self.login(&endpoint, (&api, path), region.map(|it| it.2)).await?;
+        let region = REGIONS.into_iter().find(|(name, ..)| *name == endpoint);
+        let api = region.map_or_else(|| endpoint.clone(), |(_, host, _)| format!("https://{host}/1.0"));
+        let headers = self.login(&endpoint, &api, path, region.map(|(.., oauth)| oauth)).await?;
         let answer = self.send(Method::POST, &format!("{api}{path}"), headers, String::new()).await?;
-        let kubeconfig = answer.expose()["content"].as_str().and_then(|it| Kubeconfig::from_yaml(it).ok());
-        let user = kubeconfig.and_then(|it| it.auth_infos.into_iter().next()?.auth_info);
+        let kubeconfig =
+            answer.expose()["content"].as_str().and_then(|yaml| Kubeconfig::from_yaml(yaml).ok());
+        let user = kubeconfig.and_then(|config| config.auth_infos.into_iter().next()?.auth_info);
         let user =
             Secret::new(json!(user.ok_or_else(|| failed("its answer has no kubeconfig with a user"))?));
         // Any other member could name a file or a program of this machine.
@@ -94,7 +98,8 @@ impl Account {
     async fn login(
         &self,
         endpoint: &str,
-        (api, path): (&str, &str),
+        api: &str,
+        path: &str,
         oauth: Option<&str>,
     ) -> Result<Headers, Failure> {
         let setting = |key: &str| self.setting(endpoint, key);
@@ -117,7 +122,7 @@ impl Account {
             }
             (None, Some(((id, secret), host)), None) => {
                 let [id, secret] =
-                    [id, secret].map(|it| utf8_percent_encode(&it, NON_ALPHANUMERIC).to_string());
+                    [id, secret].map(|value| utf8_percent_encode(&value, NON_ALPHANUMERIC).to_string());
                 let form =
                     format!("grant_type=client_credentials&scope=all&client_id={id}&client_secret={secret}");
                 let headers = vec![("content-type", "application/x-www-form-urlencoded".to_owned())];
@@ -151,10 +156,10 @@ impl Account {
                 HeaderValue::try_from(value).map_err(|_| failed("a credential has a control character"))?;
             request.headers.insert(HeaderName::from_static(name), value);
         }
-        let limits = Limits { deadline: Instant::now() + LIMITS.0, max_body: LIMITS.1 };
+        let limits = Limits { deadline: Instant::now() + REQUEST_TIMEOUT, max_body: MAX_RESPONSE_BYTES };
         let unavailable = |reason: &str| Failure { cause: Cause::Unavailable, ..failed(reason) };
         let response =
-            self.client.exchange(request, limits).await.map_err(|it| unavailable(&with_causes(&it)))?;
+            self.client.exchange(request, limits).await.map_err(|error| unavailable(&with_causes(&error)))?;
         let status = response.status();
         let answer = serde_json::from_slice::<Json>(response.body()).unwrap_or_default();
         if status.is_success() {
@@ -162,8 +167,8 @@ impl Account {
         }
         let reason =
             format!("it responded with {status}. {}", answer["message"].as_str().unwrap_or_default());
-        let may_pass = status.is_server_error() || status.as_u16() == 429;
-        Err(if may_pass { unavailable(&reason) } else { failed(&reason) })
+        let is_transient = status.is_server_error() || status.as_u16() == 429;
+        Err(if is_transient { unavailable(&reason) } else { failed(&reason) })
     }
 }
 

@@ -14,7 +14,7 @@ use tokio::process::{Child, Command};
 use tokio::time::{Instant, timeout_at};
 
 /// The most that is read of each of a program's outputs, in bytes.
-const LARGEST_OUTPUT: u64 = 1 << 20;
+const MAX_OUTPUT_BYTES: u64 = 1 << 20;
 /// After this time a program may be waiting for the user, so its messages are shown as they come.
 const QUIET: Duration = Duration::from_secs(2);
 /// How long before their expiry credentials are renewed, so that they outlast a call.
@@ -32,7 +32,7 @@ pub(super) struct Credentials {
 pub(super) async fn run(exec: &ExecConfig) -> Result<Credentials, Failure> {
     let name = exec.command.as_deref().ok_or_else(|| failed("the credential program has no `command`"))?;
     let child = command(name, exec).spawn().map_err(|error| {
-        let hint = exec.install_hint.as_deref().filter(|_| error.kind() == io::ErrorKind::NotFound);
+        let hint = if error.kind() == io::ErrorKind::NotFound { exec.install_hint.as_deref() } else { None };
         let hint = hint.map(|hint| format!(". {}", hint.trim())).unwrap_or_default();
         failed(format!("cannot start the credential program `{name}`: {error}{hint}"))
     })?;
@@ -55,10 +55,12 @@ pub(super) async fn run(exec: &ExecConfig) -> Result<Credentials, Failure> {
 pub(super) fn as_user(name: &str) -> Command {
     let mut command = Command::new(name);
     command.kill_on_drop(true).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    for (variable, _) in std::env::vars_os().filter(|it| it.0.as_encoded_bytes().starts_with(b"FORMWORK_")) {
+    for (variable, _) in
+        std::env::vars_os().filter(|(key, _)| key.as_encoded_bytes().starts_with(b"FORMWORK_"))
+    {
         command.env_remove(variable);
     }
-    if let Some(directory) = std::env::var_os("PWD").filter(|it| Path::new(it).is_dir()) {
+    if let Some(directory) = std::env::var_os("PWD").filter(|path| Path::new(path).is_dir()) {
         command.current_dir(directory);
     }
     command
@@ -67,7 +69,9 @@ pub(super) fn as_user(name: &str) -> Command {
 fn command(name: &str, exec: &ExecConfig) -> Command {
     let mut command = as_user(name);
     command.args(exec.args.iter().flatten());
-    command.envs(exec.env.iter().flatten().filter_map(|it| it.get("name").zip(it.get("value"))));
+    command.envs(
+        exec.env.iter().flatten().filter_map(|variable| variable.get("name").zip(variable.get("value"))),
+    );
     let mut spec = json!({"interactive": false});
     if let Some(cluster) = &exec.cluster {
         spec["cluster"] = json!(cluster);
@@ -85,9 +89,9 @@ pub(super) async fn finish(
     let (stdout, stderr) = child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
     let output = async move {
         let mut output = Vec::new();
-        stdout.take(LARGEST_OUTPUT).read_to_end(&mut output).await.map(|_| Secret::new(output))
+        stdout.take(MAX_OUTPUT_BYTES).read_to_end(&mut output).await.map(|_| Secret::new(output))
     };
-    let (output, messages) = tokio::join!(output, relay(name, stderr.take(LARGEST_OUTPUT)));
+    let (output, messages) = tokio::join!(output, relay(name, stderr.take(MAX_OUTPUT_BYTES)));
     Ok((child.wait().await?, output?, messages?))
 }
 
@@ -102,7 +106,8 @@ async fn relay(name: &str, mut stderr: impl AsyncRead + Unpin) -> io::Result<Vec
                 return Ok(messages);
             }
         } else {
-            for line in String::from_utf8_lossy(&messages[shown..]).lines().filter(|it| !it.trim().is_empty())
+            for line in
+                String::from_utf8_lossy(&messages[shown..]).lines().filter(|line| !line.trim().is_empty())
             {
                 eprintln!("{name}: {line}");
             }
@@ -116,9 +121,12 @@ async fn relay(name: &str, mut stderr: impl AsyncRead + Unpin) -> io::Result<Vec
 fn parse(output: &[u8], now: SystemTime) -> Result<Credentials, &'static str> {
     // kubectl also accepts YAML. The kubeconfig's reader keeps the members that it does not know.
     let as_yaml = || Kubeconfig::from_yaml(std::str::from_utf8(output).ok()?).ok()?.other.remove("status");
-    let status = serde_json::from_slice::<Json>(output).ok().map(|it| it["status"].clone()).or_else(as_yaml);
+    let status = serde_json::from_slice::<Json>(output)
+        .ok()
+        .map(|credential| credential["status"].clone())
+        .or_else(as_yaml);
     let status = Secret::new(status.filter(Json::is_object).ok_or("no `ExecCredential`")?);
-    let text = |key: &str| status.expose()[key].as_str().map(str::trim).filter(|it| !it.is_empty());
+    let text = |key: &str| status.expose()[key].as_str().map(str::trim).filter(|value| !value.is_empty());
     let identity: Option<Identity> = match (text("clientCertificateData"), text("clientKeyData")) {
         (Some(certificate), Some(key)) => Some((certificate.into(), Secret::new(key.into()))),
         (None, None) if text("token").is_some() => None,
@@ -133,7 +141,7 @@ fn parse(output: &[u8], now: SystemTime) -> Result<Credentials, &'static str> {
         let left = (SystemTime::UNIX_EPOCH + seconds).duration_since(now).unwrap_or_default();
         now + left.saturating_sub(MARGIN).max(left / 2)
     });
-    Ok(Credentials { token: text("token").map(|it| Secret::new(it.to_owned())), identity, renew_at })
+    Ok(Credentials { token: text("token").map(|token| Secret::new(token.to_owned())), identity, renew_at })
 }
 
 /// Whether a text can be sent as a bearer token. `kube` panics on one that cannot be a header.
@@ -155,7 +163,9 @@ mod tests {
         for (expiry, seconds) in [("00:15:00", 840), ("00:00:40", 20), ("00:00:00", 0)] {
             let output =
                 json!({"status": {"token": "t", "expirationTimestamp": format!("1970-01-01T{expiry}Z")}});
-            let renew_at = parse(output.to_string().as_bytes(), UNIX_EPOCH).ok().and_then(|it| it.renew_at);
+            let renew_at = parse(output.to_string().as_bytes(), UNIX_EPOCH)
+                .ok()
+                .and_then(|credentials| credentials.renew_at);
             assert_eq!(renew_at, Some(UNIX_EPOCH + Duration::from_secs(seconds)), "{expiry}");
         }
     }

@@ -15,7 +15,7 @@ pub(crate) struct Servers(Mutex<VecDeque<((OperationId, String), String)>>);
 
 impl Servers {
     /// Fails if an earlier call of the operation reached another server with this configuration.
-    pub(crate) fn demand_same(
+    pub(crate) fn check_same(
         &self,
         operation: Option<&OperationId>,
         config: &Secret<Json>,
@@ -46,7 +46,7 @@ mod tests {
         let servers = Servers::default();
         let config = Secret::new(Json::Null);
         let reaches = |operation: &str, host: &str| {
-            servers.demand_same(Some(&OperationId::from(operation)), &config, host).is_ok()
+            servers.check_same(Some(&OperationId::from(operation)), &config, host).is_ok()
         };
         assert_eq!(
             [reaches("one", "a"), reaches("one", "b"), reaches("two", "b"), reaches("one", "a")],

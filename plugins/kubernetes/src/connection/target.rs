@@ -70,7 +70,9 @@ impl Target {
             (Some(path), _) => {
                 vec![path.strip_prefix("~").map_or_else(|_| path.into(), |rest| home.join(rest))]
             }
-            (None, Some(listed)) => std::env::split_paths(&listed).filter(|it| it != Path::new("")).collect(),
+            (None, Some(listed)) => {
+                std::env::split_paths(&listed).filter(|path| path != Path::new("")).collect()
+            }
             (None, None) => {
                 let file = home.join(".kube/config");
                 if context.is_none()
@@ -109,6 +111,7 @@ impl Target {
         Self::values(&server, auth, &json!({"exec": cloud::exec(kind, auth, &server)?})).map(Self::Endpoint)
     }
 
+    /// Builds a kubeconfig with one cluster and one user.
     fn values(server: &str, auth: &Json, user: &Json) -> Result<Secret<Json>, Failure> {
         let cluster =
             json!({"server": server, "certificate-authority-data": pem(auth, "CertificateAuthority")?});
@@ -168,7 +171,7 @@ fn merged(files: &[PathBuf], host: &HostPaths) -> Result<Kubeconfig, Failure> {
     let any_exists = files.iter().any(|file| file.exists());
     let mut merged = Kubeconfig::default();
     for file in files.iter().filter(|file| file.exists() || !any_exists) {
-        demand_not_private(file, host)?;
+        check_not_private(file, host)?;
         let unreadable = |error| {
             let reason = match error {
                 KubeconfigError::ReadConfig(source, _) => source.to_string(),
@@ -187,16 +190,17 @@ fn merged(files: &[PathBuf], host: &HostPaths) -> Result<Kubeconfig, Failure> {
         merged = Kubeconfig::read_from(file).and_then(|next| merged.merge(next)).map_err(unreadable)?;
     }
     // Reading has made these paths absolute.
-    let clusters = merged.clusters.iter().filter_map(|it| it.cluster.as_ref());
-    let users = merged.auth_infos.iter().filter_map(|it| it.auth_info.as_ref());
-    let of_users = users.flat_map(|it| [&it.token_file, &it.client_key, &it.client_certificate]);
-    for file in of_users.chain(clusters.map(|it| &it.certificate_authority)).flatten() {
-        demand_not_private(Path::new(file), host)?;
+    let clusters = merged.clusters.iter().filter_map(|entry| entry.cluster.as_ref());
+    let users = merged.auth_infos.iter().filter_map(|entry| entry.auth_info.as_ref());
+    let of_users = users.flat_map(|user| [&user.token_file, &user.client_key, &user.client_certificate]);
+    for file in of_users.chain(clusters.map(|cluster| &cluster.certificate_authority)).flatten() {
+        check_not_private(Path::new(file), host)?;
     }
     Ok(merged)
 }
 
-fn demand_not_private(file: &Path, host: &HostPaths) -> Result<(), Failure> {
+/// Rejects a file that belongs to Formwork itself.
+fn check_not_private(file: &Path, host: &HostPaths) -> Result<(), Failure> {
     if !host.is_private(file) {
         return Ok(());
     }
@@ -207,7 +211,7 @@ fn demand_not_private(file: &Path, host: &HostPaths) -> Result<(), Failure> {
 }
 
 async fn load(mut kubeconfig: Kubeconfig, context: Option<String>) -> Result<Config, Failure> {
-    let known: Vec<String> = kubeconfig.contexts.iter().map(|it| format!("`{}`", it.name)).collect();
+    let known: Vec<String> = kubeconfig.contexts.iter().map(|entry| format!("`{}`", entry.name)).collect();
     let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
     check_token(&mut kubeconfig, context.as_deref())?;
     let has_proxy = has_own_proxy(&kubeconfig, context.as_deref());
@@ -224,27 +228,29 @@ async fn load(mut kubeconfig: Kubeconfig, context: Option<String>) -> Result<Con
         })
     })?;
     // `kube` falls back to `HTTPS_PROXY`, and ignores `NO_PROXY`.
-    config.proxy_url = config.proxy_url.take().filter(|_| has_proxy);
+    if !has_proxy {
+        config.proxy_url = None;
+    }
     Ok(config)
 }
 
 /// The named context, or else the current one.
 fn context_of<'a>(kubeconfig: &'a Kubeconfig, name: Option<&str>) -> Option<&'a Context> {
     let name = name.or(kubeconfig.current_context.as_deref());
-    kubeconfig.contexts.iter().find(|it| Some(it.name.as_str()) == name)?.context.as_ref()
+    kubeconfig.contexts.iter().find(|entry| Some(entry.name.as_str()) == name)?.context.as_ref()
 }
 
 fn has_own_proxy(kubeconfig: &Kubeconfig, context: Option<&str>) -> bool {
-    let name = context_of(kubeconfig, context).map(|it| &it.cluster);
-    let cluster = kubeconfig.clusters.iter().find(|it| Some(&it.name) == name);
-    cluster.and_then(|it| it.cluster.as_ref()?.proxy_url.as_ref()).is_some_and(|url| !url.is_empty())
+    let name = context_of(kubeconfig, context).map(|selected| &selected.cluster);
+    let cluster = kubeconfig.clusters.iter().find(|entry| Some(&entry.name) == name);
+    cluster.and_then(|entry| entry.cluster.as_ref()?.proxy_url.as_ref()).is_some_and(|url| !url.is_empty())
 }
 
 /// Trims the token of a context's user, as kubectl does.
 fn check_token(kubeconfig: &mut Kubeconfig, context: Option<&str>) -> Result<(), Failure> {
-    let user = context_of(kubeconfig, context).and_then(|it| it.user.clone());
-    let named = kubeconfig.auth_infos.iter_mut().find(|it| Some(&it.name) == user.as_ref());
-    let Some(auth) = named.and_then(|it| it.auth_info.as_mut()) else { return Ok(()) };
+    let user = context_of(kubeconfig, context).and_then(|selected| selected.user.clone());
+    let named = kubeconfig.auth_infos.iter_mut().find(|entry| Some(&entry.name) == user.as_ref());
+    let Some(auth) = named.and_then(|entry| entry.auth_info.as_mut()) else { return Ok(()) };
     let written = Secret::new(serde_json::to_value(&*auth).unwrap_or_default());
     let token = Secret::new(match (written.expose()["token"].as_str(), &auth.token_file) {
         (Some(token), _) => token.to_owned(),

@@ -22,7 +22,7 @@ pub(super) type Identity = (Vec<u8>, Secret<Vec<u8>>);
 pub(super) fn identity_of(user: &AuthInfo) -> Result<Option<Identity>, Failure> {
     let written = Secret::new(serde_json::to_value(user).unwrap_or_default());
     let load = |key: &str| {
-        let text = |key: &str| written.expose()[key].as_str().filter(|it| !it.is_empty());
+        let text = |key: &str| written.expose()[key].as_str().filter(|value| !value.is_empty());
         let loaded = match (text(&format!("{key}-data")), text(key)) {
             (Some(data), _) => {
                 STANDARD.decode(data.trim()).map_err(|_| format!("`{key}-data` is not base64"))
@@ -60,7 +60,7 @@ pub(super) fn settings(config: &Config, identity: Option<&Identity>) -> Result<C
 fn certified((certificate, key): &Identity) -> Result<CertifiedKey, Failure> {
     let chain = CertificateDer::pem_slice_iter(certificate).collect::<Result<Vec<_>, _>>().ok();
     let chain =
-        chain.filter(|it| !it.is_empty()).ok_or_else(|| unusable("it is not a certificate in PEM"))?;
+        chain.filter(|chain| !chain.is_empty()).ok_or_else(|| unusable("it is not a certificate in PEM"))?;
     let key = PrivateKeyDer::from_pem_slice(key.expose()).ok().and_then(|key| any_supported_type(&key).ok());
     let key =
         key.ok_or_else(|| unusable("its key is not an unencrypted RSA, P-256, P-384 or Ed25519 key in PEM"))?;

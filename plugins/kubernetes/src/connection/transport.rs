@@ -1,4 +1,4 @@
-//! The way to a server: directly or through a proxy, and then TLS.
+//! Opens connections to an API server: directly or through a proxy, and then with TLS.
 
 use crate::failure::{Cause, Failure};
 use base64::Engine as _;
@@ -34,14 +34,14 @@ pub(super) fn client(
     config: &Config,
     tls: ClientConfig,
 ) -> Result<Client<impl Connect + Clone + Send + Sync + 'static + use<>, Body>, Failure> {
-    let way = Way::through(proxy(config, |name| std::env::var(name).ok())?.as_ref(), &tls)?;
+    let connector = Connector::through(proxy(config, |name| std::env::var(name).ok())?.as_ref(), &tls)?;
     let mut builder = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
     if let Some(name) = &config.tls_server_name {
         let name = ServerName::try_from(name.clone())
             .map_err(|_| unusable("`tls-server-name` is not a host name"))?;
         builder = builder.with_server_name_resolver(FixedServerNameResolver::new(name));
     }
-    let secure = builder.enable_http1().wrap_connector(service_fn(move |to: Uri| way.clone().open(to)));
+    let secure = builder.enable_http1().wrap_connector(service_fn(move |to: Uri| connector.clone().open(to)));
     let limited = service_fn(move |to: Uri| within_limit(secure.clone().call(to)));
     Ok(Client::builder(TokioExecutor::new()).build(limited))
 }
@@ -59,10 +59,10 @@ fn proxy(config: &Config, variable: impl Fn(&str) -> Option<String>) -> Result<O
         Some(own) => Proxies::fixed(&own.to_string(), &[]).map_err(|_| {
             unusable("`proxy-url` must be an `http:`, `https:` or `socks5:` URL without a path")
         })?,
-        None => {
-            Proxies::from_variables(|name| variable(name).filter(|_| !name.eq_ignore_ascii_case("all_proxy")))
-                .except_loopback()
-        }
+        None => Proxies::from_variables(|name| {
+            if name.eq_ignore_ascii_case("all_proxy") { None } else { variable(name) }
+        })
+        .except_loopback(),
     };
     let server = Url::parse(&config.cluster_url.to_string())
         .map_err(|_| unusable("the cluster's `server` is not a URL"))?;
@@ -71,13 +71,13 @@ fn proxy(config: &Config, variable: impl Fn(&str) -> Option<String>) -> Result<O
 
 /// How connections are opened. A proxy comes with its address, for messages.
 #[derive(Clone)]
-enum Way {
+enum Connector {
     Direct(HttpConnector),
     Tunnel(Box<Tunnel<HttpsConnector<HttpConnector>>>, String),
     Socks(Box<SocksV5<HttpConnector>>, String),
 }
 
-impl Way {
+impl Connector {
     fn through(proxy: Option<&Url>, tls: &ClientConfig) -> Result<Self, Failure> {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
@@ -100,7 +100,7 @@ impl Way {
         let mut tunnel = Tunnel::new(uri, HttpsConnector::from((tcp, tls.clone())));
         let basic =
             login.map(|(user, password)| format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))));
-        if let Some(header) = basic.and_then(|it| HeaderValue::try_from(it).ok()) {
+        if let Some(header) = basic.and_then(|value| HeaderValue::try_from(value).ok()) {
             tunnel = tunnel.with_auth(header);
         }
         Ok(Self::Tunnel(Box::new(tunnel), address))
@@ -110,9 +110,11 @@ impl Way {
     fn open(self, to: Uri) -> BoxFuture<'static, io::Result<Stream>> {
         match self {
             Self::Direct(mut tcp) => tcp.call(to).map_ok(Stream::Http).map_err(io::Error::other).boxed(),
-            Self::Tunnel(mut tunnel, at) => tunnel.call(to).map_err(move |it| proxy_failed(&at, &it)).boxed(),
+            Self::Tunnel(mut tunnel, at) => {
+                tunnel.call(to).map_err(move |error| proxy_failed(&at, &error)).boxed()
+            }
             Self::Socks(mut socks, at) => {
-                socks.call(to).map_ok(Stream::Http).map_err(move |it| proxy_failed(&at, &it)).boxed()
+                socks.call(to).map_ok(Stream::Http).map_err(move |error| proxy_failed(&at, &error)).boxed()
             }
         }
     }
@@ -144,8 +146,9 @@ mod tests {
         ] {
             let mut config = Config::new(Uri::from_static(server));
             config.proxy_url = own.map(Uri::from_static);
-            let chosen =
-                proxy(&config, |name| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned()));
+            let chosen = proxy(&config, |name| {
+                variables.iter().find(|pair| pair.0 == name).map(|pair| pair.1.to_owned())
+            });
             assert_eq!(chosen.expect("valid").as_ref().map(Url::as_str), expected, "{server}");
         }
     }

@@ -36,7 +36,7 @@ impl Classes {
         let mut bare = String::new();
         for (index, (name, field)) in fields.iter().enumerate() {
             let is_required =
-                schema["required"].as_array().is_some_and(|all| all.iter().any(|it| it == name));
+                schema["required"].as_array().is_some_and(|all| all.iter().any(|required| required == name));
             let declaration = self.property(name, index, field, is_required, &wanted);
             _ = write!(body, "\n{}{declaration}", doc_comment(summary(field), "  "));
             bare.push_str(&declaration);
@@ -73,7 +73,8 @@ impl Classes {
             _ => "?",
         };
         // A property must not hide an import, and not every string can be a name.
-        let is_name = !name.is_empty() && !name.contains(|it: char| it == '`' || it.is_control());
+        let is_name =
+            !name.is_empty() && !name.contains(|character: char| character == '`' || character.is_control());
         if is_name && name != "formae" {
             return format!("  {}: {declared}{suffix}\n", quoted(name));
         }
@@ -126,8 +127,14 @@ pub(super) fn summary(schema: &Json) -> &str {
 /// `HttpRoute` for `http-route`.
 fn class_name(word: &str) -> String {
     let mut name = String::new();
-    for part in word.split(|it: char| !it.is_ascii_alphanumeric()).filter(|part| !part.is_empty()) {
+    for part in
+        word.split(|character: char| !character.is_ascii_alphanumeric()).filter(|part| !part.is_empty())
+    {
         name.extend([part[..1].to_ascii_uppercase().as_str(), &part[1..]]);
     }
-    if name.starts_with(|it: char| it.is_ascii_alphabetic()) { name } else { format!("Field{name}") }
+    if name.starts_with(|character: char| character.is_ascii_alphabetic()) {
+        name
+    } else {
+        format!("Field{name}")
+    }
 }

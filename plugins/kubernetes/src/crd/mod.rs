@@ -43,14 +43,16 @@ pub fn modules(crd: &Manifest, minor: u32) -> Result<Vec<Module>, Problem> {
     }
     // These become parts of a path and of string literals.
     let word = |value: &Json, path: &str| {
-        let found = value.as_str().filter(|it| kinds::is_word(it)).map(str::to_owned);
+        let found = value.as_str().filter(|name| kinds::is_word(name)).map(str::to_owned);
         found.ok_or_else(|| problem(&format!("`{path}` is missing or is not a valid name")))
     };
     let spec = &crd.object["spec"];
     let group = word(&spec["group"], "spec.group")?;
     let kind = word(&spec["names"]["kind"], "spec.names.kind")?;
     let mut modules = Vec::new();
-    for served in spec["versions"].as_array().into_iter().flatten().filter(|it| it["served"] != false) {
+    for served in
+        spec["versions"].as_array().into_iter().flatten().filter(|version| version["served"] != false)
+    {
         let version = word(&served["name"], "spec.versions.name")?;
         let definition = Definition {
             api_version: format!("{group}/{version}"),
@@ -70,7 +72,8 @@ pub fn modules(crd: &Manifest, minor: u32) -> Result<Vec<Module>, Problem> {
 /// accepts: those of CRDs and aggregated APIs, and Kubernetes' newer, alpha and beta kinds. Their text has no header.
 pub fn served(api: &OpenApi, minor: u32, is_wanted: &dyn Fn(&str) -> bool) -> Vec<Module> {
     let mut modules = Vec::new();
-    for served in api.kinds().filter(|it| kinds::by_manifest(&it.api_version, &it.kind).is_none()) {
+    for served in api.kinds().filter(|served| kinds::by_manifest(&served.api_version, &served.kind).is_none())
+    {
         let api_version = served.api_version.clone();
         let kind = served.kind.as_str();
         if is_wanted(group_of(&api_version)) && api_version.split('/').chain([kind]).all(kinds::is_word) {

@@ -49,7 +49,7 @@ pub(crate) fn is_deleted_at(hook: &Json, moment: &str) -> bool {
 pub(crate) fn hooks_of<'h>(hooks: &'h [Json], event: &str) -> Vec<&'h Json> {
     let mut selected: Vec<&Json> = hooks.iter().filter(|hook| runs_at(hook, &[event])).collect();
     selected.sort_by_key(|hook| {
-        let weight = annotation(hook, "helm.sh/hook-weight").and_then(|it| it.parse::<i64>().ok());
+        let weight = annotation(hook, "helm.sh/hook-weight").and_then(|weight| weight.parse::<i64>().ok());
         (weight.unwrap_or_default(), text(&hook["metadata"]["name"]).to_owned())
     });
     selected
@@ -57,7 +57,7 @@ pub(crate) fn hooks_of<'h>(hooks: &'h [Json], event: &str) -> Vec<&'h Json> {
 
 /// Whether an object outlives its release.
 pub(crate) fn is_kept(object: &Json) -> bool {
-    annotation(object, RESOURCE_POLICY).is_some_and(|it| it.trim().eq_ignore_ascii_case("keep"))
+    annotation(object, RESOURCE_POLICY).is_some_and(|policy| policy.trim().eq_ignore_ascii_case("keep"))
 }
 
 #[cfg(test)]

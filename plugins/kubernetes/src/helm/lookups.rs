@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The most templates that the warning names.
-const MOST_NAMED: usize = 3;
+const MAX_NAMED: usize = 3;
 
 /// The warning about a chart, in a directory or an archive, that calls `lookup`.
 pub(super) fn warning(chart: &Path) -> Option<String> {
     let texts = Texts::read(chart);
     let calling = texts.files.iter().filter(|(parts, text)| is_used(parts) && calls_lookup(text));
     let found: BTreeSet<String> = calling.map(|(parts, _)| parts.join("/")).collect();
-    let named: Vec<&str> = found.iter().take(MOST_NAMED).map(String::as_str).collect();
-    let more = if found.len() > MOST_NAMED { " and more" } else { "" };
+    let named: Vec<&str> = found.iter().take(MAX_NAMED).map(String::as_str).collect();
+    let more = if found.len() > MAX_NAMED { " and more" } else { "" };
     (!found.is_empty()).then(|| {
         format!(
             "`lookup` always finds nothing, but is called in {}{more}. A random fallback is kept; set any other value \
@@ -34,10 +34,12 @@ fn calls_lookup(template: &str) -> bool {
     if !template.contains("lookup") {
         return false;
     }
-    let actions = template.split("{{").skip(1).filter_map(|it| it.split("}}").next());
-    let code = actions.filter(|it| !it.trim_start_matches(['-', ' ']).starts_with("/*"));
-    let outside_strings = code.flat_map(|it| it.split('"').step_by(2));
-    outside_strings.flat_map(|it| it.split([' ', '\t', '\r', '\n', '(', '=', '|'])).any(|it| it == "lookup")
+    let actions = template.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
+    let code = actions.filter(|action| !action.trim_start_matches(['-', ' ']).starts_with("/*"));
+    let outside_strings = code.flat_map(|action| action.split('"').step_by(2));
+    outside_strings
+        .flat_map(|text| text.split([' ', '\t', '\r', '\n', '(', '=', '|']))
+        .any(|word| word == "lookup")
 }
 
 #[cfg(test)]

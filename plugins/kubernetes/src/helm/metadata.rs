@@ -9,12 +9,13 @@ use std::path::Path;
 
 const FILE: &str = "Chart.yaml";
 /// The most bytes that are read of the file, or of an archive after decompression.
-const LARGEST: u64 = 1 << 20;
+const MAX_BYTES: u64 = 1 << 20;
 
 /// The name and the version of the chart in a directory or an archive. `None` unless both are so plain that Helm reads
 /// them the same. The chart is not validated.
 pub(super) fn read(chart: &Path) -> Option<(String, String)> {
-    let text = if chart.is_dir() { whole(File::open(chart.join(FILE)).ok()?)? } else { in_archive(chart)? };
+    let text =
+        if chart.is_dir() { read_whole(File::open(chart.join(FILE)).ok()?)? } else { in_archive(chart)? };
     let (name, version) = parse(&text)?;
     let is_plain =
         |text: &str| text.chars().all(|letter| letter.is_ascii_alphanumeric() || "._+-".contains(letter));
@@ -40,16 +41,16 @@ pub(super) fn parse(text: &str) -> Option<(String, String)> {
 
 /// The text of the file, if it comes first in the archive, where `helm package` puts it.
 fn in_archive(chart: &Path) -> Option<String> {
-    let mut archive = tar::Archive::new(GzDecoder::new(File::open(chart).ok()?).take(LARGEST));
+    let mut archive = tar::Archive::new(GzDecoder::new(File::open(chart).ok()?).take(MAX_BYTES));
     let first = archive.entries().ok()?.next()?.ok()?;
     let path = String::from_utf8_lossy(&first.path_bytes()).into_owned();
-    let is_it = path.split_once('/')?.1 == FILE && first.size() < LARGEST / 2;
-    if is_it { whole(first) } else { None }
+    let is_chart_file = path.split_once('/')?.1 == FILE && first.size() < MAX_BYTES / 2;
+    if is_chart_file { read_whole(first) } else { None }
 }
 
-fn whole(file: impl Read) -> Option<String> {
+fn read_whole(file: impl Read) -> Option<String> {
     let mut text = String::new();
-    let mut limited = file.take(LARGEST);
+    let mut limited = file.take(MAX_BYTES);
     limited.read_to_string(&mut text).ok()?;
     (limited.limit() > 0).then_some(text)
 }

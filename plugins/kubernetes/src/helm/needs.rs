@@ -1,4 +1,4 @@
-//! Finds out from a chart's texts whether it can notice its cluster.
+//! Finds out from a chart's files whether its output can depend on the cluster's version or APIs.
 
 use super::release::Crds;
 use super::settings::Settings;

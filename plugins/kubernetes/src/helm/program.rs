@@ -11,7 +11,7 @@ use std::process::Command;
 /// Helm prints this before each object, followed by the path of its template.
 const SOURCE: &str = "---\n# Source: ";
 /// The longest message of Helm that is shown, in lines.
-const MOST_LINES: usize = 20;
+const MAX_ERROR_LINES: usize = 20;
 /// Go's setting of how much a heap may grow between collections, and the percentage for Helm, unless the user has set one.
 const HEAP_GROWTH: (&str, &str) = ("GOGC", "400");
 
@@ -19,9 +19,9 @@ const HEAP_GROWTH: (&str, &str) = ("GOGC", "400");
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct HelmError {
-    /// What failed.
+    /// The description of the failure.
     pub message: String,
-    /// The way out, if one is known.
+    /// How to fix it, if that is known.
     pub hint: Option<String>,
     /// Whether Helm was stopped, or could not run. Another run may then succeed.
     pub is_interruption: bool,
@@ -80,11 +80,14 @@ impl Helm {
     }
 }
 
+/// The error for a failed run of Helm, with a hint for the common causes.
 fn explained(name: &str, stderr: &str) -> HelmError {
     let reason = stderr.find("Error: ").map_or(stderr, |start| &stderr[start + "Error: ".len()..]);
     let lines = reason.lines().filter(|line| !line.trim().is_empty() && !line.starts_with("Use --debug"));
-    let error =
-        HelmError::from(format!("{name} failed: {}", lines.take(MOST_LINES).collect::<Vec<_>>().join("\n")));
+    let error = HelmError::from(format!(
+        "{name} failed: {}",
+        lines.take(MAX_ERROR_LINES).collect::<Vec<_>>().join("\n")
+    ));
     let hints = [
         ("missing in charts/ directory", "run `helm dependency build` on the chart"),
         ("HTTP response to HTTPS client", "for a registry without TLS, set `plainHttp = true`"),
@@ -101,7 +104,7 @@ fn explained(name: &str, stderr: &str) -> HelmError {
         .into_iter()
         .find(|(words, _)| reason.contains(words))
         .into_iter()
-        .fold(error, |it, (_, hint)| it.hint(hint))
+        .fold(error, |error, (_, hint)| error.hint(hint))
 }
 
 /// The reader of a chart's renderings. Most of their documents are the same, and each is parsed once. It has no `Debug`,

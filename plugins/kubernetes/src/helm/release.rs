@@ -1,7 +1,7 @@
 //! Turns the renderings of a chart into the objects to declare, by Helm's conventions. No I/O.
 
 use super::annotations::{DISPOSABLE, RUNNING, events, is_kept, runs_at, runs_only_at_rollback};
-use super::generated::find::{Field, Surroundings, blanked, differences, entries};
+use super::generated::find::{Field, ReleaseContext, blanked, differences, entries};
 use super::generated::{DRAWN, DRAWN_PATTERNS, Entry, INDEX, JSON_MEMBER, SECRET_TYPE};
 use super::phase::{self, Spec, Stage, described};
 use crate::manifests::{Manifest, Place};
@@ -18,7 +18,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 
 /// The most generated fields of one chart.
-const MOST_GENERATED: usize = 500;
+const MAX_GENERATED: usize = 500;
 
 /// The treatment of a chart's `crds/` directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -79,7 +79,7 @@ pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<
     let fields = renderings.fields.as_slice();
     let stable = blanked(&plain, fields);
     let mut objects: Vec<Document> =
-        renderings.objects.iter().map(|it| staying(it, is_kept(&it.object))).collect();
+        renderings.objects.iter().map(|manifest| document_of(manifest, is_kept(&manifest.object))).collect();
     check_keepable(fields, &renderings.objects)?;
     // Releases that were installed without their rollback hooks must keep their revisions.
     let applied: Vec<&Json> = stable.iter().filter(|object| !runs_only_at_rollback(object)).collect();
@@ -89,14 +89,15 @@ pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<
         conceal(&stable, &blanked(stand_in, fields), &mut objects)?;
     }
 
-    let names: Vec<String> = plain.iter().filter(|it| events(it).is_none()).map(described).collect();
-    for definition in renderings.definitions.iter().filter(|_| release.crds != Crds::Skip) {
-        let mut document = staying(definition, true);
-        document
-            .options
-            .ignore_changes
-            .extend("*".parse::<PathPattern>().ok().filter(|_| release.crds == Crds::Create));
-        objects.push(document);
+    let names: Vec<String> = plain.iter().filter(|object| events(object).is_none()).map(described).collect();
+    if release.crds != Crds::Skip {
+        for definition in &renderings.definitions {
+            let mut document = document_of(definition, true);
+            if release.crds == Crds::Create {
+                document.options.ignore_changes.extend("*".parse::<PathPattern>().ok());
+            }
+            objects.push(document);
+        }
     }
     // Its plan would delete all that the release had.
     if objects.is_empty() {
@@ -111,7 +112,7 @@ pub(super) fn declare(release: &Release, renderings: &Renderings) -> Result<Vec<
 }
 
 /// An object that outlives its release is adopted if it exists, as after an earlier installation.
-fn staying(manifest: &Manifest, stays: bool) -> Document {
+fn document_of(manifest: &Manifest, stays: bool) -> Document {
     let mut document = Document::rendered(manifest.clone());
     document.options.retain = stays.then_some(true);
     document.options.adopt = stays.then_some(true);
@@ -120,12 +121,15 @@ fn staying(manifest: &Manifest, stays: bool) -> Document {
 
 /// The first hook with data that a rule protects. Its phase would delete it all the same.
 pub(super) fn protected_hook(documents: &[Document]) -> Option<String> {
-    let protected = documents.iter().filter(|it| it.options.protect == Some(true));
-    let is_exposed = |it: &Json| {
-        let kind = text(&it["kind"]);
-        runs_at(it, &RUNNING) && !DISPOSABLE.contains(&kind) && kind != "CustomResourceDefinition"
+    let protected = documents.iter().filter(|document| document.options.protect == Some(true));
+    let is_exposed = |object: &Json| {
+        let kind = text(&object["kind"]);
+        runs_at(object, &RUNNING) && !DISPOSABLE.contains(&kind) && kind != "CustomResourceDefinition"
     };
-    protected.map(|it| Leaves::default().hide(it.object.clone())).find(is_exposed).map(|it| described(&it))
+    protected
+        .map(|document| Leaves::default().hide(document.object.clone()))
+        .find(is_exposed)
+        .map(|object| described(&object))
 }
 
 /// Moves the hooks into their phases, and orders the other objects between those.
@@ -135,18 +139,23 @@ pub(super) fn gather_hooks(documents: Vec<Document>) -> Vec<Document> {
     let (hooks, mut rest): (Vec<_>, Vec<_>) =
         documents.into_iter().map(split).partition(|(object, _)| runs_at(object, &RUNNING));
     let position = |stage: Stage| {
-        rest.iter().position(|(it, _)| phase::is_declared(it) && it["spec"]["stage"] == json!(stage))
+        rest.iter()
+            .position(|(object, _)| phase::is_declared(object) && object["spec"]["stage"] == json!(stage))
     };
     let before = position(Stage::Before);
     let after = position(Stage::After);
     let count = rest.len();
-    let first = before.filter(|_| hooks.iter().any(|(hook, _)| Stage::Before.holds(hook)));
+    // The objects wait for the first phase only if it has hooks.
+    let first = if hooks.iter().any(|(hook, _)| Stage::Before.holds(hook)) { before } else { None };
     for (at, (object, document)) in rest.iter_mut().enumerate() {
-        let stage = [(before, Stage::Before), (after, Stage::After)].into_iter().find(|it| it.0 == Some(at));
+        let stage = [(before, Stage::Before), (after, Stage::After)]
+            .into_iter()
+            .find(|(index, _)| *index == Some(at));
         let mut secrets = Vec::new();
         if let (Some((_, stage)), Some(spec)) = (stage, object.get_mut("spec").and_then(Json::as_object_mut))
         {
-            let own: Vec<&Json> = hooks.iter().map(|it| &it.0).filter(|hook| stage.holds(hook)).collect();
+            let own: Vec<&Json> =
+                hooks.iter().map(|(hook, _)| hook).filter(|hook| stage.holds(hook)).collect();
             secrets = secret_paths(&own);
             if own.is_empty() {
                 spec.shift_remove("revision");
@@ -183,7 +192,8 @@ fn secret_paths(hooks: &[&Json]) -> Vec<Path> {
     paths
 }
 
-fn own(release: &Release, object: Expr) -> Document {
+/// A document for an object that Formwork adds to the release.
+fn added_document(release: &Release, object: Expr) -> Document {
     let place = Place { file: format!("the release {}", release.name), line: 1 };
     Document { place, is_file: false, object, options: ObjectOptions::default() }
 }
@@ -218,15 +228,15 @@ fn phase(
     }));
     // It is a digest of passwords too.
     manifest.replace_plain(&Path::of(["spec", "revision"]), secret);
-    let mut document = own(release, manifest);
+    let mut document = added_document(release, manifest);
     document.options.ignore_changes.extend("spec.takeOver".parse::<PathPattern>());
     document
 }
 
 /// Rejects the generated fields that no reference can stand for.
 fn check_keepable(fields: &[Field], objects: &[Manifest]) -> Result<(), String> {
-    if fields.len() > MOST_GENERATED {
-        return Err(format!("the chart generates more than {MOST_GENERATED} values"));
+    if fields.len() > MAX_GENERATED {
+        return Err(format!("the chart generates more than {MAX_GENERATED} values"));
     }
     let identifying = [["metadata", "name"], ["metadata", "namespace"]].map(Path::of);
     for Field { object, path, .. } in fields {
@@ -253,13 +263,13 @@ fn refer_to_generated(
     stable: &[Json],
     objects: &mut [Document],
 ) -> Result<Option<Document>, String> {
-    let templates: Vec<&str> = objects.iter().map(|it| it.place.file.as_str()).collect();
+    let templates: Vec<&str> = objects.iter().map(|document| document.place.file.as_str()).collect();
     let revision = plain.iter().any(|object| runs_at(object, &["-upgrade"])).then_some(revision);
     let values: Vec<String> = fields.iter().map(|field| field.value(plain).unwrap_or_default()).collect();
     let Release { namespace, regenerate, .. } = release;
-    let around = Surroundings { objects: stable, templates: &templates, namespace, regenerate, revision };
-    let entries = entries(fields, &values, &around);
-    if let Some(name) = regenerate.keys().find(|name| entries.iter().all(|it| it.name != **name)) {
+    let context = ReleaseContext { objects: stable, templates: &templates, namespace, regenerate, revision };
+    let entries = entries(fields, &values, &context);
+    if let Some(name) = regenerate.keys().find(|name| entries.iter().all(|entry| entry.name != **name)) {
         return Err(format!("`regenerate` names `{name}`, but no object of that name has a generated value"));
     }
     if entries.is_empty() {
@@ -282,7 +292,7 @@ fn refer_to_generated(
         patterns.insert(key, &field.pattern);
     }
     // Plans show these keys, so they must not depend on the patterns, which may have secrets.
-    let needs: Vec<Json> = entries.iter().map(|it| json!([it.key, it.requests])).collect();
+    let needs: Vec<Json> = entries.iter().map(|entry| json!([entry.key, entry.requests])).collect();
     let needs = sha256_hex(json!(needs).to_string().as_bytes());
     let [drawn_key, patterns_key] = [DRAWN, DRAWN_PATTERNS].map(|start| format!("{start}{}", &needs[..8]));
     let mut manifest = Expr::from(json!({
@@ -301,7 +311,7 @@ fn refer_to_generated(
         let once = |value| ExprLeaf::Once(Box::new(Expr::Leaf(secret(value))));
         manifest.replace_plain(&Path::of(["stringData", key]), once);
     }
-    Ok(Some(own(release, manifest)))
+    Ok(Some(added_document(release, manifest)))
 }
 
 /// Makes a secret of each value that changes with the secret values. Both renderings are without their generated fields.
@@ -368,9 +378,9 @@ mod tests {
             ["spec.revision secret".to_owned(), format!("{hook}.p ref"), format!("{hook}.q secret")]
         );
         assert_eq!(leaves(&objects[0]), ["data.url ref"]);
-        let after: Vec<&[usize]> = objects.iter().map(|it| it.options.after.as_slice()).collect();
+        let after: Vec<&[usize]> = objects.iter().map(|document| document.options.after.as_slice()).collect();
         assert_eq!(after, [&[1][..], &[], &[0, 1, 3], &[]]);
-        let shown: Vec<&Expr> = objects.iter().map(|it| &it.object).collect();
+        let shown: Vec<&Expr> = objects.iter().map(|document| &document.object).collect();
         assert!(!format!("{shown:?}").contains("first1"));
     }
 

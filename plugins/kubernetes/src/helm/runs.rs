@@ -1,4 +1,7 @@
-//! The runs of `helm template` that tell a chart's generated, secret and other fields apart.
+//! Runs `helm template` several times, to find which fields of a chart are generated and which depend on secrets.
+//!
+//! Some runs use *stand-ins*: fixed values in place of random and time-dependent functions, or in place of secrets. A
+//! field that differs between two runs depends on what was replaced.
 
 use super::annotations::{RUNNING, events, runs_at};
 use super::generated::calls::{DOUBT, Run, Scope};
@@ -20,7 +23,7 @@ use std::fmt::Display;
 use std::path::Path;
 
 /// The most fields that a warning names.
-const MOST_NAMED: usize = 3;
+const MAX_NAMED: usize = 3;
 
 /// The objects of one run, without the hooks that never run.
 type Objects = Vec<Manifest>;
@@ -205,7 +208,9 @@ impl Runs<'_> {
         all.retain(|manifest| events(&manifest.object).is_none() || runs(&manifest.object));
         for hook in all.iter_mut().filter(|manifest| events(&manifest.object).is_some()) {
             let metadata = &mut hook.object["metadata"];
-            if let Some(prefix) = metadata["generateName"].as_str().filter(|_| metadata["name"].is_null()) {
+            if metadata["name"].is_null()
+                && let Some(prefix) = metadata["generateName"].as_str()
+            {
                 metadata["name"] = format!("{prefix}hook").into();
             }
         }
@@ -245,8 +250,8 @@ fn all_match(fields: &[Field], objects: &[Json]) -> bool {
 }
 
 fn listed(names: &[String]) -> String {
-    let more = if names.len() > MOST_NAMED { " and more" } else { "" };
-    format!("{}{more}", names[..names.len().min(MOST_NAMED)].join(", "))
+    let more = if names.len() > MAX_NAMED { " and more" } else { "" };
+    format!("{}{more}", names[..names.len().min(MAX_NAMED)].join(", "))
 }
 
 /// Names the templates that render other objects for an upgrade than for an installation, and the fields that differ. A

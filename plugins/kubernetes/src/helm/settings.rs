@@ -1,4 +1,4 @@
-//! The properties of a `Chart`.
+//! Reads and checks the properties of a `Chart`, and turns them into arguments of `helm template`.
 
 use super::release::Crds;
 use super::store::Remote;
@@ -117,14 +117,14 @@ fn is_release_name(name: &str) -> bool {
     let is_label = |part: &str| {
         part.starts_with(is_plain)
             && part.ends_with(is_plain)
-            && part.chars().all(|it| is_plain(it) || it == '-')
+            && part.chars().all(|letter| is_plain(letter) || letter == '-')
     };
     name.len() <= LONGEST_NAME && name.split('.').all(is_label)
 }
 
 fn origin(request: &Request<'_>, constraint: Option<String>) -> Result<Origin, Diagnostic> {
-    let (chart, repository): (String, Option<String>) =
-        (setting(request, "chart")?, setting(request, "repoURL")?);
+    let chart: String = setting(request, "chart")?;
+    let repository: Option<String> = setting(request, "repoURL")?;
     let (name, url) = repository.as_ref().map_or(("chart", &chart), |url| ("repoURL", url));
     let Some((scheme, rest)) = url.split_once("://") else {
         let path = std::path::absolute(request.directory.join(&chart)).ok().filter(|path| path.exists());
@@ -170,7 +170,7 @@ mod tests {
             let mut settings = Expr::from(
                 json!({"repoURL": "https://a.test/canary", "chart": "canary", "version": "canary", "releaseName": "canary"}),
             );
-            settings.replace_plain(&Path::of([name]), |it| ExprLeaf::Secret(Secret::new(it)));
+            settings.replace_plain(&Path::of([name]), |value| ExprLeaf::Secret(Secret::new(value)));
             let request = Request {
                 label: "shop",
                 stack: "s",

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 const ALGORITHM: &str = "sha256:";
 /// The largest archive.
-const LARGEST: u64 = 100 << 20;
+const MAX_ARCHIVE_BYTES: u64 = 100 << 20;
 
 /// A chart in a repository or a registry, as a forma asks for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,12 +27,13 @@ pub struct Remote {
 impl Remote {
     /// Its key in the lock.
     pub fn key(&self) -> String {
-        let constraint = self.constraint.as_ref().map(|it| format!("@{it}")).unwrap_or_default();
+        let constraint =
+            self.constraint.as_ref().map(|constraint| format!("@{constraint}")).unwrap_or_default();
         self.address() + &constraint
     }
 
     fn address(&self) -> String {
-        let repository = self.repository.as_ref().map(|it| format!("{}/", it.trim_end_matches('/')));
+        let repository = self.repository.as_ref().map(|url| format!("{}/", url.trim_end_matches('/')));
         repository.unwrap_or_default() + &self.chart
     }
 }
@@ -101,8 +102,10 @@ impl Store {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.directory).map_err(failed)?;
         let scratch = tempfile::tempdir_in(&self.directory).map_err(failed)?;
         let mut arguments: Vec<OsString> = vec!["pull".into(), "--destination".into(), scratch.path().into()];
-        arguments.extend(version.map(|it| format!("--version={it}").into()));
-        arguments.extend(remote.plain_http.then(|| "--plain-http".into()));
+        arguments.extend(version.map(|version| format!("--version={version}").into()));
+        if remote.plain_http {
+            arguments.push("--plain-http".into());
+        }
         // A registry has no index to look a name up in.
         match remote.repository.as_ref().filter(|url| !url.starts_with("oci://")) {
             Some(url) => {
@@ -121,8 +124,8 @@ impl Store {
 }
 
 fn digest_of(path: &Path) -> std::io::Result<String> {
-    if path.metadata()?.len() > LARGEST {
-        return Err(std::io::Error::other(format!("it is larger than {} MiB", LARGEST >> 20)));
+    if path.metadata()?.len() > MAX_ARCHIVE_BYTES {
+        return Err(std::io::Error::other(format!("it is larger than {} MiB", MAX_ARCHIVE_BYTES >> 20)));
     }
     Ok(format!("{ALGORITHM}{}", sha256_hex(&fs::read(path)?)))
 }

@@ -30,7 +30,8 @@ impl Values {
             secrets.add_json(&other);
             other
         };
-        let stand_in = Some(text(&plain(values, &Path::root(), &mut conceal)?)).filter(|it| *it != real);
+        let stand_in =
+            Some(text(&plain(values, &Path::root(), &mut conceal)?)).filter(|other| *other != real);
         let mut secret_paths = Vec::new();
         values.for_each_leaf(&mut |path, _| secret_paths.push(path.clone()));
         Ok(Self { real, stand_in, secrets, secret_paths })
@@ -100,6 +101,7 @@ impl Values {
     }
 }
 
+/// Converts values to JSON, with `of_secret` of each secret. A reference is an error.
 fn plain(value: &Expr, path: &Path, of_secret: &mut dyn FnMut(&Json) -> Json) -> Result<Json, String> {
     match value {
         Expr::Plain(value) => Ok(value.clone()),
@@ -131,11 +133,13 @@ fn shifted(secret: &Json) -> Json {
         _ => letter,
     };
     match secret {
-        Json::String(text) if text.contains(|it: char| it.is_ascii_alphanumeric()) || text.is_empty() => {
+        Json::String(text)
+            if text.contains(|letter: char| letter.is_ascii_alphanumeric()) || text.is_empty() =>
+        {
             text.chars().map(next).collect::<String>().into()
         }
         Json::String(text) => format!("{text}x").into(),
-        Json::Number(number) => number.as_i64().map_or(1, |it| it ^ 1).into(),
+        Json::Number(number) => number.as_i64().map_or(1, |integer| integer ^ 1).into(),
         Json::Array(items) => items.iter().map(shifted).collect(),
         Json::Object(members) => members.iter().map(|(key, member)| (key.clone(), shifted(member))).collect(),
         other => other.clone(),
@@ -173,11 +177,13 @@ mod tests {
     #[test]
     fn a_secret_gets_a_stand_in_and_a_reference_is_rejected() {
         let mut values = Expr::from(json!({"a": "\u{85}😀", "db": {"password": "Zf9!", "host": "h"}}));
-        values.replace_plain(&Path::of(["db", "password"]), |it| ExprLeaf::Secret(Secret::new(it)));
+        values.replace_plain(&Path::of(["db", "password"]), |value| ExprLeaf::Secret(Secret::new(value)));
         let Values { real, stand_in, .. } = Values::of(&values).unwrap();
         assert_eq!(real, r#"{"a":"\u0085😀","db":{"password":"Zf9!","host":"h"}}"#);
         assert_eq!(stand_in, Some(real.replace("Zf9!", "Ga0!")));
         values.replace_plain(&Path::of(["db", "host"]), |_| ExprLeaf::Ref(Ref::native_id("db")));
-        assert!(Values::of(&values).is_err_and(|it| it.starts_with("`values.db.host` is a reference")));
+        assert!(
+            Values::of(&values).is_err_and(|message| message.starts_with("`values.db.host` is a reference"))
+        );
     }
 }

@@ -6,9 +6,9 @@ use super::generated::calls::token_length;
 
 const FIELD: &str = ".KubeVersion";
 
-/// A template that gets the version as it would from Helm; `None` if it uses only the version's members. `is_helms` says
+/// A template that gets the version as it would from Helm; `None` if it uses only the version's members. `uses_helms_version` says
 /// whether Helm's own version, which the overlay has under `.Capabilities.Helm`, is the right one.
-pub(super) fn rewrite(template: &str, is_helms: bool) -> Option<String> {
+pub(super) fn rewrite(template: &str, uses_helms_version: bool) -> Option<String> {
     if template.split(FIELD).skip(1).all(|rest| rest.starts_with('.')) {
         return None;
     }
@@ -30,19 +30,19 @@ pub(super) fn rewrite(template: &str, is_helms: bool) -> Option<String> {
                 tokens.push(token);
             }
         }
-        output.push_str(&rewrite_action(&tokens, is_helms));
+        output.push_str(&rewrite_action(&tokens, uses_helms_version));
         output.push_str(closing);
     }
     output.push_str(rest);
     (output != template).then_some(output)
 }
 
-fn rewrite_action(tokens: &[&str], is_helms: bool) -> String {
+fn rewrite_action(tokens: &[&str], uses_helms_version: bool) -> String {
     let is_field = |token: &&str| token.starts_with('.');
     let mut action = String::new();
     for (position, token) in tokens.iter().enumerate() {
         let mut chain = tokens[..position].iter().copied().rev().take_while(is_field);
-        if is_helms
+        if uses_helms_version
             && *token == FIELD
             && !tokens.get(position + 1).is_some_and(is_field)
             && chain.next() == Some(".Capabilities")

@@ -1,4 +1,4 @@
-//! Turns manifests into the resources that the writer of extracts declares.
+//! Converts manifests into resources, from which Formwork then generates Pkl declarations.
 
 use super::fields::{Checker, lacking, respell_whole_numbers};
 use super::repeats::merge_repeats;
@@ -41,7 +41,7 @@ pub struct Converted {
     pub resources: Vec<FoundResource>,
     /// Those values, by the resource's label and the dotted path.
     pub secrets: HashMap<(String, String), Secret<Json>>,
-    /// Objects that are left out or need a look.
+    /// Warnings about objects that are left out or should be reviewed.
     pub warnings: Vec<Problem>,
 }
 
@@ -51,7 +51,7 @@ pub struct Converted {
 /// Every mistake in them.
 pub fn convert(manifests: Vec<Manifest>, options: &Options) -> Result<Converted, Vec<Problem>> {
     let scopes: HashMap<(String, String), bool> =
-        manifests.iter().filter_map(|it| defined_scope(&it.object)).collect();
+        manifests.iter().filter_map(|manifest| defined_scope(&manifest.object)).collect();
     let mut converted = Converted::default();
     let mut mistakes = Vec::new();
     let mut places: HashMap<(String, String), Place> = HashMap::new();
@@ -90,10 +90,14 @@ pub fn convert(manifests: Vec<Manifest>, options: &Options) -> Result<Converted,
         let kind = kinds::by_manifest(&manifest.api_version, &manifest.kind);
         let key = (group_of(&manifest.api_version).to_owned(), manifest.kind.clone());
         let other_version = || in_any_version(&key.0, &key.1);
-        let namespaced = kind.or_else(other_version).map(|it| it.namespaced).or(scopes.get(&key).copied());
-        let siblings =
-            kinds::all().iter().filter(|it| it.api_version == manifest.api_version).map(|it| it.kind);
-        let meant = Suggest::default().nearest(&manifest.kind, siblings).filter(|_| kind.is_none());
+        let namespaced =
+            kind.or_else(other_version).map(|known| known.namespaced).or(scopes.get(&key).copied());
+        let siblings = kinds::all()
+            .iter()
+            .filter(|known| known.api_version == manifest.api_version)
+            .map(|known| known.kind);
+        // An unknown kind may be a misspelling of a built-in one.
+        let meant = if kind.is_none() { Suggest::default().nearest(&manifest.kind, siblings) } else { None };
         let is_secret = meant.unwrap_or(&manifest.kind) == "Secret";
         if let Some(meant) = meant {
             converted.warnings.push(problem(&format!("its kind has no class: did you mean `{meant}`?")));
@@ -151,12 +155,15 @@ fn marked_policy(object: &Json) -> DeletionPolicy {
 
 /// The built-in kind of this name in a group, whichever version a manifest uses.
 pub(crate) fn in_any_version(group: &str, kind: &str) -> Option<&'static Kind> {
-    kinds::all().iter().find(|it| it.kind == kind && [it.group, FORMER_GROUP].contains(&group))
+    kinds::all().iter().find(|known| known.kind == kind && [known.group, FORMER_GROUP].contains(&group))
 }
 
 /// The group and the kind that a CRD defines, and whether that kind is namespaced.
 pub(crate) fn defined_scope(object: &Json) -> Option<((String, String), bool)> {
-    let spec = object.get("spec").filter(|_| object["kind"] == "CustomResourceDefinition")?;
+    if object["kind"] != "CustomResourceDefinition" {
+        return None;
+    }
+    let spec = object.get("spec")?;
     let key = (spec["group"].as_str()?.to_owned(), spec["names"]["kind"].as_str()?.to_owned());
     Some((key, spec["scope"] == "Namespaced"))
 }
@@ -252,7 +259,7 @@ pub(crate) fn without_repeats(
 
 /// Sets or removes the namespace, and removes the records of other tools.
 pub(crate) fn tidy(metadata: &mut Map<String, Json>, namespaced: Option<bool>, default: &str) {
-    let is_unset = metadata.get("namespace").is_none_or(|it| it.is_null() || it == "");
+    let is_unset = metadata.get("namespace").is_none_or(|value| value.is_null() || value == "");
     match namespaced {
         // As with `kubectl apply --namespace`. The server ignores the namespace of a kind that has none.
         None if is_unset && default != DEFAULT_NAMESPACE => {
@@ -287,7 +294,7 @@ fn take_values(secret: &mut FoundResource, taken: &mut HashMap<(String, String),
     for field in ["data", "stringData"] {
         let names: Vec<&str> = outer.into_iter().chain([field]).collect();
         let path = names.iter().fold(Path::root(), |path, name| path.key(*name));
-        for (key, _) in secret.properties.at(&path).and_then(|it| it.members()).unwrap_or_default() {
+        for (key, _) in secret.properties.at(&path).and_then(|values| values.members()).unwrap_or_default() {
             let place = (secret.label.to_string(), format!("{}.{key}", names.join(".")));
             secret.properties.replace_plain(&path.key(key), |value| {
                 taken.insert(place, Secret::new(value));
@@ -339,11 +346,11 @@ mod tests {
             spec: {group: a.io, scope: Namespaced, names: {kind: W}}\n";
         let Converted { resources, warnings, .. } = converted(text, 30).expect("valid");
         assert_eq!(
-            resources.iter().map(|it| it.label.as_str()).collect::<Vec<_>>(),
+            resources.iter().map(|resource| resource.label.as_str()).collect::<Vec<_>>(),
             ["W.a.io/shop/w", "ws.a.io"]
         );
         assert_eq!(
-            resources[0].properties.as_plain().map(|it| &it[EXTRA_FIELDS]),
+            resources[0].properties.as_plain().map(|properties| &properties[EXTRA_FIELDS]),
             Some(&json!({ "driver": "d" }))
         );
         assert!(warnings.is_empty(), "{warnings:?}");
@@ -371,7 +378,8 @@ mod tests {
         ];
         let Converted { resources, warnings, .. } =
             converted(&text.map(|(name, annotation)| object(name, annotation)).concat(), 34).expect("valid");
-        let found: Vec<_> = resources.iter().map(|it| (it.label.as_str(), it.deletion_policy)).collect();
+        let found: Vec<_> =
+            resources.iter().map(|resource| (resource.label.as_str(), resource.deletion_policy)).collect();
         assert_eq!(found, [("shop/c", DeletionPolicy::Delete), ("shop/d", DeletionPolicy::Retain)]);
         assert_eq!(warnings.len(), 3);
     }

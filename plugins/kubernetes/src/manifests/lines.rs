@@ -24,7 +24,9 @@ impl Lines {
     /// The items of the list of objects that the first document is.
     pub(crate) fn items(&self) -> impl Iterator<Item = &Self> {
         let members = self.parts.iter().take(1).flat_map(|(_, document)| &document.parts);
-        members.filter(|(key, _)| key == "items").flat_map(|(_, items)| items.parts.iter().map(|(_, it)| it))
+        members
+            .filter(|(key, _)| key == "items")
+            .flat_map(|(_, items)| items.parts.iter().map(|(_, item)| item))
     }
 
     /// The document or list item that begins at a line.
@@ -32,7 +34,7 @@ impl Lines {
         let documents = || self.parts.iter().map(|(_, document)| document);
         let members = documents().flat_map(|document| &document.parts);
         let items = members.filter(|(key, _)| key == "items").flat_map(|(_, items)| &items.parts);
-        items.map(|(_, item)| item).chain(documents()).find(|it| it.line == line)
+        items.map(|(_, item)| item).chain(documents()).find(|object| object.line == line)
     }
 
     /// The line of a path such as `spec.ports[0].name`, or of as much of it as exists. Keys may have dots.
@@ -55,7 +57,8 @@ mod tests {
         let lines =
             Lines::of("a: 1\n---\nkind: X\nspec:\n  a.b: 1\n  ports:\n  - x: 1\n  - x: 2\n    w: 3\n");
         let object = lines.object_at(3).expect("the second document");
-        let found = ["spec.a.b", "spec.ports[1].w", "spec.ports[1].z", "other"].map(|it| object.line_of(it));
+        let found =
+            ["spec.a.b", "spec.ports[1].w", "spec.ports[1].z", "other"].map(|path| object.line_of(path));
         assert_eq!(found, [5, 9, 8, 3]);
     }
 }

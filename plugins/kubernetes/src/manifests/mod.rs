@@ -31,7 +31,7 @@ pub struct Place {
 pub struct Problem {
     /// The mistake's place, or the start of its document.
     pub place: Place,
-    /// What is wrong.
+    /// The description of the problem.
     pub message: String,
     /// The kind, for a caller that has advice of its own.
     pub kind: ProblemKind,
@@ -40,7 +40,7 @@ pub struct Problem {
 /// The kinds of problems that callers tell apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProblemKind {
-    /// The document is no object of Kubernetes.
+    /// The document is not a Kubernetes object.
     NotAnObject,
     /// The document configures Kustomize.
     KustomizeInput,

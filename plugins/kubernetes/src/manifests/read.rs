@@ -1,6 +1,6 @@
 //! Reads the objects of a file as `kubectl` does: YAML 1.1 documents or JSON values, with lists flattened.
 
-use super::yaml::{self, Document, Mistake};
+use super::yaml::{self, Document, YamlError};
 use super::{KUSTOMIZE_INPUT, Lines, Place, Problem, ProblemKind};
 use formwork_core_model::Json;
 
@@ -56,7 +56,7 @@ fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Prob
         let is_content = |line: &str| !line.trim().is_empty() && !line.trim().starts_with(['#', '-', '%']);
         let start = place(lines_before + 1 + document.lines().position(is_content).unwrap_or(0));
         let has_template = || document.contains("{{");
-        let values = values_of(origin, document, lines_before).map_err(|Mistake { line, reason }| {
+        let values = values_of(origin, document, lines_before).map_err(|YamlError { line, reason }| {
             let hint = pasted().unwrap_or_else(|| if has_template() { TEMPLATE_HINT } else { "" }.to_owned());
             let format = if document.trim_start().starts_with('{') { "JSON or YAML" } else { "YAML" };
             place(line).problem(format!("invalid {format}: {reason}{hint}"))
@@ -77,7 +77,7 @@ fn read_as(origin: Origin, file: &str, text: &str) -> Result<Vec<Manifest>, Prob
 const TEMPLATE_HINT: &str = "; if this is a template, render it first, for example with `helm template`";
 
 /// The values in the text between two `---`.
-fn values_of(origin: Origin, text: &str, lines_before: usize) -> Result<Vec<Json>, Mistake> {
+fn values_of(origin: Origin, text: &str, lines_before: usize) -> Result<Vec<Json>, YamlError> {
     match yaml::parse(text, lines_before, false) {
         Ok(Document { value, dropped: None, .. }) => Ok(vec![value]),
         Ok(Document { value, dropped: Some(mistake), .. }) => match yaml::parse_standard(text) {
@@ -89,7 +89,7 @@ fn values_of(origin: Origin, text: &str, lines_before: usize) -> Result<Vec<Json
     }
 }
 
-/// The problem with a document that is no object of Kubernetes. `reason` is the end of its message.
+/// The problem with a document that is not a Kubernetes object. `reason` is the end of its message.
 fn not_an_object(place: &Place, reason: &str) -> Problem {
     Problem {
         kind: ProblemKind::NotAnObject,
@@ -131,12 +131,14 @@ fn add_objects(
         return Ok(());
     }
     let text = |name: &str| {
-        let value = object[name].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
+        let value = object[name].as_str().filter(|value| !value.is_empty()).map(str::to_owned);
         value.ok_or_else(|| not_an_object(place, &format!(": it has no `{name}`")))
     };
     let kind = text("kind")?;
     if kind == "Kustomization" && object["metadata"]["name"].is_null()
-        || object["apiVersion"].as_str().is_some_and(|it| it.starts_with("kustomize.config.k8s.io/"))
+        || object["apiVersion"]
+            .as_str()
+            .is_some_and(|version| version.starts_with("kustomize.config.k8s.io/"))
     {
         let message = format!("{KUSTOMIZE_INPUT}: pass the output of `kubectl kustomize` instead");
         return Err(Problem { kind: ProblemKind::KustomizeInput, ..place.problem(message) });
@@ -148,7 +150,9 @@ fn add_objects(
     };
     for (at, mut item) in items.as_array_mut().map(std::mem::take).into_iter().flatten().enumerate() {
         // The server leaves these out of the items of a typed list.
-        if let Some(fields) = item.as_object_mut().filter(|_| !item_kind.is_empty()) {
+        if !item_kind.is_empty()
+            && let Some(fields) = item.as_object_mut()
+        {
             fields.entry("kind").or_insert_with(|| item_kind.into());
             fields.entry("apiVersion").or_insert_with(|| api_version.as_str().into());
         }
@@ -164,7 +168,10 @@ mod tests {
 
     fn summary(text: &str) -> Vec<String> {
         let manifests = read("f", text).expect("it is valid");
-        manifests.iter().map(|it| format!("{} {} {}", it.place, it.api_version, it.kind)).collect()
+        manifests
+            .iter()
+            .map(|manifest| format!("{} {} {}", manifest.place, manifest.api_version, manifest.kind))
+            .collect()
     }
 
     #[test]

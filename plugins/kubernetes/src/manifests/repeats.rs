@@ -2,7 +2,7 @@
 //! each such list is rewritten into one with the same effect.
 
 use crate::kinds::Kind;
-use crate::object::{MOST_EQUAL_PORTS, items, protocol_of, text};
+use crate::object::{MAX_EQUAL_PORTS, items, protocol_of, text};
 use crate::sources::leaves::{Leaves, is_marker};
 use crate::table::{ListType, Shape, TABLE};
 use formwork_core_model::{ExprLeaf, Json};
@@ -105,7 +105,7 @@ fn merge_ports(entries: &mut Vec<Json>) -> Result<(), String> {
             continue;
         }
         entries.retain(|earlier| !covers(&entry, earlier));
-        let most = if protocol_of(&entry) == "TCP" { MOST_EQUAL_PORTS } else { 1 };
+        let most = if protocol_of(&entry) == "TCP" { MAX_EQUAL_PORTS } else { 1 };
         if entry["containerPort"].is_number()
             && entries.iter().filter(|earlier| is_same_port(earlier, &entry)).count() >= most
         {

@@ -1,4 +1,5 @@
-//! The properties of a live object. Every call answers through one projection, so that answers can be compared.
+//! Turns a live object into the properties that the plugin returns for it (its *answer*): the declared fields, and the
+//! outputs. Every call uses the same projection, so that answers can be compared to find drift.
 
 use super::declared::{TOKEN_ANNOTATION, WAIT_ANNOTATION, manifest_of};
 use super::fields::{additions, entries, is_leaf, is_of_manifest, is_ours, is_users, merge, union, within};
@@ -98,10 +99,10 @@ pub(crate) fn properties(of: Type, live: &Json, prior: Option<&Json>, secrets: S
 
 fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: &Extra) -> Json {
     let changed_secrets = secret_keys::changed(of, live, prior);
-    let prior = prior.filter(|it| it["metadata"].is_object()).map(|it| manifest_of(of, it));
+    let prior = prior.filter(|prior| prior["metadata"].is_object()).map(|prior| manifest_of(of, prior));
     // An adoption passes the declaration, which unlike an earlier answer has no outputs.
     let is_adoption =
-        prior.as_ref().is_some_and(|it| it["uid"].is_null()) && !entries(live).iter().any(is_ours);
+        prior.as_ref().is_some_and(|prior| prior["uid"].is_null()) && !entries(live).iter().any(is_ours);
     let mut shown = Map::new();
     for field in ["apiVersion", "kind"] {
         shown.insert(field.to_owned(), live[field].clone());
@@ -112,7 +113,7 @@ fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: 
         metadata["namespace"] = live["metadata"]["namespace"].clone();
     }
     // The server ignores the namespace of a kind that has none, so the declared one is no difference.
-    if let Some(prior) = prior.as_ref().filter(|it| !has_namespace(live) && has_namespace(it))
+    if let Some(prior) = prior.as_ref().filter(|prior| !has_namespace(live) && has_namespace(prior))
         && matches!(of, Type::Custom)
     {
         metadata["namespace"] = prior["metadata"]["namespace"].clone();
@@ -133,7 +134,7 @@ fn answer(of: Type, live: &Json, prior: Option<&Json>, secrets: Secrets, extra: 
         }
     }
     shown.extend(outputs(live, secrets).into_iter().map(|(name, value)| (name.to_owned(), value)));
-    shown.extend(changed_secrets.map(|it| (CHANGED_SECRETS.to_owned(), it)));
+    shown.extend(changed_secrets.map(|changed| (CHANGED_SECRETS.to_owned(), changed)));
     Json::Object(shown)
 }
 
@@ -147,7 +148,8 @@ fn project(live: &Json, prior: Option<Json>, is_adoption: bool, extra: &Extra) -
     };
     let owners: Vec<&Json> = entries.iter().filter(counts).collect();
     // Field sets of another API version have other paths.
-    let is_untracked = entries.is_empty() || owners.iter().any(|it| it["apiVersion"] != live["apiVersion"]);
+    let is_untracked =
+        entries.is_empty() || owners.iter().any(|owner| owner["apiVersion"] != live["apiVersion"]);
     let projection = Projection {
         has_additions: !is_leaf(&extra.additions),
         kind: kinds::by_manifest(text(&live["apiVersion"]), text(&live["kind"])),
@@ -172,7 +174,7 @@ fn project(live: &Json, prior: Option<Json>, is_adoption: bool, extra: &Extra) -
     projection.object(&declarable(live), guide, &mut Vec::new())
 }
 
-/// What the user wrote tells declared defaults and spellings from the server's.
+/// The manifest that `kubectl apply` last sent. It distinguishes the user's values and spellings from the server's.
 fn last_applied(live: &Json) -> Option<Json> {
     let manifest = serde_json::from_str(live["metadata"]["annotations"][LAST_APPLIED].as_str()?).ok()?;
     Some(Json::Object(declarable(&manifest)))

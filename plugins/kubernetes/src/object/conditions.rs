@@ -9,11 +9,13 @@ pub(super) const READY_ANNOTATION: &str = "formwork/ready-when";
 
 /// The types and values of the conditions in a [`READY_ANNOTATION`]; `None` if it is malformed.
 pub(super) fn parse(annotation: &str) -> Option<Vec<(&str, &str)>> {
-    let is_name =
-        |name: &str| !name.is_empty() && name.chars().all(|it| it.is_alphanumeric() || "./-_".contains(it));
+    let is_name = |name: &str| {
+        !name.is_empty()
+            && name.chars().all(|character| character.is_alphanumeric() || "./-_".contains(character))
+    };
     let parts = annotation.split(',').map(|part| {
         let (name, value) = part.split_once('=').unwrap_or((part, "True"));
-        let value = ["True", "False"].into_iter().find(|it| it.eq_ignore_ascii_case(value.trim()))?;
+        let value = ["True", "False"].into_iter().find(|known| known.eq_ignore_ascii_case(value.trim()))?;
         is_name(name.trim()).then_some((name.trim(), value))
     });
     parts.collect()
@@ -29,7 +31,7 @@ pub(super) fn declared(live: &Json) -> Option<Readiness> {
 /// Judges a custom resource. One without any of these signs is ready, since nothing says that it has a controller.
 pub(super) fn conventional(live: &Json) -> Readiness {
     let reconciling = || {
-        let condition = find(live, "Reconciling").filter(|it| it["status"] == "True")?;
+        let condition = find(live, "Reconciling").filter(|condition| condition["status"] == "True")?;
         Some(Readiness::Waiting(with_reason("waiting for the controller to reconcile it", condition)))
     };
     let unready = || find(live, "Ready").and_then(|_| unmet(live, "Ready", "True"));
@@ -38,7 +40,9 @@ pub(super) fn conventional(live: &Json) -> Readiness {
 }
 
 fn find<'a>(live: &'a Json, name: &str) -> Option<&'a Json> {
-    items(&live["status"]["conditions"]).iter().find(|it| text(&it["type"]).eq_ignore_ascii_case(name))
+    items(&live["status"]["conditions"])
+        .iter()
+        .find(|condition| text(&condition["type"]).eq_ignore_ascii_case(name))
 }
 
 /// Waits if a status or a condition says that it is about an earlier generation.
@@ -49,7 +53,7 @@ fn unobserved(live: &Json, part: &Json) -> Option<Readiness> {
 
 /// The controller's own statement that it cannot go on. It may pass, as when another step creates what is missing.
 fn stalled(live: &Json) -> Option<Readiness> {
-    let condition = find(live, "Stalled").filter(|it| it["status"] == "True")?;
+    let condition = find(live, "Stalled").filter(|condition| condition["status"] == "True")?;
     unobserved(live, condition).or_else(|| Some(Readiness::Stalled(with_reason("it is stalled", condition))))
 }
 

@@ -1,4 +1,4 @@
-//! From declared properties to the manifest that is applied.
+//! Checks a resource's declared properties, and turns them into the manifest that is applied.
 
 use super::answer::DRIFT_ANNOTATION;
 use super::conditions::{self, READY_ANNOTATION};
@@ -25,7 +25,7 @@ const LONGEST_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 /// A declaration, ready to be applied.
 #[derive(Clone)]
-pub(crate) struct Declared {
+pub(crate) struct DeclaredObject {
     /// Its namespace is empty if none is declared.
     pub(crate) identity: Identity,
     pub(crate) manifest: Json,
@@ -35,7 +35,7 @@ pub(crate) struct Declared {
     pub(super) kept: Vec<Path>,
 }
 
-impl Declared {
+impl DeclaredObject {
     pub(crate) fn new(of: Type, properties: &Json, secret_paths: &[Path]) -> Result<Self, Failure> {
         if !properties["metadata"].is_object() {
             return Err(Failure::invalid("metadata", "`metadata` must be an object with a `name`"));
@@ -61,7 +61,10 @@ impl Declared {
         identity.check()?;
         check_annotations(&manifest)?;
         let mut secrets = Redactor::new();
-        secret_paths.iter().filter_map(|path| path.get(properties)).for_each(|it| secrets.add_json(it));
+        secret_paths
+            .iter()
+            .filter_map(|path| path.get(properties))
+            .for_each(|secret| secrets.add_json(secret));
         if is_secret(&manifest) {
             manifest["metadata"]["annotations"][KEYS_ANNOTATION] = secret_keys::annotation(&manifest).into();
             encode_secret(&mut manifest, &mut secrets)?;
@@ -118,11 +121,15 @@ fn check_annotations(manifest: &Json) -> Result<(), Failure> {
     };
     check(
         READY_ANNOTATION,
-        |it| conditions::parse(it).is_some(),
+        |value| conditions::parse(value).is_some(),
         "like `Ready` or `Synced, Degraded=False`",
     )?;
-    check(DRIFT_ANNOTATION, |it| it == "all" || it == "declared", "`all` or `declared`")?;
-    check(TIMEOUT_ANNOTATION, |it| duration(it).is_some(), "like `90s`, `15m` or `2h`, and at most `24h`")
+    check(DRIFT_ANNOTATION, |value| value == "all" || value == "declared", "`all` or `declared`")?;
+    check(
+        TIMEOUT_ANNOTATION,
+        |value| duration(value).is_some(),
+        "like `90s`, `15m` or `2h`, and at most `24h`",
+    )
 }
 
 /// Moves a Secret's `stringData` into `data`: the server does not track `stringData`, so a removed key would stay.

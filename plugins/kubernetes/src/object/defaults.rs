@@ -91,12 +91,12 @@ pub(super) fn is_default(path: &[&str], value: &Json, parent: &Map<String, Json>
         ("spec", "serviceAccount") => parent.get("serviceAccountName") == Some(value),
         // Both are 1 only if neither was set, or that means the same.
         ("spec", "completions" | "parallelism") => {
-            ["completions", "parallelism"].iter().all(|key| parent.get(*key).is_some_and(|it| it == 1))
+            ["completions", "parallelism"].iter().all(|key| parent.get(*key).is_some_and(|count| count == 1))
         }
         (_, "imagePullPolicy") => value == pull_policy(parent.get("image").map(text).unwrap_or_default()),
         _ => DEFAULTS.iter().any(|(parents, field, default)| {
             *field == name
-                && parents.split(' ').any(|it| it == within)
+                && parents.split(' ').any(|candidate| candidate == within)
                 && serde_json::from_str::<Json>(default).is_ok_and(|default| default == *value)
         }),
     }

@@ -22,7 +22,8 @@ pub(super) fn find(field: &str, manifest: &Json) -> Path {
             path = path.key(step);
             value = member;
         } else if let Some(index) = position(step, items(value)) {
-            (path, value) = (path.index(index), &value[index]);
+            path = path.index(index);
+            value = &value[index];
         } else {
             return path;
         }
@@ -36,10 +37,10 @@ fn position(step: &str, items: &[Json]) -> Option<usize> {
     }
     let keys: Vec<_> = step.split(',').map(|pair| pair.split_once('=')).collect::<Option<_>>()?;
     // An absent key has its default.
-    let has = |item: &Json, (key, value): &(&str, &str)| {
+    let has = |item: &Json, key: &str, value: &str| {
         item.get(key).is_none_or(|own| as_text(own) == value.trim_matches('"'))
     };
-    items.iter().position(|item| keys.iter().all(|key| has(item, key)))
+    items.iter().position(|item| keys.iter().all(|&(key, value)| has(item, key, value)))
 }
 
 #[cfg(test)]

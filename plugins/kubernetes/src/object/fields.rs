@@ -91,7 +91,7 @@ pub(super) fn within(fields: &Json, value: &Json) -> Json {
 /// The part of a value that a key of a field set names.
 pub(super) fn child<'a>(value: &'a Json, key: &str) -> Option<&'a Json> {
     match key.strip_prefix("f:") {
-        Some(name) => value.get(name).filter(|it| !it.is_null()),
+        Some(name) => value.get(name).filter(|member| !member.is_null()),
         None => value.get(Selector::parse(key)?.position(items(value))?),
     }
 }
@@ -101,7 +101,7 @@ pub(super) fn is_leaf(node: &Json) -> bool {
     node.as_object().is_none_or(|children| children.keys().all(|key| key == "."))
 }
 
-/// What identifies an item of a list.
+/// The keys or the value that identify an item of a list.
 pub(super) enum Selector {
     Keys(serde_json::Map<String, Json>),
     Value(Json),

@@ -22,7 +22,7 @@ impl Type {
     }
 }
 
-/// Which object of a cluster is meant.
+/// The kind, namespace and name that identify an object in a cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     pub(crate) of: Type,
@@ -60,7 +60,7 @@ impl Identity {
             }),
             _ => None,
         };
-        identity.filter(|it| it.check().is_ok()).ok_or_else(|| {
+        identity.filter(|identity| identity.check().is_ok()).ok_or_else(|| {
             let form = match of {
                 Type::BuiltIn(kind) if kind.namespaced => "NAMESPACE/NAME",
                 Type::BuiltIn(_) => "NAME",

@@ -1,10 +1,11 @@
-//! Secrets whose changes are ignored. An apply sets every field that it has, so it gets their live values.
+//! Keeps the live values of secret fields whose changes are ignored. An apply sets every field in its manifest, so the
+//! live values are copied into the manifest first.
 
-use super::{Declared, Type, is_secret, items};
+use super::{DeclaredObject, Type, is_secret, items};
 use crate::kinds::EXTRA_FIELDS;
 use formwork_core_model::{Json, Path, Segment};
 
-impl Declared {
+impl DeclaredObject {
     /// Notes the paths of the declared `properties` whose live values stay.
     pub(crate) fn keep(&mut self, properties: &Json, kept: &[Path]) {
         for path in kept {
@@ -14,9 +15,12 @@ impl Declared {
                     if is_secret(&self.manifest) && ["data", "stringData"].contains(&&**field) =>
                 {
                     let data = Path::of(["data"]);
-                    match properties[&**field].as_object().filter(|_| rest.is_empty()) {
-                        Some(entries) => self.kept.extend(entries.keys().map(|key| data.key(key.as_str()))),
-                        None => self.kept.push(data.join(&rest.iter().cloned().collect())),
+                    if rest.is_empty()
+                        && let Some(entries) = properties[&**field].as_object()
+                    {
+                        self.kept.extend(entries.keys().map(|key| data.key(key.as_str())));
+                    } else {
+                        self.kept.push(data.join(&rest.iter().cloned().collect()));
                     }
                 }
                 [Segment::Key(field), rest @ ..]
@@ -60,7 +64,7 @@ fn copy(segments: &[Segment], live: &Json, manifest: &mut Json, conceal: &mut dy
             let Some(item) = declared.get_mut(*index) else { return };
             // Others may have added items before it.
             let partner = match item.get("name") {
-                Some(name) => items(live).iter().find(|it| it["name"] == *name),
+                Some(name) => items(live).iter().find(|other| other["name"] == *name),
                 None => live.get(*index),
             };
             if let Some(partner) = partner {

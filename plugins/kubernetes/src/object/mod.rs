@@ -1,4 +1,5 @@
-//! Objects as data: what is sent for a declaration, and which part of a live object is answered. No I/O.
+//! Kubernetes objects as data: the manifest that is sent for a declaration, and the part of a live object that the
+//! plugin returns. No I/O.
 
 mod answer;
 mod conditions;
@@ -20,11 +21,11 @@ mod secret_keys;
 mod system;
 
 pub(crate) use answer::{Secrets, adopted_from_helm, observed, properties, shows_helms_fields};
-pub(crate) use declared::{Declared, TOKEN_ANNOTATION, manifest_of, timeout, waits};
+pub(crate) use declared::{DeclaredObject, TOKEN_ANNOTATION, manifest_of, timeout, waits};
 pub(crate) use fields::{MANAGER, is_our_annotation};
 pub(crate) use identity::{Identity, Type, group_of};
 pub(crate) use overwrite::{check_overwrite, is_unwritten};
-pub(crate) use ports::{MOST_EQUAL_PORTS, protocol_of};
+pub(crate) use ports::{MAX_EQUAL_PORTS, protocol_of};
 pub(crate) use projection::dropped;
 pub(crate) use readiness::{Readiness, deletion, pod_trouble, readiness};
 pub(crate) use release::released;

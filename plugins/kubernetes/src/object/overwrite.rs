@@ -22,7 +22,7 @@ pub(crate) fn check_overwrite(
     live: &Json,
     manifest: &Json,
 ) -> Result<Option<String>, Failure> {
-    // The values of that one follow the live objects.
+    // A release's Secret of generated values takes its values from the live objects.
     if !is_secret(live) || live["type"] == SECRET_TYPE {
         return Ok(None);
     }
@@ -58,7 +58,7 @@ fn overwritten<'l>(live: &'l Json, manifest: &Json) -> Vec<&'l str> {
     let is_overwritten = |key: &str, value: &Json| match declared.get(key) {
         Some(wanted) => wanted.is_some() && *wanted != value.as_str().and_then(decoded),
         // An apply removes the keys that an earlier resource applied, and leaves the others.
-        None => secret_keys::recorded(live).into_iter().flatten().any(|(_, it)| it == key),
+        None => secret_keys::recorded(live).into_iter().flatten().any(|(_, recorded)| recorded == key),
     };
     let values = live["data"].as_object().into_iter().flatten();
     values.filter(|(key, value)| is_overwritten(key, value)).map(|(key, _)| key.as_str()).collect()

@@ -6,7 +6,7 @@
 use formwork_core_model::Json;
 
 /// The number of spellings of `TCP`.
-pub(crate) const MOST_EQUAL_PORTS: usize = 3;
+pub(crate) const MAX_EQUAL_PORTS: usize = 3;
 
 /// The places of a pod's `spec` in the built-in kinds.
 const POD_SPECS: [&str; 4] =

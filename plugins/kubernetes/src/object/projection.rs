@@ -24,7 +24,7 @@ pub(super) struct Projection {
     pub(super) only_known: bool,
 }
 
-/// What is known about one value.
+/// The ownership and the prior state of one value, which decide whether it is shown.
 #[derive(Clone, Copy)]
 pub(super) struct Guide<'a> {
     /// Its node in the owned fields.
@@ -38,9 +38,9 @@ pub(super) struct Guide<'a> {
 
 impl<'a> Guide<'a> {
     fn child(self, key: &str, prior: Option<&'a Json>) -> Self {
-        let owned = self.owned.and_then(|it| it.get(key));
-        let all = self.all.and_then(|it| it.get(key));
-        Self { owned, all, prior: prior.filter(|it| !it.is_null()), is_atomic: self.is_atomic }
+        let owned = self.owned.and_then(|node| node.get(key));
+        let all = self.all.and_then(|node| node.get(key));
+        Self { owned, all, prior: prior.filter(|prior| !prior.is_null()), is_atomic: self.is_atomic }
     }
 
     fn is_wanted(self) -> bool {
@@ -58,7 +58,7 @@ impl Projection {
     ) -> Map<String, Json> {
         let mut shown = Map::new();
         for (name, value) in live {
-            let child = guide.child(&format!("f:{name}"), guide.prior.and_then(|it| it.get(name)));
+            let child = guide.child(&format!("f:{name}"), guide.prior.and_then(|prior| prior.get(name)));
             if !child.is_wanted() || value.is_null() {
                 continue;
             }
@@ -74,7 +74,7 @@ impl Projection {
             path.pop();
         }
         // The server omits zero values. One that is still ours has not been changed.
-        let prior = guide.prior.and_then(Json::as_object).filter(|_| self.kind.is_some());
+        let prior = if self.kind.is_some() { guide.prior.and_then(Json::as_object) } else { None };
         for (name, value) in prior.into_iter().flatten().filter(|(name, _)| !live.contains_key(*name)) {
             if is_zero(value) && (guide.is_atomic || guide.child(&format!("f:{name}"), None).owned.is_some())
             {
@@ -93,9 +93,9 @@ impl Projection {
                 (Json::Object(shown), was_emptied)
             }
             Json::Array(items) => {
-                let shown = match guide.all.and_then(Json::as_object).filter(|_| !guide.is_atomic) {
-                    Some(nodes) => self.keyed_list(items, nodes, guide, path),
-                    None => self.atomic_list(items, guide, path),
+                let shown = match guide.all.and_then(Json::as_object) {
+                    Some(nodes) if !guide.is_atomic => self.keyed_list(items, nodes, guide, path),
+                    _ => self.atomic_list(items, guide, path),
                 };
                 let was_emptied = shown.is_empty() && !items.is_empty();
                 (Json::Array(shown), was_emptied)
@@ -109,12 +109,12 @@ impl Projection {
                 (guide.prior.filter(is_respelled).unwrap_or(scalar).clone(), false)
             }
         };
-        (!was_emptied || guide.prior.is_some()).then_some(shown)
+        if was_emptied && guide.prior.is_none() { None } else { Some(shown) }
     }
 
     fn atomic_list<'a>(&self, live: &'a [Json], guide: Guide<'_>, path: &mut Vec<&'a str>) -> Vec<Json> {
         let project = |(index, item): (usize, &'a Json)| {
-            let prior = guide.prior.and_then(|it| it.get(index));
+            let prior = guide.prior.and_then(|prior| prior.get(index));
             let guide = Guide { owned: None, all: None, prior, is_atomic: true };
             // An item keeps its place even if it has only defaults.
             self.value(item, guide, path).unwrap_or_else(|| Json::Object(Map::new()))
@@ -133,12 +133,16 @@ impl Projection {
         let prior = guide.prior.map(items).unwrap_or_default();
         let mut shown = Vec::new();
         let is_left = |index: usize| {
-            let finds = |it: &Selector| it.position(prior) == Some(index) && it.position(live).is_some();
-            selectors.iter().any(|(_, it)| finds(it))
+            let finds = |selector: &Selector| {
+                selector.position(prior) == Some(index) && selector.position(live).is_some()
+            };
+            selectors.iter().any(|(_, selector)| finds(selector))
         };
         for (at, item) in live.iter().enumerate() {
-            // What admission added has no manager.
-            let Some((key, selector)) = selectors.iter().find(|(_, it)| it.selects(item)) else { continue };
+            // An item that admission added has no manager.
+            let Some((key, selector)) = selectors.iter().find(|(_, selector)| selector.selects(item)) else {
+                continue;
+            };
             let mut position = selector.position(prior);
             // Items with the same keys, such as a port with two names, are told apart by their order.
             let repeats: Vec<usize> =
@@ -150,7 +154,7 @@ impl Projection {
             // An item like a missing one, and in its place, is that item with an edited key, such as a port's number.
             let is_foreign = position.is_none() && !guide.child(key, None).is_wanted();
             if is_foreign && let Selector::Keys(keys) = selector {
-                let is_like = prior.get(shown.len()).is_some_and(|it| differs_only_in(keys, it, item));
+                let is_like = prior.get(shown.len()).is_some_and(|prior| differs_only_in(keys, prior, item));
                 position = Some(shown.len()).filter(|index| is_like && !is_left(*index));
             }
             let mut child = guide.child(key, position.map(|index| &prior[index]));
@@ -175,7 +179,9 @@ impl Projection {
 /// Whether a live item has all scalar members of a prior one, apart from its keys.
 fn differs_only_in(keys: &Map<String, Json>, prior: &Json, live: &Json) -> bool {
     let mut members = prior.as_object().into_iter().flatten();
-    members.all(|(name, it)| keys.contains_key(name) || it.is_object() || it.is_array() || live[name] == *it)
+    members.all(|(name, value)| {
+        keys.contains_key(name) || value.is_object() || value.is_array() || live[name] == *value
+    })
 }
 
 fn is_zero(value: &Json) -> bool {

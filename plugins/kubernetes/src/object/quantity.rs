@@ -13,7 +13,8 @@ fn nanos(text: &str) -> Option<i128> {
     let (number, suffix) = text.split_at(end);
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
-    let rank = |all: &[&str]| all.iter().position(|it| *it == suffix).and_then(|at| i32::try_from(at).ok());
+    let rank =
+        |all: &[&str]| all.iter().position(|known| *known == suffix).and_then(|at| i32::try_from(at).ok());
     let (twos, tens) = if let Some(rank) = rank(&["n", "u", "m", "", "k", "M", "G", "T", "P", "E"]) {
         (0, rank * 3)
     } else if let Some(rank) = rank(&["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"]) {

@@ -4,7 +4,7 @@ use super::{conditions, group_of, items, text};
 use crate::kinds;
 use formwork_core_model::Json;
 
-/// How far an object is. Each text is shown to the user.
+/// Whether an object is ready, and if not, why. Each text is shown to the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Readiness {
     Ready,
@@ -94,8 +94,11 @@ fn deployment(live: &Json) -> Readiness {
 /// Kubernetes writes times in UTC, in one format, so they compare as text.
 fn progress_predates_spec(live: &Json) -> bool {
     let writes = items(&live["metadata"]["managedFields"]).iter();
-    let written = writes.filter(|it| it["fieldsV1"]["f:spec"].is_object()).map(|it| text(&it["time"])).max();
-    let progress = items(&live["status"]["conditions"]).iter().find(|it| it["type"] == "Progressing");
+    let written = writes
+        .filter(|entry| entry["fieldsV1"]["f:spec"].is_object())
+        .map(|entry| text(&entry["time"]))
+        .max();
+    let progress = items(&live["status"]["conditions"]).iter().find(|entry| entry["type"] == "Progressing");
     progress.zip(written).is_some_and(|(progress, written)| text(&progress["lastUpdateTime"]) < written)
 }
 
@@ -132,7 +135,7 @@ fn pod(live: &Json) -> Readiness {
         "Failed" => Failed(trouble.unwrap_or_else(|| "the pod failed".to_owned())),
         _ => Waiting(format!(
             "waiting for the pod to run{}",
-            trouble.map(|it| format!(": {it}")).unwrap_or_default()
+            trouble.map(|trouble| format!(": {trouble}")).unwrap_or_default()
         )),
     }
 }
@@ -155,16 +158,16 @@ pub(crate) fn pod_trouble(pod: &Json) -> Option<String> {
             matches!(text(&state["waiting"]["reason"]), "" | "ContainerCreating" | "PodInitializing");
         (!is_starting).then(|| format!("container `{name}`: {}", explained(&state["waiting"])))
     });
-    let of_pod = || Some(explained(status)).filter(|it| !it.is_empty());
+    let of_pod = || Some(explained(status)).filter(|message| !message.is_empty());
     troubles.next().or_else(|| reason(status, "PodScheduled", "False")).or_else(of_pod)
 }
 
-/// What a deleted object is still there for.
+/// Explains why a deleted object still exists.
 pub(crate) fn deletion(live: &Json) -> String {
     let conditions = items(&live["status"]["conditions"]).iter();
     let holding =
-        conditions.filter(|it| text(&it["type"]).starts_with("Namespace") && it["status"] == "True");
-    let mut reasons: Vec<String> = holding.map(|it| text(&it["message"]).to_owned()).collect();
+        conditions.filter(|entry| text(&entry["type"]).starts_with("Namespace") && entry["status"] == "True");
+    let mut reasons: Vec<String> = holding.map(|entry| text(&entry["message"]).to_owned()).collect();
     reasons.extend(items(&live["metadata"]["finalizers"]).iter().map(|finalizer| match text(finalizer) {
         "foregroundDeletion" => "its dependents are being deleted".to_owned(),
         "orphan" => "its dependents are being released".to_owned(),
@@ -184,7 +187,7 @@ fn counts(status: &Json, goals: &[(&str, u64, &str)]) -> Readiness {
 /// The explanation of a condition, if it has this value.
 fn reason(status: &Json, condition: &str, value: &str) -> Option<String> {
     let mut conditions = items(&status["conditions"]).iter();
-    conditions.find(|it| it["type"] == condition && it["status"] == value).map(explained)
+    conditions.find(|entry| entry["type"] == condition && entry["status"] == value).map(explained)
 }
 
 pub(super) fn explained(state: &Json) -> String {

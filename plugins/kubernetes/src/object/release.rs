@@ -1,4 +1,4 @@
-//! Makes an apply remove what the plan shows as removed.
+//! Makes an apply remove the fields that the plan shows as removed.
 //!
 //! An apply removes only the fields that its manager alone owns. A field of an adopted object, or one that was changed
 //! by hand, has another owner. Such fields are first moved to our entry in `managedFields`, so that the apply then

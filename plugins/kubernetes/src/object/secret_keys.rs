@@ -35,7 +35,7 @@ pub(crate) fn record_helms_keys(live: &mut Json, stored: &[Json]) {
 /// The fields and keys of the last write.
 pub(super) fn recorded(live: &Json) -> Option<impl Iterator<Item = (&str, &str)>> {
     let keys = live["metadata"]["annotations"][KEYS_ANNOTATION].as_str()?.split(',');
-    Some(keys.filter_map(|it| it.split_once('.')).filter(|(field, _)| SECRET_FIELDS.contains(field)))
+    Some(keys.filter_map(|entry| entry.split_once('.')).filter(|(field, _)| SECRET_FIELDS.contains(field)))
 }
 
 /// The output [`CHANGED_SECRETS`] of a Secret that Formwork has written.

@@ -1,4 +1,5 @@
-//! The objects that discovery skips.
+//! Recognises the objects that belong to the cluster or to a controller. Discovery (the search for unmanaged objects)
+//! skips them.
 
 use super::fields::{entries, is_ours, is_users};
 use super::{is_secret, is_terminating, items, text};
@@ -39,7 +40,7 @@ pub(crate) fn is_aggregation_remnant(live: &Json, declared: &Json) -> bool {
     if !entries.is_empty() {
         return entries.iter().all(|entry| entry["manager"] == "clusterrole-aggregation-controller");
     }
-    // If the aggregated roles went first, the controller has applied no field, and so is no manager.
+    // If the aggregated roles went first, the controller has applied no field, and so is not a manager.
     let metadata = &live["metadata"];
     let is_bare = ["labels", "annotations", "finalizers", "ownerReferences"]
         .iter()

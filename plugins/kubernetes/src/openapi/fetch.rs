@@ -15,14 +15,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The time limit of all requests together.
-const TIME: Duration = Duration::from_secs(300);
+const TIME_LIMIT: Duration = Duration::from_secs(300);
 /// The most documents that are read, and how many at once.
 const MAX_DOCUMENTS: usize = 2_000;
 const PARALLEL: usize = 4;
 /// The most mebibytes of all documents together.
 const MAX_MEBIBYTES: usize = 512;
 
-/// What a cluster says of its API.
+/// A cluster's description of its API.
 #[derive(Debug)]
 pub struct Fetched {
     /// The server's host and port.
@@ -47,7 +47,7 @@ pub fn fetch<'a>(
 ) -> BoxFuture<'a, Result<Fetched, String>> {
     Box::pin(async move {
         let fetched = async {
-            let session = connection::of_user(kubeconfig, context, Instant::now() + TIME).await?;
+            let session = connection::of_user(kubeconfig, context, Instant::now() + TIME_LIMIT).await?;
             read(&session, is_wanted).await
         };
         fetched.await.map_err(|failure| failure.shown(&Redactor::new()).message)
@@ -68,14 +68,14 @@ async fn read(session: &Session, is_wanted: &(dyn Fn(&str) -> bool + Sync)) -> R
     };
     let mut wanted: Vec<String> =
         members(&index["paths"]).filter_map(|(path, _)| api_version(path)).collect();
-    wanted.retain(|it| is_built_in(it) || is_wanted(group_of(it)));
+    wanted.retain(|api_version| is_built_in(api_version) || is_wanted(group_of(api_version)));
     if wanted.len() > MAX_DOCUMENTS {
         let message =
             format!("the cluster has over {MAX_DOCUMENTS} API versions: choose some with `--groups`");
         return Err(Failure::new(Cause::Invalid, message));
     }
     // An aggregated API may repeat Kubernetes' schemas, from another release.
-    wanted.sort_by_key(|it| !is_built_in(it));
+    wanted.sort_by_key(|api_version| !is_built_in(api_version));
     let get = |api_version: String| async move {
         let root = if group_of(&api_version).is_empty() { "api" } else { "apis" };
         let document = session.get(&format!("/openapi/v3/{root}/{api_version}")).await;

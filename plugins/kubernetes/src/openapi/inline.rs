@@ -1,6 +1,6 @@
 //! A kind's schema without references, as a CRD has it.
 
-use super::{OpenApi, Served, is_quantity, members, referred};
+use super::{OpenApi, ServedKind, is_quantity, members, referred};
 use formwork_core_model::Json;
 use serde_json::{Map, json};
 
@@ -11,7 +11,7 @@ const MAX_BYTES: usize = 32 << 20;
 
 impl OpenApi {
     /// The schema of a kind, without `metadata` and `status`. A recursive part is untyped.
-    pub(crate) fn inlined(&self, kind: &Served) -> Json {
+    pub(crate) fn inlined(&self, kind: &ServedKind) -> Json {
         let mut root = self.schema(&kind.schema).clone();
         if let Some(Json::Object(properties)) = root.get_mut("properties") {
             properties.retain(|name, _| name != "metadata" && name != "status");
@@ -47,7 +47,9 @@ impl<'a> Inliner<'a> {
             let value = match key.as_str() {
                 "properties" => {
                     self.bytes += members(value).map(|(name, _)| name.len()).sum::<usize>();
-                    members(value).map(|(name, it)| (name.clone(), self.part(it, depth + 1))).collect()
+                    members(value)
+                        .map(|(name, property)| (name.clone(), self.part(property, depth + 1)))
+                        .collect()
                 }
                 "items" | "additionalProperties" if value.is_object() => self.part(value, depth + 1),
                 _ => self.copy(value),

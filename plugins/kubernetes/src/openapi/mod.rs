@@ -26,13 +26,13 @@ const KIND_KEY: &str = "x-kubernetes-group-version-kind";
 #[derive(Debug, Default)]
 pub struct OpenApi {
     /// By API version and kind.
-    kinds: BTreeMap<(String, String), Served>,
+    kinds: BTreeMap<(String, String), ServedKind>,
     schemas: Map<String, Json>,
 }
 
 /// A kind that can be created, patched, deleted and listed.
 #[derive(Debug)]
-pub(crate) struct Served {
+pub(crate) struct ServedKind {
     pub(crate) api_version: String,
     pub(crate) kind: String,
     plural: String,
@@ -55,10 +55,13 @@ impl OpenApi {
             let Some(collection) = path.strip_suffix("/{name}") else { continue };
             let operations = [&object["delete"], &paths[collection]["post"], &paths[collection]["get"]];
             let key = identity(&object["patch"][KIND_KEY]);
-            let Some(schema) = names.get(&key).filter(|_| operations.iter().all(|it| it.is_object())) else {
+            if !operations.iter().all(|operation| operation.is_object()) {
+                continue;
+            }
+            let Some(schema) = names.get(&key) else {
                 continue;
             };
-            let served = Served {
+            let served = ServedKind {
                 api_version: key.0.clone(),
                 kind: key.1.clone(),
                 plural: collection.rsplit('/').next().unwrap_or_default().to_owned(),
@@ -74,14 +77,14 @@ impl OpenApi {
         }
     }
 
-    pub(crate) fn kinds(&self) -> impl Iterator<Item = &Served> {
+    pub(crate) fn kinds(&self) -> impl Iterator<Item = &ServedKind> {
         self.kinds.values()
     }
 
     /// The kinds that a discovery document lists as writable, and that no document describes.
     fn undescribed(&self, api_version: &str, discovery: &Json) -> Vec<String> {
         let is_writable = |resource: &&Json| {
-            let has = |verb: &str| items(&resource["verbs"]).iter().any(|it| it == verb);
+            let has = |verb: &str| items(&resource["verbs"]).iter().any(|listed| listed == verb);
             ["create", "patch", "delete", "list"].into_iter().all(has)
         };
         let listed = items(&discovery["resources"]).iter().filter(is_writable);
@@ -99,7 +102,7 @@ impl OpenApi {
     }
 }
 
-impl Served {
+impl ServedKind {
     /// Whether Kubernetes itself defines it, rather than a CRD or an aggregated API.
     fn is_own(&self) -> bool {
         OWN_SCHEMAS.iter().any(|prefix| self.schema.starts_with(prefix))
@@ -112,12 +115,12 @@ impl Served {
     /// Whether it is Kubernetes' own, and neither alpha nor beta.
     pub(crate) fn is_stable(&self) -> bool {
         let version = self.api_version.rsplit('/').next().and_then(|last| last.strip_prefix('v'));
-        self.is_own() && version.is_some_and(|it| it.parse::<u8>().is_ok())
+        self.is_own() && version.is_some_and(|number| number.parse::<u8>().is_ok())
     }
 }
 
 fn is_system_kind(api_version: &str, kind: &str) -> bool {
-    api_version == SUPERSEDED || SYSTEM_KINDS.split_whitespace().any(|it| it == kind)
+    api_version == SUPERSEDED || SYSTEM_KINDS.split_whitespace().any(|name| name == kind)
 }
 
 /// The API version and the kind of a `{group, version, kind}`.

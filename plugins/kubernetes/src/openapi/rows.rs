@@ -1,6 +1,6 @@
 //! Writes a table of kinds and fields, whose format `crate::table` describes, from OpenAPI documents.
 
-use super::{KIND_KEY, OpenApi, Served, is_quantity, members, referred};
+use super::{KIND_KEY, OpenApi, ServedKind, is_quantity, members, referred};
 use crate::object::{items, text};
 use crate::table::{self, Table};
 use formwork_core_model::Json;
@@ -72,18 +72,18 @@ impl Rows {
 
     /// Adds the stable kinds of a version that is later than all so far.
     pub fn add(&mut self, minor: u32, api: &OpenApi) {
-        self.add_kinds(minor, api, api.kinds().filter(|it| it.is_stable()));
+        self.add_kinds(minor, api, api.kinds().filter(|kind| kind.is_stable()));
     }
 
     pub(crate) fn add_kinds<'a>(
         &mut self,
         minor: u32,
         api: &'a OpenApi,
-        kinds: impl Iterator<Item = &'a Served>,
+        kinds: impl Iterator<Item = &'a ServedKind>,
     ) {
         let mut seen = BTreeSet::new();
         let mut waiting = Vec::new();
-        for Served { api_version, kind, plural, namespaced, schema } in kinds {
+        for ServedKind { api_version, kind, plural, namespaced, schema } in kinds {
             let row = self.kinds.entry(columns(api_version, kind, plural, *namespaced));
             let (minors, _) = row.or_insert_with(|| (minor..=minor, class_name(schema)));
             *minors = *minors.start()..=minor;
@@ -108,7 +108,7 @@ impl Rows {
             if is_kind && name == "status" || is_metadata && !METADATA.contains(&name.as_str()) {
                 continue;
             }
-            let required = items(&schema["required"]).iter().any(|it| it == name);
+            let required = items(&schema["required"]).iter().any(|required| required == name);
             let shape = shape(property, api, waiting, 0);
             let rows = class.fields.entry(name.clone()).or_default();
             let earlier = rows.pop_if(|last| {
@@ -198,7 +198,7 @@ fn class_name(id: &str) -> String {
 fn summary(schema: &Json) -> String {
     let paragraph = text(&schema["description"]).split("\n\n").next().unwrap_or_default();
     let mut words = Vec::new();
-    let is_gap = |it: char| it.is_whitespace() || formwork_rules::is_invisible(it);
+    let is_gap = |character: char| character.is_whitespace() || formwork_rules::is_invisible(character);
     for word in paragraph.split(is_gap).filter(|word| !word.is_empty()) {
         words.push(word);
         if word.ends_with('.') && !["e.g.", "i.e.", "etc."].iter().any(|short| word.ends_with(short)) {

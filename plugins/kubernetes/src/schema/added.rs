@@ -12,8 +12,9 @@ use crate::table;
 /// # Errors
 /// A message if the documents do not describe Kubernetes' core kinds, or have a name that Pkl modules cannot have.
 pub fn added_table(minor: u32, api: &OpenApi) -> Result<String, String> {
-    let known =
-        api.kinds().filter(|it| it.is_stable() && kinds::by_manifest(&it.api_version, &it.kind).is_some());
+    let known = api.kinds().filter(|served| {
+        served.is_stable() && kinds::by_manifest(&served.api_version, &served.kind).is_some()
+    });
     let mut rows = Rows::default();
     rows.add_kinds(minor, api, known);
     let text = rows.text();

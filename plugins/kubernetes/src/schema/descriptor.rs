@@ -1,4 +1,5 @@
-//! The descriptors of the types and of the target configuration, without evaluating Pkl.
+//! Builds the *descriptors* (the fields and their hints) of the types and of the target configuration, without
+//! evaluating Pkl.
 
 use super::Api;
 use super::properties::{self, Property, Resource};
@@ -30,7 +31,8 @@ pub fn outlines() -> Vec<ResourceDescriptor> {
 /// descriptions.
 pub fn describe(type_name: &str, version: &str) -> Option<ResourceDescriptor> {
     let api = Api::built_in(super::minor(version)?);
-    let resource = Resource::all().find(|it| it.type_name() == type_name && it.is_in(api))?;
+    let resource =
+        Resource::all().find(|resource| resource.type_name() == type_name && resource.is_in(api))?;
     let mut descriptor = ResourceDescriptor {
         module: format!("{version}/{}", resource.module()),
         version: Some(version.to_owned()),

@@ -82,7 +82,8 @@ impl Layout {
         let mut taken = HashSet::new();
         let mut renamed = HashMap::new();
         for (class, kinds) in classes {
-            let home = kinds.keys().next().copied().filter(|_| kinds.len() == 1);
+            // A class that only one kind uses is declared in that kind's module.
+            let home = if kinds.len() == 1 { kinds.keys().next().copied() } else { None };
             let (group, _) = class.split_once('.').unwrap_or_default();
             let mut name = usual_name(class).to_owned();
             while RESERVED.contains(&name.as_str())

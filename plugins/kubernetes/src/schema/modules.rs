@@ -43,7 +43,7 @@ pub(super) fn tree(api: Api) -> Vec<(String, String)> {
     let minor = api.minor;
     let mut shared = BTreeSet::new();
     let mut files = Vec::new();
-    for resource in Resource::all().filter(|it| it.is_in(api)) {
+    for resource in Resource::all().filter(|resource| resource.is_in(api)) {
         let (others, own): (Vec<_>, Vec<_>) =
             layout::classes_of(resource, api).into_iter().partition(|class| layout.is_shared(class));
         let mut module = Module { layout, api, resource: Some(resource), text: String::new() };
@@ -62,8 +62,9 @@ pub(crate) fn doc_comment(description: &str, indent: &str) -> String {
     const WIDTH: usize = 120;
     let mut text = String::new();
     let mut column = WIDTH;
-    for word in
-        description.split(|it: char| it.is_whitespace() || is_invisible(it)).filter(|it| !it.is_empty())
+    for word in description
+        .split(|character: char| character.is_whitespace() || is_invisible(character))
+        .filter(|word| !word.is_empty())
     {
         if column + 1 + word.len() > WIDTH {
             text.extend([if text.is_empty() { "" } else { "\n" }, indent, "///"]);
@@ -139,15 +140,16 @@ impl Module<'_> {
         self.text.push_str("}\n");
         self.resolvable(resource);
         // Formae look for a kind's `spec` in its module even if the class is shared.
-        let spec = properties.iter().find(|it| it.name == "spec").and_then(Property::nested);
+        let spec = properties.iter().find(|property| property.name == "spec").and_then(Property::nested);
         let layout = self.layout;
         let aliased =
             shared.iter().copied().filter(|class| spec == Some(*class) || layout.was_own(class, name));
-        let aliases = aliased.map(|class| layout.name(class)).map(|it| (it, it));
-        for (alias, class) in
-            aliases.chain((name == "Namespace").then_some(("NamespaceMetadata", "ObjectMeta")))
-        {
-            _ = writeln!(self.text, "\ntypealias {alias} = k8s.{class}");
+        for class in aliased {
+            let alias = layout.name(class);
+            _ = writeln!(self.text, "\ntypealias {alias} = k8s.{alias}");
+        }
+        if name == "Namespace" {
+            self.text.push_str("\ntypealias NamespaceMetadata = k8s.ObjectMeta\n");
         }
         for class in own {
             self.nested_class(class);

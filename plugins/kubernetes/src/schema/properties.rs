@@ -157,8 +157,9 @@ pub(super) fn of_class(class: &str, api: Api) -> Vec<Property> {
         Property { required, ..Property::new(field.name, field.description, &field.shape) }
     };
     let mut properties: Vec<Property> = api.table.classes[class].fields_in(api.minor).map(property).collect();
-    let rank = |it: &Property| LEADING.iter().position(|name| *name == it.name).unwrap_or(LEADING.len());
-    properties.sort_by_key(|it| (rank(it), !it.required));
+    let rank =
+        |property: &Property| LEADING.iter().position(|name| *name == property.name).unwrap_or(LEADING.len());
+    properties.sort_by_key(|property| (rank(property), !property.required));
     properties
 }
 

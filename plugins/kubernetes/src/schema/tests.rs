@@ -27,7 +27,7 @@ fn evaluated(version: &str) -> PackageDescriptor {
 /// descriptions of nested keys and the line breaks in the others.
 fn comparable(mut evaluated: ResourceDescriptor, generated: &ResourceDescriptor) -> ResourceDescriptor {
     for (path, hint) in evaluated.schema.hints.iter_mut().filter(|(path, _)| path.contains('.')) {
-        hint.create_only |= generated.schema.hints.get(path).is_some_and(|it| it.create_only);
+        hint.create_only |= generated.schema.hints.get(path).is_some_and(|other| other.create_only);
         hint.required |= path == "metadata.name";
     }
     evaluated.descriptions.retain(|path, _| !path.contains('.'));
@@ -45,7 +45,10 @@ fn the_descriptors_say_what_the_modules_of_the_oldest_and_the_newest_version_say
         // Reflection does not see that this key is computed from a property of another name.
         configs[0].fields["ApiVersion"] = config().fields["ApiVersion"].clone();
         assert_eq!(configs, [config()]);
-        assert_eq!(resources.len(), Resource::all().filter(|it| it.is_in(Api::built_in(minor))).count());
+        assert_eq!(
+            resources.len(),
+            Resource::all().filter(|resource| resource.is_in(Api::built_in(minor))).count()
+        );
         for resource in resources {
             let mut generated = describe(&resource.type_name, &version(minor)).expect("it is described");
             generated.schema.fields.sort();
@@ -53,9 +56,9 @@ fn the_descriptors_say_what_the_modules_of_the_oldest_and_the_newest_version_say
             for (path, hint) in &resource.schema.hints {
                 assert_eq!(Some(hint), generated.schema.hints.get(path), "{} {path}", resource.type_name);
             }
-            let without_hints = |mut it: ResourceDescriptor| {
-                it.schema.hints.clear();
-                it
+            let without_hints = |mut descriptor: ResourceDescriptor| {
+                descriptor.schema.hints.clear();
+                descriptor
             };
             assert_eq!(without_hints(resource), without_hints(generated));
         }
@@ -65,7 +68,8 @@ fn the_descriptors_say_what_the_modules_of_the_oldest_and_the_newest_version_say
 #[test]
 fn a_version_has_only_its_own_kinds_and_fields() {
     let has = |type_name: &str, minor, path: &str| {
-        describe(type_name, &version(minor)).is_some_and(|it| it.schema.hints.contains_key(path))
+        describe(type_name, &version(minor))
+            .is_some_and(|descriptor| descriptor.schema.hints.contains_key(path))
     };
     let minors_with =
         |type_name, path| MINORS.filter(|minor| has(type_name, *minor, path)).collect::<Vec<_>>();

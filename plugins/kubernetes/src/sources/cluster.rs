@@ -1,4 +1,5 @@
-//! Renders a source for its cluster: with its version and its APIs, and with the CRDs that the forma installs.
+//! Renders a *source* (YAML files, a kustomization or a chart) for its cluster: with the cluster's version and APIs, and
+//! with the CRDs that the same apply installs.
 
 use super::definitions::{self, CRD_TYPE, SeenApis};
 use super::{Rendered, Request};
@@ -16,7 +17,7 @@ use std::collections::BTreeSet;
 /// The renderer of one source, for any capabilities.
 pub(super) type Render<'a> = &'a dyn Fn(&Capabilities) -> Result<Rendered, Vec<Diagnostic>>;
 
-/// The interest of a source in its cluster. It has no `Debug`, since its texts may hold secrets.
+/// The facts about its cluster that a source reads. It has no `Debug`, since its texts may hold secrets.
 #[derive(Default)]
 pub struct Needs {
     pub(crate) reads_version: bool,
@@ -46,15 +47,15 @@ pub(super) fn rendered(
     expansion: &mut Expansion,
 ) -> Result<(Rendered, Capabilities), Vec<Diagnostic>> {
     let asks = needs.reads_apis || needs.reads_version && needs.given_version.is_none();
-    let knowledge = match call.surroundings.reader {
-        Some(reader) if asks => Inquiry { call, needs, reader }.ask(request.minor),
-        _ => Knowledge::default(),
+    let facts = match call.surroundings.reader {
+        Some(reader) if asks => ClusterLookup { call, needs, reader }.ask(request.minor),
+        _ => ClusterFacts::default(),
     };
     // A destroy has nothing to lose by a guess.
     if request.command != "destroy" {
-        expansion.found.extend(knowledge.warnings);
+        expansion.found.extend(facts.warnings);
     }
-    let mut capabilities = knowledge.capabilities.unwrap_or_else(|| Capabilities::assumed(request.minor));
+    let mut capabilities = facts.capabilities.unwrap_or_else(|| Capabilities::assumed(request.minor));
     if let Some(version) = &needs.given_version {
         let malformed =
             || vec![super::error("kubeVersion", format!("`{version}` is not a version of Kubernetes"))];
@@ -68,7 +69,7 @@ pub(super) fn rendered(
     }
     // Helm's own list is the best guess for a cluster that is older than the schema.
     capabilities.is_exact |= request.minor >= *MINORS.start();
-    let mut installed = knowledge.installed_kinds;
+    let mut installed = facts.installed_kinds;
     for entry in &needs.given_apis {
         capabilities.apis.insert(entry.clone());
         installed.retain(|kind| kind != entry && api_version_of(kind) != entry);
@@ -90,9 +91,9 @@ pub(super) fn rendered(
     Ok((rendered, capabilities))
 }
 
-/// The outcome of an [`Inquiry`].
+/// The outcome of an [`ClusterLookup`].
 #[derive(Default)]
-struct Knowledge {
+struct ClusterFacts {
     /// The cluster's capabilities, unless nothing is known of them.
     capabilities: Option<Capabilities>,
     /// The kinds of the CRDs that the source's stack has, if the source may render any.
@@ -105,18 +106,18 @@ struct Knowledge {
 }
 
 /// The lookup of a cluster for one source.
-struct Inquiry<'a> {
+struct ClusterLookup<'a> {
     call: &'a SourceCall<'a>,
     needs: &'a Needs,
     reader: &'a dyn TargetReader,
 }
 
-impl Inquiry<'_> {
-    fn ask(&self, assumed_minor: u32) -> Knowledge {
+impl ClusterLookup<'_> {
+    fn ask(&self, assumed_minor: u32) -> ClusterFacts {
         let assumed = format!("a new cluster of the version 1.{assumed_minor}");
-        let mut knowledge = match self.reader.capabilities(self.call, CAPABILITIES) {
+        let mut facts = match self.reader.capabilities(self.call, CAPABILITIES) {
             TargetAnswer::Values(values) => match Discovery::deserialize(&values) {
-                Ok(discovery) if exactly(&discovery).is_some() => self.complete(discovery),
+                Ok(discovery) if exact_capabilities(&discovery).is_some() => self.complete(discovery),
                 _ => self.fall_back("its version and its APIs cannot be read from its answer", &assumed),
             },
             TargetAnswer::Failed(reason) => self.fall_back(&reason, &assumed),
@@ -128,20 +129,20 @@ impl Inquiry<'_> {
                 let warning = self
                     .warning(&format!("is rendered for {assumed}: the server cannot ask the cluster"))
                     .hint("upgrade and restart the server, or set the chart's `apiVersions`");
-                Knowledge { warnings: vec![warning], ..Knowledge::default() }
+                ClusterFacts { warnings: vec![warning], ..ClusterFacts::default() }
             }
         };
         // The assumed capabilities have no custom kinds to hide.
-        if knowledge.capabilities.is_some()
+        if facts.capabilities.is_some()
             && self.needs.reads_apis
             && self.needs.mentions("CustomResourceDefinition")
         {
-            self.add_installed_kinds(&mut knowledge);
+            self.add_installed_kinds(&mut facts);
         }
-        if let Some(values) = knowledge.values.take() {
-            self.reader.record(self.call, CAPABILITIES, values, knowledge.is_guess);
+        if let Some(values) = facts.values.take() {
+            self.reader.record(self.call, CAPABILITIES, values, facts.is_guess);
         }
-        knowledge
+        facts
     }
 
     fn applied(&self) -> Option<Json> {
@@ -149,9 +150,10 @@ impl Inquiry<'_> {
     }
 
     /// Takes the answer of the last apply, or again none, so that only the user's edits change the rendering.
-    fn fall_back(&self, reason: &str, assumed: &str) -> Knowledge {
+    fn fall_back(&self, reason: &str, assumed: &str) -> ClusterFacts {
         let applied = self.applied();
-        let earlier = applied.as_ref().and_then(|values| exactly(&Discovery::deserialize(values).ok()?));
+        let earlier =
+            applied.as_ref().and_then(|values| exact_capabilities(&Discovery::deserialize(values).ok()?));
         let seen = if earlier.is_some() { "the cluster as it was at the last apply" } else { assumed };
         let warning = self
             .warning(&format!("cannot see its cluster, and is rendered for {seen} ({reason})"))
@@ -160,18 +162,18 @@ impl Inquiry<'_> {
         let has_guessed = applied.as_ref().is_some_and(|values| {
             items(&values[Lookup::GUESSING_SOURCES]).iter().any(|label| label == self.call.label)
         });
-        Knowledge {
+        ClusterFacts {
             is_guess: applied.is_none() || has_guessed && earlier.is_some(),
             capabilities: earlier,
             values: Some(applied.unwrap_or_else(|| json!({}))),
             warnings: vec![warning],
-            ..Knowledge::default()
+            ..ClusterFacts::default()
         }
     }
 
     /// Gives the APIs that do not answer the kinds which they had at the last apply.
-    fn complete(&self, mut discovery: Discovery) -> Knowledge {
-        let mut knowledge = Knowledge::default();
+    fn complete(&self, mut discovery: Discovery) -> ClusterFacts {
+        let mut facts = ClusterFacts::default();
         for api_version in &discovery.unavailable {
             let Some(kinds) = discovery.apis.get_mut(api_version).filter(|kinds| kinds.is_empty()) else {
                 continue;
@@ -184,26 +186,26 @@ impl Inquiry<'_> {
                 let warning = self
                     .warning(&format!("sees no kinds in `{api_version}`, whose server does not answer"))
                     .hint("repair that APIService, or list its kinds in the chart's `apiVersions`");
-                knowledge.warnings.push(warning);
-                knowledge.is_guess |= applied.is_none();
+                facts.warnings.push(warning);
+                facts.is_guess |= applied.is_none();
             }
         }
-        Knowledge { capabilities: exactly(&discovery), values: Some(json!(discovery)), ..knowledge }
+        ClusterFacts { capabilities: exact_capabilities(&discovery), values: Some(json!(discovery)), ..facts }
     }
 
-    fn add_installed_kinds(&self, knowledge: &mut Knowledge) {
+    fn add_installed_kinds(&self, facts: &mut ClusterFacts) {
         let Some(stored) = self.reader.stored(self.call, CRD_TYPE, "") else {
             let warning = self
                 .warning(
                     "cannot tell which CRDs it has installed: the resources of its stack cannot be listed",
                 )
                 .hint("allow the caller `stacks:ListStacks` on the stack");
-            knowledge.warnings.push(warning);
-            knowledge.is_guess = true;
+            facts.warnings.push(warning);
+            facts.is_guess = true;
             return;
         };
         for properties in stored {
-            knowledge.installed_kinds.extend(definitions::kinds_of(&Expr::from(properties)));
+            facts.installed_kinds.extend(definitions::kinds_of(&Expr::from(properties)));
         }
     }
 
@@ -221,14 +223,14 @@ impl Inquiry<'_> {
     }
 }
 
-fn exactly(discovery: &Discovery) -> Option<Capabilities> {
+fn exact_capabilities(discovery: &Discovery) -> Option<Capabilities> {
     Some(Capabilities { is_exact: true, ..Capabilities::of_cluster(discovery)? })
 }
 
 /// Drops the warning about Helm's `lookup`, unless a plan is about to install the chart or another version of it.
 pub(super) fn drop_known_warning(call: &SourceCall<'_>, request: &Request<'_>, rendered: &mut Rendered) {
-    let is_it = |warning: &Diagnostic| warning.precise_code == Some(ErrorCode::EmptyChartLookup);
-    if !rendered.warnings.iter().any(is_it) {
+    let is_lookup_warning = |warning: &Diagnostic| warning.precise_code == Some(ErrorCode::EmptyChartLookup);
+    if !rendered.warnings.iter().any(is_lookup_warning) {
         return;
     }
     let is_installed = |reader: &dyn TargetReader| {
@@ -240,7 +242,7 @@ pub(super) fn drop_known_warning(call: &SourceCall<'_>, request: &Request<'_>, r
         own.is_some_and(|own| stored.contains(&own))
     };
     if request.command != "apply" || call.surroundings.reader.is_some_and(is_installed) {
-        rendered.warnings.retain(|warning| !is_it(warning));
+        rendered.warnings.retain(|warning| !is_lookup_warning(warning));
     }
 }
 

@@ -1,4 +1,5 @@
-//! Shows a source the kinds that its own CRDs define, so that its second plan renders what its first one did.
+//! Lets a source, such as a chart, see the kinds that its own CRDs define, so that its second plan renders the same
+//! objects as its first.
 //!
 //! A chart may also render a CRD only if the cluster lacks it. Seeing that kind would make it drop the CRD, with all objects
 //! of the kind, so it never sees it.

@@ -1,6 +1,6 @@
 //! Reads files and folders of manifests.
 
-use super::{Document, Rendered, Renderer, Request, error, located, nothing, problem, warning};
+use super::{Document, Rendered, Renderer, Request, error, located, no_objects_error, problem, warning};
 use crate::manifests::{self, Place};
 use formwork_core_model::{Diagnostic, Json};
 use formwork_diagnostics::text;
@@ -66,8 +66,9 @@ impl Renderer for Files {
         }
         let mut rendered = Rendered::default();
         let mut mistakes = Vec::new();
-        let (mut unused, mut seen): (Vec<&String>, _) = (excluded.iter().collect(), HashSet::new());
-        for root in roots.iter().map(|it| request.directory.join(it)) {
+        let mut unused: Vec<&String> = excluded.iter().collect();
+        let mut seen = HashSet::new();
+        for root in roots.iter().map(|path| request.directory.join(path)) {
             let listed =
                 if root.is_dir() { list(&root, request.is_set("recursive")) } else { Ok(vec![root.clone()]) };
             let mut paths = listed.map_err(|(path, cause)| vec![unreadable(&path, &cause)])?;
@@ -88,13 +89,14 @@ impl Renderer for Files {
                 is_empty &= is_new && before == (rendered.documents.len(), mistakes.len());
             }
             if is_empty {
-                mistakes.push(nothing("path", &format!("`{}` has no Kubernetes objects", shown(&root))));
+                mistakes
+                    .push(no_objects_error("path", &format!("`{}` has no Kubernetes objects", shown(&root))));
             }
         }
         if mistakes.is_empty() {
-            let unmatched = |it| error("exclude", format!("`{it}` in `exclude` matches no file"));
+            let unmatched = |pattern| error("exclude", format!("`{pattern}` in `exclude` matches no file"));
             let hint = "write a path inside the folder, such as `setup/*`, or remove it";
-            mistakes.extend(unused.iter().map(|it| unmatched(it).hint(hint)));
+            mistakes.extend(unused.iter().map(|pattern| unmatched(pattern).hint(hint)));
         }
         if mistakes.is_empty() { Ok(rendered) } else { Err(mistakes) }
     }
@@ -131,6 +133,8 @@ fn read(path: &Path, into: &mut Rendered) -> Result<(), Diagnostic> {
         };
         Diagnostic { hint: hint.map(str::to_owned), ..problem(&mistake, true) }
     })?;
-    into.documents.extend(objects.into_iter().map(|it| Document { is_file: true, ..Document::rendered(it) }));
+    into.documents.extend(
+        objects.into_iter().map(|manifest| Document { is_file: true, ..Document::rendered(manifest) }),
+    );
     Ok(())
 }

@@ -86,7 +86,7 @@ fn render(request: &Request<'_>) -> Result<Rendered, Diagnostic> {
     let directory = request.directory.join(path);
     directory.metadata().map_err(|cause| unreadable(&directory, &cause))?;
     let name = shown(&directory);
-    if !NAMES.iter().any(|it| directory.join(it).is_file()) {
+    if !NAMES.iter().any(|file| directory.join(file).is_file()) {
         let mistake = error("path", format!("`{name}` is not a folder with a `{}`", NAMES[0]));
         return Err(mistake.hint("name that file's folder; for plain YAML, use `sources.Manifests`"));
     }
@@ -170,7 +170,7 @@ fn name_at(text: &str) -> Option<&str> {
     const QUOTES: [char; 3] = ['\'', '"', '\\'];
     let word = text.strip_prefix(' ')?.split_whitespace().next()?;
     let name = word.trim_end_matches([':', ';']).trim_matches(QUOTES);
-    let is_plain = name.chars().all(|it| it.is_alphanumeric() || "._-/[]".contains(it));
+    let is_plain = name.chars().all(|character| character.is_alphanumeric() || "._-/[]".contains(character));
     (is_plain && !name.is_empty()).then_some(name)
 }
 

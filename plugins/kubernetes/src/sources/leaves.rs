@@ -1,4 +1,5 @@
-//! Lets code for plain JSON handle values with secrets and references: each of those is replaced by a marker meanwhile.
+//! Lets code for plain JSON handle values with secrets and references. Each of those *leaves* is temporarily replaced by
+//! a marker string.
 
 use formwork_core_model::{Expr, ExprLeaf, Json};
 
@@ -24,9 +25,9 @@ impl Leaves {
                 format!("{MARKER}{}", self.0.len() - 1).into()
             }
             Expr::Array(items) => items.into_iter().map(|item| self.hide(item)).collect(),
-            Expr::Object(members) => {
-                Json::Object(members.into_iter().map(|(key, it)| (key.to_string(), self.hide(it))).collect())
-            }
+            Expr::Object(members) => Json::Object(
+                members.into_iter().map(|(key, member)| (key.to_string(), self.hide(member))).collect(),
+            ),
         }
     }
 
@@ -35,11 +36,12 @@ impl Leaves {
         match value {
             value if self.0.is_empty() || !has_marker(&value) => value.into(),
             Json::Array(items) => Expr::array(items.into_iter().map(|item| self.restore(item)).collect()),
-            Json::Object(members) => {
-                Expr::object(members.into_iter().map(|(key, it)| (key.into(), self.restore(it))).collect())
-            }
+            Json::Object(members) => Expr::object(
+                members.into_iter().map(|(key, member)| (key.into(), self.restore(member))).collect(),
+            ),
             marker => {
-                let number = marker.as_str().and_then(|it| it.strip_prefix(MARKER)?.parse::<usize>().ok());
+                let number =
+                    marker.as_str().and_then(|text| text.strip_prefix(MARKER)?.parse::<usize>().ok());
                 let leaf = number.and_then(|number| self.0.get(number)).cloned();
                 leaf.map_or(Expr::Plain(marker), Expr::Leaf)
             }

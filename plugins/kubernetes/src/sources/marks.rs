@@ -1,4 +1,5 @@
-//! The marks of Argo CD and Flux in a source. They count after the rules, which can remove or override them.
+//! Applies the *marks* (annotations and labels) of Argo CD and Flux to a source's objects. This happens after the user's
+//! rules, which can remove or override the marks.
 
 use super::objects::Object;
 use super::warning;
@@ -18,7 +19,7 @@ pub(super) fn apply(objects: &mut [Object], source: &str, is_chart: bool) -> Vec
             continue;
         }
         unfollowed.add(&object.manifest, &name, &());
-        // A chart's hook is no resource, and its delete policy decides.
+        // A chart's hook is not a resource, and its delete policy decides.
         let is_resource = !is_chart || events(&object.manifest).is_none();
         if is_resource && let Some(mark) = Mark::against_pruning(&object.manifest) {
             guard(object, mark, is_chart);
@@ -28,6 +29,7 @@ pub(super) fn apply(objects: &mut [Object], source: &str, is_chart: bool) -> Vec
     warnings.map(|(message, ())| warning("", format!("In the source `{source}`, {message}"))).collect()
 }
 
+/// Retains or protects a marked object, unless a rule has overridden that.
 fn guard(object: &mut Object, mark: Mark, is_chart: bool) {
     let options = &mut object.options;
     let is_confirmed = mark.asks_for_confirmation() && options.protect == Some(false);

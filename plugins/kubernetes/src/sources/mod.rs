@@ -45,7 +45,7 @@ pub trait Renderer: Send + Sync {
     /// Every mistake that was found. None may quote a secret.
     fn render(&self, request: &Request<'_>) -> Result<Rendered, Vec<Diagnostic>>;
 
-    /// The interest of a source in its cluster. By default it has none.
+    /// The facts about its cluster that a source reads. By default there are none.
     ///
     /// # Errors
     /// As for [`render`](Self::render).
@@ -106,7 +106,7 @@ pub struct Request<'a> {
 impl Request<'_> {
     /// A setting, if it has a value without secrets and references.
     pub fn setting(&self, name: &str) -> Option<Json> {
-        self.settings.at(&Path::of([name]))?.into_plain().filter(|it| !it.is_null())
+        self.settings.at(&Path::of([name]))?.into_plain().filter(|value| !value.is_null())
     }
 
     /// A setting that is a plain string.
@@ -242,7 +242,7 @@ impl Sources {
     /// Takes account of the versions that the project adds, such as `v1.37`: the highest version is the default.
     #[must_use]
     pub fn with_added_versions(mut self, versions: &[String]) -> Self {
-        let added = versions.iter().filter_map(|it| crate::schema::any_minor(it));
+        let added = versions.iter().filter_map(|version| crate::schema::any_minor(version));
         self.default_minor = added.fold(self.default_minor, u32::max);
         self
     }
@@ -264,7 +264,7 @@ impl Sources {
             return Err(vec![error("", format!("There is no renderer `{}`", call.renderer))]);
         };
         let namespace = call.settings.at(&Path::of(["namespace"]));
-        if namespace.as_ref().is_some_and(|it| it.as_plain().is_none()) {
+        if namespace.as_ref().is_some_and(|value| value.as_plain().is_none()) {
             let unknown = error("namespace", "The namespace of a source must be known before the apply");
             return Err(vec![
                 unknown.hint("write its name, or use `.res.name` of a namespace in this forma"),
@@ -277,7 +277,7 @@ impl Sources {
             settings: call.settings,
             secret_settings: &secret_settings,
             namespace: namespace.as_ref().and_then(Expr::as_plain).and_then(Json::as_str),
-            minor: minor(call).map_err(|it| vec![it])?.unwrap_or(self.default_minor),
+            minor: minor(call).map_err(|diagnostic| vec![diagnostic])?.unwrap_or(self.default_minor),
             directory: &self.directory,
             command: &self.command,
             target_config: call.target_config,
@@ -314,7 +314,10 @@ impl Sources {
         }
         let output = renderer.render_for(request, capabilities)?;
         if output.documents.is_empty() {
-            return Err(vec![nothing("", &format!("The source `{}` has no objects", request.label))]);
+            return Err(vec![no_objects_error(
+                "",
+                &format!("The source `{}` has no objects", request.label),
+            )]);
         }
         cache.insert(key, output.clone());
         Ok(output)
@@ -322,16 +325,16 @@ impl Sources {
 }
 
 /// The error for a source without objects, whose plan would delete all that it had.
-fn nothing(setting: &str, message: &str) -> Diagnostic {
+fn no_objects_error(setting: &str, message: &str) -> Diagnostic {
     error(setting, message).hint(format!("to delete the objects that it had, {UNINSTALL}"))
 }
 
 /// The minor version that a source names, or else its target.
 fn minor(call: &SourceCall<'_>) -> Result<Option<u32>, Diagnostic> {
     let setting =
-        |value: &Expr, name: &str| value.at(&Path::of([name]))?.into_plain().filter(|it| !it.is_null());
+        |value: &Expr, name: &str| value.at(&Path::of([name]))?.into_plain().filter(|value| !value.is_null());
     let of_target = |name: &str| call.target_config.and_then(|config| setting(config, name));
-    if of_target("Type").is_some_and(|it| it != crate::NAMESPACE) {
+    if of_target("Type").is_some_and(|type_name| type_name != crate::NAMESPACE) {
         let message = format!("The target of the source `{}` is not a Kubernetes cluster", call.label);
         return Err(error("", message).hint("set its `target`; by default it is the forma's first"));
     }
@@ -347,7 +350,9 @@ impl Expander for Sources {
     fn expand(&self, call: &SourceCall<'_>) -> Expansion {
         let mut expansion = Expansion::default();
         if let Err(mut found) = self.expand_into(call, &mut expansion) {
-            if let Some(last) = found.last_mut().filter(|_| self.command == "destroy") {
+            if self.command == "destroy"
+                && let Some(last) = found.last_mut()
+            {
                 let command = format!("formwork destroy --query stack:{}", call.stack);
                 last.notes.push(format!("`{command}` destroys the stack without its forma"));
             }

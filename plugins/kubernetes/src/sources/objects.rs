@@ -1,7 +1,10 @@
-//! From the documents of a source to its resources.
+//! Turns the documents of a *source* (YAML files, a kustomization or a chart) into resources: gives them namespaces,
+//! applies the user's rules, and checks their fields.
 
 use super::leaves::{Leaves, is_marker};
-use super::{Document, ObjectOptions, Request, error, located, marks, nothing, rules, versions, warning};
+use super::{
+    Document, ObjectOptions, Request, error, located, marks, no_objects_error, rules, versions, warning,
+};
 use crate::helm::annotations;
 use crate::kinds::{self, EXTRA_FIELDS, Kind, MINORS, WAIT_FOR_READY};
 use crate::manifests::{self, DEFAULT_NAMESPACE, Lines, Manifest, Options, Place};
@@ -73,7 +76,7 @@ impl Object {
     }
 
     fn type_fields(&self) -> [&str; 2] {
-        ["apiVersion", "kind"].map(|it| text(&self.manifest[it]))
+        ["apiVersion", "kind"].map(|field| text(&self.manifest[field]))
     }
 
     /// Its kind, if that has a type of its own.
@@ -91,14 +94,18 @@ impl Object {
     fn is_namespaced(&self, scopes: &Scopes) -> Option<bool> {
         let [api_version, kind] = self.type_fields();
         let defined = || scopes.get(&(group_of(api_version).to_owned(), kind.to_owned())).copied();
-        self.kind_in_any_version().map(|it| it.namespaced).or_else(defined)
+        self.kind_in_any_version().map(|known| known.namespaced).or_else(defined)
     }
 
     /// The built-in kind that its kind may be a misspelling of.
     fn meant_kind(&self) -> Option<&'static str> {
+        if self.kind_in_any_version().is_some() {
+            return None;
+        }
         let [api_version, kind] = self.type_fields();
-        let siblings = kinds::all().iter().filter(|it| it.group == group_of(api_version)).map(|it| it.kind);
-        Suggest::default().nearest(kind, siblings).filter(|_| self.kind_in_any_version().is_none())
+        let siblings =
+            kinds::all().iter().filter(|known| known.group == group_of(api_version)).map(|known| known.kind);
+        Suggest::default().nearest(kind, siblings)
     }
 
     /// A Secret with a mistyped version or kind is as secret.
@@ -113,8 +120,9 @@ impl Object {
         let [api_version, kind] = self.type_fields();
         let required =
             [("apiVersion", api_version), ("kind", kind), ("metadata.name", text(&metadata["name"]))];
-        for (path, value) in
-            required.into_iter().chain(metadata["namespace"].as_str().map(|it| ("metadata.namespace", it)))
+        for (path, value) in required
+            .into_iter()
+            .chain(metadata["namespace"].as_str().map(|value| ("metadata.namespace", value)))
         {
             if is_marker(value) {
                 return Err(vec![format!("`{path}` cannot be a secret or a reference")]);
@@ -142,11 +150,13 @@ impl Object {
     /// The error for one of its mistakes, at the line of the first path that the mistake names.
     fn error(&self, mistake: &str, files: &mut HashMap<String, Lines>) -> Diagnostic {
         let mut place = self.place.clone();
-        if let Some(path) = mistake.split('`').nth(1).filter(|_| self.is_file) {
+        if self.is_file
+            && let Some(path) = mistake.split('`').nth(1)
+        {
             // Positions are needed only here, so the file is read again.
             let read = || Lines::of(&formwork_diagnostics::text::read(&self.place.file).unwrap_or_default());
             let lines = files.entry(place.file.clone()).or_insert_with(read);
-            place.line = lines.object_at(place.line).map_or(place.line, |it| it.line_of(path));
+            place.line = lines.object_at(place.line).map_or(place.line, |object| object.line_of(path));
         }
         located(error("", format!("{self}: {mistake}")), &place, self.is_file)
     }
@@ -167,13 +177,13 @@ impl Object {
 impl fmt::Display for Object {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(text(&self.manifest["kind"]))?;
-        let name = self.manifest["metadata"]["name"].as_str().filter(|it| !is_marker(it));
+        let name = self.manifest["metadata"]["name"].as_str().filter(|name| !is_marker(name));
         name.map_or(Ok(()), |name| write!(formatter, " `{name}`"))
     }
 }
 
 fn scopes(objects: &[Object]) -> Scopes {
-    objects.iter().filter_map(|it| manifests::defined_scope(&it.manifest)).collect()
+    objects.iter().filter_map(|object| manifests::defined_scope(&object.manifest)).collect()
 }
 
 /// Gives the documents their namespaces, and applies the source's rules and the marks of other tools.
@@ -187,7 +197,7 @@ pub(super) fn prepared(
     let mut objects = Object::all(documents, request.minor, &mut leaves);
     let rendered = objects.len();
     if request.is_set("createNamespace") {
-        add_namespace(&mut objects, request).map_err(|it| vec![it])?;
+        add_namespace(&mut objects, request).map_err(|diagnostic| vec![diagnostic])?;
     }
     let scopes = scopes(&objects);
     for object in &mut objects {
@@ -201,9 +211,9 @@ pub(super) fn prepared(
     if !mistakes.is_empty() {
         return Err(mistakes);
     }
-    if objects[..rendered].iter().all(|it| it.is_omitted) {
+    if objects[..rendered].iter().all(|object| object.is_omitted) {
         let message = format!("The rules leave out every object of the source `{}`", request.label);
-        return Err(vec![nothing("rules", &message)]);
+        return Err(vec![no_objects_error("rules", &message)]);
     }
     if is_chart {
         for object in &mut objects {
@@ -218,18 +228,19 @@ pub(super) fn prepared(
             "The source `{}` has only objects that `argocd.argoproj.io/hook` keeps out of a sync, such as `PostDelete` hooks",
             request.label
         );
-        return Err(vec![nothing("", &message)]);
+        return Err(vec![no_objects_error("", &message)]);
     }
     if request.is_set("createNamespace") {
         share_namespace(&mut objects, request.namespace.unwrap_or_default());
     }
-    let kept = objects.iter().enumerate().filter(|(_, it)| !it.is_omitted);
+    // Dependencies are positions, which shift when objects are left out.
+    let kept = objects.iter().enumerate().filter(|(_, object)| !object.is_omitted);
     let positions: HashMap<usize, usize> = kept.map(|(old, _)| old).zip(0..).collect();
     let document = |Object { place, is_file, manifest, mut options, .. }| {
         options.after = options.after.iter().filter_map(|old| positions.get(old).copied()).collect();
         Document { place, is_file, object: leaves.restore(manifest), options }
     };
-    Ok(objects.into_iter().filter(|it| !it.is_omitted).map(document).collect())
+    Ok(objects.into_iter().filter(|object| !object.is_omitted).map(document).collect())
 }
 
 fn add_namespace(objects: &mut Vec<Object>, request: &Request<'_>) -> Result<(), Diagnostic> {
@@ -327,7 +338,7 @@ pub(super) fn resources(
             }
         };
         let [api_version, kind] = object.type_fields();
-        let names = ["namespace", "name"].map(|it| text(&object.manifest["metadata"][it]));
+        let names = ["namespace", "name"].map(|field| text(&object.manifest["metadata"][field]));
         if let Some(first) = places.insert((group_of(api_version), kind, names), &object.place) {
             let twice = object.error(&format!("it is also declared at {first}"), &mut files);
             mistakes.push(twice.hint("remove one of the two"));
@@ -336,6 +347,7 @@ pub(super) fn resources(
         let schema = schemas.of(found.type_name.as_str(), object.known_minor());
         let schema = schema.ok_or_else(|| vec![object.error("its type has no schema", &mut files)])?;
         let ObjectOptions { protect, retain, adopt, replace_order, .. } = object.options;
+        let adopts = adopt.unwrap_or_else(|| request.is_set("adopt"));
         resources.push(Expanded {
             label: format!("{prefix}{}", found.label).as_str().into(),
             alias: object.options.alias.as_deref().map(Into::into),
@@ -343,9 +355,14 @@ pub(super) fn resources(
             sharing: sharing(found.type_name.as_str(), &object.manifest),
             properties: properties(object, found.properties.into_plain().unwrap_or_default(), &leaves),
             safeguards: Safeguards { protect, retain },
-            import_id: found.native_id.filter(|_| adopt.unwrap_or_else(|| request.is_set("adopt"))),
+            import_id: if adopts { found.native_id } else { None },
             replace_order,
-            ignore_changes: object.options.ignore_changes.iter().map(|it| as_property(object, it)).collect(),
+            ignore_changes: object
+                .options
+                .ignore_changes
+                .iter()
+                .map(|path| as_property(object, path))
+                .collect(),
             after: object.options.after.clone(),
             origin: object.is_file.then(|| Origin {
                 file: object.place.file.as_str().into(),

@@ -30,7 +30,7 @@ pub(super) fn set(value: &mut Json, path: &[Selector], new: &Json) -> bool {
     };
     // A key before the last step may name an element of a list, so it must exist.
     let can_create = matches!(path.last(), Some(Selector::Name(_) | Selector::Key(_)))
-        && path.iter().rev().skip(1).all(|it| matches!(it, Selector::Name(_)));
+        && path.iter().rev().skip(1).all(|step| matches!(step, Selector::Name(_)));
     if value.is_null() && can_create {
         *value = Map::new().into();
     }
@@ -65,7 +65,7 @@ fn parts<'v>(value: &'v mut Json, step: &Selector) -> Vec<&'v mut Json> {
             .iter_mut()
             .enumerate()
             .filter(|(at, item)| selects(step, *at, item))
-            .map(|it| it.1)
+            .map(|(_, item)| item)
             .collect(),
         _ => Vec::new(),
     }

@@ -13,7 +13,7 @@ const MAX_BYTES: u64 = 256 << 20;
 /// How often its end is looked for, once it has closed its streams.
 const POLL: Duration = Duration::from_millis(2);
 
-/// What a successful program printed. It has no `Debug`, since that may be secret.
+/// The output of a successful program. It has no `Debug`, since that may be secret.
 pub struct Output {
     /// Its standard output.
     pub stdout: String,

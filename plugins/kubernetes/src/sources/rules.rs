@@ -38,7 +38,7 @@ struct Rule {
 
 /// Applies the rules of a source to its objects, in order. Returns the mistakes in them.
 pub(super) fn apply(objects: &mut [Object], request: &Request<'_>, leaves: &mut Leaves) -> Vec<Diagnostic> {
-    let rules = request.settings.at(&Path::of(["rules"])).map(|it| leaves.hide(it)).unwrap_or_default();
+    let rules = request.settings.at(&Path::of(["rules"])).map(|value| leaves.hide(value)).unwrap_or_default();
     let mut mistakes = Vec::new();
     for (index, rule) in rules.as_array().into_iter().flatten().enumerate() {
         let rule = Rule::deserialize(rule).map_err(|_| error(&[], "This is not a `sources.Rule`"));
@@ -98,8 +98,8 @@ impl Rule {
         }
         let mut selected = self.select(objects, source)?;
         // The option would never reach the state, so the object would be deleted in spite of it.
-        let is_guarded = |it: &Object| it.is_retained_by_rule || it.options.protect == Some(true);
-        if let Some(object) = selected.iter().find(|it| self.omit && is_guarded(it)) {
+        let is_guarded = |object: &Object| object.is_retained_by_rule || object.options.protect == Some(true);
+        if let Some(object) = selected.iter().find(|object| self.omit && is_guarded(object)) {
             let verb = if object.is_retained_by_rule { "retains" } else { "protects" };
             let message = format!("This rule leaves out {object}, which an earlier rule {verb}");
             return Err(error(&["omit"], message)
@@ -118,7 +118,7 @@ impl Rule {
 
     /// Narrows the objects down by each selector in turn, so that an error can name the one that fails.
     fn select<'o>(&self, objects: &'o mut [Object], source: &str) -> Result<Vec<&'o mut Object>, Diagnostic> {
-        let mut selected: Vec<&mut Object> = objects.iter_mut().filter(|it| !it.is_omitted).collect();
+        let mut selected: Vec<&mut Object> = objects.iter_mut().filter(|object| !object.is_omitted).collect();
         let mut tried = Vec::new();
         let nothing = |property: &str, tried: &[String]| {
             let with =
@@ -132,11 +132,12 @@ impl Rule {
             let Some(pattern) = pattern else { continue };
             tried.push(format!("the {property} `{pattern}`"));
             let known: BTreeSet<String> =
-                selected.iter().map(|it| selected_by(&it.manifest)[at].to_owned()).collect();
-            selected.retain(|it| matches(pattern, selected_by(&it.manifest)[at]));
+                selected.iter().map(|object| selected_by(&object.manifest)[at].to_owned()).collect();
+            selected.retain(|object| matches(pattern, selected_by(&object.manifest)[at]));
             if selected.is_empty() {
                 let near = Suggest::default().hint(pattern, known.iter().map(String::as_str));
-                let known: Vec<&str> = known.iter().map(String::as_str).filter(|it| !it.is_empty()).collect();
+                let known: Vec<&str> =
+                    known.iter().map(String::as_str).filter(|value| !value.is_empty()).collect();
                 let mistake =
                     nothing(property, &tried).hint(near.as_deref().unwrap_or("correct or remove it"));
                 return Err(if known.is_empty() {
@@ -148,9 +149,10 @@ impl Rule {
         }
         for (key, pattern) in &self.labels {
             tried.push(format!("the label `{key}={pattern}`"));
-            let has =
-                |labels: &Json| labels[key].as_str().is_some_and(|it| !is_marker(it) && matches(pattern, it));
-            selected.retain(|it| has(&it.manifest["metadata"]["labels"]));
+            let has = |labels: &Json| {
+                labels[key].as_str().is_some_and(|value| !is_marker(value) && matches(pattern, value))
+            };
+            selected.retain(|object| has(&object.manifest["metadata"]["labels"]));
         }
         if selected.is_empty() {
             Err(nothing("labels", &tried).hint("correct or remove it"))
@@ -165,10 +167,10 @@ impl Rule {
         for path in &self.ignore_changes {
             let pattern = parsed("ignoreChanges", if path == PathPattern::ALL { "*" } else { path })?;
             // A key may name an element of a list, so only the names before the first one are checked.
-            let steps = pattern.selectors().iter().take_while(|it| !matches!(it, Selector::Key(_)));
-            let steps = steps.filter(|it| it.position().is_none());
+            let steps = pattern.selectors().iter().take_while(|step| !matches!(step, Selector::Key(_)));
+            let steps = steps.filter(|step| step.position().is_none());
             let names: Vec<&str> = steps
-                .filter_map(|it| if let Selector::Name(name) = it { Some(&**name) } else { None })
+                .filter_map(|step| if let Selector::Name(name) = step { Some(&**name) } else { None })
                 .collect();
             if object.kind().is_some_and(|kind| !names.is_empty() && !kind.has_field(&names)) {
                 let message = format!("`{path}` in `ignoreChanges` is not a field of {object}");
@@ -192,9 +194,9 @@ impl Rule {
 
     /// Patches the objects. A mistake that an object did not have before is the rule's, and not its file's.
     fn patch(&self, objects: &mut [&mut Object]) -> Result<(), Diagnostic> {
-        let before: Vec<Vec<String>> = objects.iter().map(|it| it.mistakes()).collect();
+        let before: Vec<Vec<String>> = objects.iter().map(|object| object.mistakes()).collect();
         for path in &self.remove {
-            each(objects, "remove", path, patch::remove)?;
+            change_each(objects, "remove", path, patch::remove)?;
         }
         if let Some(changes) = &self.merge {
             if !changes.is_object() {
@@ -207,13 +209,13 @@ impl Rule {
             }
         }
         for (path, value) in &self.set {
-            each(objects, "set", path, |manifest, steps| patch::set(manifest, steps, value))?;
+            change_each(objects, "set", path, |manifest, steps| patch::set(manifest, steps, value))?;
         }
         for (object, before) in objects.iter().zip(before) {
             // Removing an element moves the others' mistakes to new paths.
             let after =
                 Some(object.mistakes()).filter(|after| after.len() > before.len()).unwrap_or_default();
-            if let Some(mistake) = after.iter().find(|it| !before.contains(it)) {
+            if let Some(mistake) = after.iter().find(|mistake| !before.contains(mistake)) {
                 return Err(error(&[], format!("This rule breaks {object}: {mistake}")));
             }
         }
@@ -222,7 +224,7 @@ impl Rule {
 }
 
 /// Makes a change at a path in every object. It must find that path in at least one.
-fn each(
+fn change_each(
     objects: &mut [&mut Object],
     property: &str,
     path: &str,

@@ -38,12 +38,15 @@ fn expanded_with(
         surroundings: Surroundings::default(),
     };
     let Expansion { resources, found, .. } = Sources::new(directory.path(), "apply").expand(&call);
-    let shown = |it: &Diagnostic| {
-        let place =
-            it.place.as_ref().map_or_else(|| it.path.to_string(), |at| format!("{}:{}", at.file, at.line));
-        format!("{place}: {}", it.message).replace(&format!("{}/", directory.path().display()), "")
+    let shown = |diagnostic: &Diagnostic| {
+        let place = diagnostic
+            .place
+            .as_ref()
+            .map_or_else(|| diagnostic.path.to_string(), |at| format!("{}:{}", at.file, at.line));
+        format!("{place}: {}", diagnostic.message).replace(&format!("{}/", directory.path().display()), "")
     };
-    let errors: Vec<String> = found.iter().filter(|it| it.severity == Severity::Error).map(shown).collect();
+    let errors: Vec<String> =
+        found.iter().filter(|diagnostic| diagnostic.severity == Severity::Error).map(shown).collect();
     if errors.is_empty() { Ok(resources) } else { Err(errors) }
 }
 
@@ -59,7 +62,7 @@ fn with_rule(rule: &Json) -> Result<Vec<Expanded>, Vec<String>> {
 }
 
 fn labels(resources: &[Expanded]) -> Vec<&str> {
-    resources.iter().map(|it| it.label.as_str()).collect()
+    resources.iter().map(|resource| resource.label.as_str()).collect()
 }
 
 fn plain(resource: &Expanded) -> &Json {
@@ -150,7 +153,7 @@ fn options_reach_only_the_selected_objects() {
     let rule =
         json!({ "apiGroup": "a.io", "protect": true, "waitForReady": false, "ignoreChanges": ["size"] });
     let resources = with_rule(&rule).expect("valid");
-    let policies: Vec<_> = resources.iter().map(|it| it.safeguards.policy()).collect();
+    let policies: Vec<_> = resources.iter().map(|resource| resource.safeguards.policy()).collect();
     assert_eq!(policies, [DeletionPolicy::Delete, DeletionPolicy::Protect]);
     assert_eq!(resources[1].ignore_changes[0].to_string(), "extraFields.size");
     assert_eq!(plain(&resources[1])["waitForReady"], false);

@@ -1,4 +1,6 @@
-//! Refuses a delete of an object that is marked to be kept in the cluster, or one that would take such an object along.
+//! Rejects a delete of a marked object, or a delete that would cascade to one.
+//!
+//! A *mark* is a label or annotation that asks tools to keep an object in the cluster.
 
 use super::listing::{Kinds, Listable, search};
 use super::owners::{Owners, VOLUME, read_group};
@@ -38,7 +40,7 @@ enum Extent {
 pub(super) struct Findings {
     /// The reasons to refuse deletes, by their indices.
     pub(super) refusals: BTreeMap<usize, String>,
-    /// The failure of a search, which each delete then makes for itself.
+    /// A transient failure of the search. Each delete then repeats the search during the apply.
     pub(super) failure: Option<Failure>,
 }
 
@@ -49,7 +51,8 @@ pub(super) async fn check_plan(
     managed: &BTreeSet<Key>,
 ) -> Result<Findings, Failure> {
     let searched = async {
-        losses(session, deletes, managed, marked(session, deletes, Extent::Dependents).await?).await
+        cascade_refusals(session, deletes, managed, find_marked(session, deletes, Extent::Dependents).await?)
+            .await
     };
     let mut findings = match searched.await {
         Ok(refusals) => Findings { refusals, failure: None },
@@ -58,9 +61,9 @@ pub(super) async fn check_plan(
         }
         Err(failure) => return Err(failure),
     };
-    for (identity, live) in readable(session, deletes).await {
+    for (identity, live) in read_deleted(session, deletes).await {
         let Some(Delete { index, .. }) = deletes.by_key.get(&Key::of(&identity)) else { continue };
-        if let Some(reason) = own_mark(&identity, &live) {
+        if let Some(reason) = own_mark_refusal(&identity, &live) {
             findings.refusals.insert(*index, reason);
         }
         let uid = text(&live["metadata"]["uid"]);
@@ -73,26 +76,27 @@ pub(super) async fn check_plan(
     Ok(findings)
 }
 
-/// The reason to refuse the only delete, which is that of an object. It fails unless the object can be read.
+/// The reason to reject the delete of one object, which is all that `deletes` holds. Fails if it cannot be read.
 pub(super) async fn check_delete(
     session: &Session,
     deletes: &Deletes,
     identity: &Identity,
 ) -> Result<Option<String>, Failure> {
     let Some(found) = find(session, identity).await? else { return Ok(None) };
-    if let Some(reason) = own_mark(identity, &found.live) {
+    if let Some(reason) = own_mark_refusal(identity, &found.live) {
         return Ok(Some(reason));
     }
+    // If the plan has searched this object's dependants already, a narrower search is enough.
     let is_cleared = session.cleared().contains(text(&found.live["metadata"]["uid"]));
     let objects = if is_cleared {
-        marked(session, deletes, Extent::Contents).await?
+        find_marked(session, deletes, Extent::Contents).await?
     } else if deletes.namespaces.is_empty() && deletes.definitions.is_empty() && identity.kind != CLAIM {
         marked_beside(session, deletes, identity).await?
     } else {
-        marked(session, deletes, Extent::Dependents).await?
+        find_marked(session, deletes, Extent::Dependents).await?
     };
     let managed = BTreeSet::from([Key::of(identity)]);
-    Ok(losses(session, deletes, &managed, objects).await?.into_values().next())
+    Ok(cascade_refusals(session, deletes, &managed, objects).await?.into_values().next())
 }
 
 /// The marked objects that could depend on an object. Deletes that wait together share the next search.
@@ -110,13 +114,13 @@ async fn marked_beside(
         return Ok(objects.clone());
     }
     let start = Instant::now();
-    let objects = marked(session, deletes, Extent::Dependents).await?;
+    let objects = find_marked(session, deletes, Extent::Dependents).await?;
     searches.insert(place, (start, objects.clone()));
     Ok(objects)
 }
 
 /// The reasons to refuse the deletes that would take marked objects along, by their indices.
-async fn losses(
+async fn cascade_refusals(
     session: &Session,
     deletes: &Deletes,
     managed: &BTreeSet<Key>,
@@ -145,11 +149,12 @@ async fn losses(
     let mut refusals = BTreeMap::new();
     for (index, objects) in lost {
         let remedy = "to leave both in the cluster, first apply this one with `retain = true`, which a source takes in a rule";
-        refusals.extend(loss(&objects, remedy).map(|reason| (index, reason)));
+        refusals.extend(cascade_refusal(&objects, remedy).map(|reason| (index, reason)));
     }
     Ok(refusals)
 }
 
+/// The deletes that would remove an object through its owners, by their indices.
 async fn through_owners(
     owners: &mut Owners<'_>,
     identity: &Identity,
@@ -159,13 +164,13 @@ async fn through_owners(
         // Its metadata does not show its claim.
         owners.read(vec![identity.clone()]).await?;
     } else {
-        owners.learn(identity, Some(metadata)).await?;
+        owners.record(identity, Some(metadata)).await?;
     }
     owners.causes(identity, &Json::Null, &Json::Null).await
 }
 
 /// The deleted objects that exist. One that cannot be read is left to its delete.
-async fn readable(session: &Session, deletes: &Deletes) -> Objects {
+async fn read_deleted(session: &Session, deletes: &Deletes) -> Objects {
     let mut groups: BTreeMap<_, Vec<Identity>> = BTreeMap::new();
     for (key, Delete { identity, .. }) in &deletes.by_key {
         if identity.api_version != phase::API_VERSION {
@@ -181,17 +186,20 @@ async fn readable(session: &Session, deletes: &Deletes) -> Objects {
 }
 
 /// The reason to refuse the delete of an object that has a mark itself.
-fn own_mark(identity: &Identity, live: &Json) -> Option<String> {
-    let mark = Mark::against_own_delete(live).filter(|_| !is_terminating(live))?;
+fn own_mark_refusal(identity: &Identity, live: &Json) -> Option<String> {
+    if is_terminating(live) {
+        return None;
+    }
+    let mark = Mark::against_own_delete(live)?;
     Some(format!(
         "it has {mark} in the cluster. To leave it there, first apply it with `retain = true`, which a source takes in a \
          rule. To delete it, first run {}",
-        removal(identity, mark)
+        unmark_command(identity, mark)
     ))
 }
 
 /// The marked objects that could go with the deletes, as far as the user may list them.
-async fn marked(session: &Session, deletes: &Deletes, extent: Extent) -> Result<Objects, Failure> {
+async fn find_marked(session: &Session, deletes: &Deletes, extent: Extent) -> Result<Objects, Failure> {
     let mut lists = Vec::new();
     for (namespace, listables) in searches(session, deletes, extent).await?.0 {
         lists.push(search_in(session, deletes, namespace, listables.into_values().collect()));
@@ -238,13 +246,14 @@ impl Searches {
     }
 }
 
+/// Decides which kinds to list in which namespaces.
 async fn searches(session: &Session, deletes: &Deletes, extent: Extent) -> Result<Searches, Failure> {
     let is_wide = extent == Extent::Dependents;
     let identities = deletes.by_key.values().map(|delete| &delete.identity);
     let objects: Vec<&Identity> =
         identities.filter(|identity| identity.api_version != phase::API_VERSION).collect();
     let kinds = if is_wide && !objects.is_empty() || !deletes.namespaces.is_empty() {
-        Kinds::demand(session).await?
+        Kinds::try_discover(session).await?
     } else {
         Kinds::default()
     };
@@ -281,6 +290,7 @@ async fn searches(session: &Session, deletes: &Deletes, extent: Extent) -> Resul
     Ok(searches)
 }
 
+/// Whether an operator may manage the object: it is a custom resource or a CRD.
 fn is_operated(identity: &Identity) -> bool {
     matches!(identity.of, Type::Custom) || identity.kind == "CustomResourceDefinition"
 }
@@ -302,7 +312,7 @@ fn mark_of(identity: &Identity, live: &Json) -> Option<Mark> {
 }
 
 /// The reason to reject an update of a `StatefulSet` with which its controller deletes marked claims.
-pub(crate) async fn scaled_away(
+pub(crate) async fn scale_down_refusal(
     session: &Session,
     set: &Identity,
     prior: &Json,
@@ -331,7 +341,7 @@ pub(crate) async fn scaled_away(
             lost.push((claim, mark));
         }
     }
-    Ok(loss(&lost, "to keep it, first apply `whenScaled: Retain`"))
+    Ok(cascade_refusal(&lost, "to keep it, first apply `whenScaled: Retain`"))
 }
 
 /// Whether properties are those of a `StatefulSet` whose controller deletes the claims of the pods that it scales away.
@@ -340,7 +350,7 @@ pub(crate) fn deletes_claims_when_scaled(properties: &Json) -> bool {
 }
 
 /// The reason to refuse a change that would delete these objects; `None` if there are none.
-fn loss(objects: &[(Identity, Mark)], remedy: &str) -> Option<String> {
+fn cascade_refusal(objects: &[(Identity, Mark)], remedy: &str) -> Option<String> {
     let ((identity, mark), others) = objects.split_first()?;
     let mut names: Vec<String> = others.iter().take(MAX_NAMED).map(|(other, _)| other.to_string()).collect();
     if others.len() > MAX_NAMED {
@@ -349,12 +359,12 @@ fn loss(objects: &[(Identity, Mark)], remedy: &str) -> Option<String> {
     let also = if names.is_empty() { String::new() } else { format!(" Also marked: {}.", names.join(", ")) };
     Some(format!(
         "that would also delete {identity}, which has {mark}.{also} To allow that, first run {}; {remedy}",
-        removal(identity, *mark)
+        unmark_command(identity, *mark)
     ))
 }
 
 /// The command that removes a mark.
-fn removal(identity: &Identity, mark: Mark) -> String {
+fn unmark_command(identity: &Identity, mark: Mark) -> String {
     let Key { group, kind, namespace, name } = Key::of(identity);
     let verb = if mark.field == Field::Label { "label" } else { "annotate" };
     let group = if group.is_empty() { String::new() } else { format!(".{group}") };

@@ -50,12 +50,12 @@ pub(super) struct Kinds {
     pub(super) cluster_wide: Vec<Listable>,
     /// The groups whose kinds could not be determined.
     pub(super) unlisted: Vec<String>,
-    /// The failure to determine some of the server's own kinds, if it may pass.
+    /// The failure to determine some of the server's own kinds, if it is transient.
     failure: Option<Failure>,
 }
 
-/// Whether a failure would come again, so that a search has to do without its answer.
-fn is_lasting(failure: &Failure) -> bool {
+/// Whether a retry would fail too, so that a search has to do without the response.
+fn is_permanent(failure: &Failure) -> bool {
     matches!(failure.cause, Cause::Denied | Cause::Invalid | Cause::Missing | Cause::NoKind)
 }
 
@@ -65,8 +65,8 @@ fn is_extension(api_version: &str) -> bool {
 }
 
 impl Kinds {
-    /// [`discover`](Self::discover) for a decision about a delete, which a passing failure must not make.
-    pub(super) async fn demand(session: &Session) -> Result<Self, Failure> {
+    /// As [`discover`](Self::discover), but a transient failure is an error: an incomplete list must not allow a delete.
+    pub(super) async fn try_discover(session: &Session) -> Result<Self, Failure> {
         let mut kinds = Self::discover(session).await;
         match kinds.failure.take() {
             Some(failure) => Err(failure),
@@ -76,7 +76,7 @@ impl Kinds {
 
     fn skip(&mut self, description: String, api_version: &str, failure: Failure) {
         self.unlisted.push(description);
-        if !is_lasting(&failure) && !is_extension(api_version) {
+        if !is_permanent(&failure) && !is_extension(api_version) {
             self.failure = Some(failure);
         }
     }
@@ -188,7 +188,7 @@ pub(super) async fn search(
     for (kind, listed) in list_each(session, kinds, namespace).await {
         match listed {
             Ok(objects) => found.extend(objects),
-            Err(failure) if is_lasting(&failure) => {}
+            Err(failure) if is_permanent(&failure) => {}
             Err(_) if is_extension(&kind.api.api_version) && !is_needed(kind) => {}
             Err(failure) => {
                 let message = format!("cannot search `{}` for marked objects: {failure}", kind.api.plural);
@@ -204,7 +204,7 @@ async fn list(session: &Session, kind: &Listable, namespace: &str) -> Listed {
     for pause in PAUSES {
         // The session has waited for a server that names a pause.
         if listed.as_ref().is_err_and(|failure| {
-            failure.code().may_pass() && failure.retry_after.is_none() && !is_lasting(failure)
+            failure.code().may_pass() && failure.retry_after.is_none() && !is_permanent(failure)
         }) {
             tokio::time::sleep(pause).await;
             listed = list_all(session, &kind.api, namespace).await;

@@ -1,5 +1,5 @@
-//! The objects that go with a delete: those in a namespace, those of a definition's kind, and those that the garbage
-//! collector removes with their owners.
+//! Finds the objects that a delete cascades to, which are called its *contents*: those in a namespace, those of a
+//! CRD's kind, and those that the garbage collector removes with their owners.
 
 mod kept;
 mod listing;
@@ -7,7 +7,7 @@ mod owners;
 mod shared;
 mod unmanaged;
 
-pub(crate) use kept::{deletes_claims_when_scaled, scaled_away};
+pub(crate) use kept::{deletes_claims_when_scaled, scale_down_refusal};
 pub(super) use shared::{Leaving, Remaining, remaining};
 
 use super::find;
@@ -160,7 +160,8 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
             object.native_id.is_some()
                 && (&deleted.resource_type, &deleted.native_id) != (&object.resource_type, &object.native_id)
         };
-        containers.extend(deletes.by_key.get(&key).map(|it| it.index).filter(is_same_under_another_id));
+        containers
+            .extend(deletes.by_key.get(&key).map(|delete| delete.index).filter(is_same_under_another_id));
         if containers.is_empty()
             && (namespaces.contains("")
                 || namespaces.contains(key.namespace.as_str())
@@ -179,13 +180,13 @@ pub(crate) async fn contents(session: &Session, request: &ContentsRequest) -> Re
         add_managed(&mut all, &causes, index);
     }
 
-    unmanaged::add(session, (&deletes, &mut owners), request, &managed, &mut all).await;
+    unmanaged::add(session, &deletes, &mut owners, request, &managed, &mut all).await;
     Ok(all.into_values().collect())
 }
 
-/// Refuses the delete of a marked object, or one that takes a marked object along. A rollback has no plan that could
+/// Rejects the delete of a marked object, or one that cascades to a marked object. A rollback has no plan that could
 /// find them, and a hook may set a mark. `desired` has the properties of the object's successor, or is `null`.
-pub(crate) async fn demand_unmarked(
+pub(crate) async fn check_unmarked(
     session: &Session,
     identity: &Identity,
     prior: &Json,

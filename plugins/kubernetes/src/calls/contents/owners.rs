@@ -54,13 +54,13 @@ impl<'a> Owners<'a> {
             reads.push(read_group(self.session, group.into_values().collect()));
         }
         for (identity, live) in try_join_all(reads).await?.into_iter().flatten() {
-            self.learn(&identity, live.as_ref()).await?;
+            self.record(&identity, live.as_ref()).await?;
         }
         Ok(())
     }
 
     /// Records an object that has been read, or that does not exist.
-    pub(super) async fn learn(&mut self, identity: &Identity, live: Option<&Json>) -> Result<(), Failure> {
+    pub(super) async fn record(&mut self, identity: &Identity, live: Option<&Json>) -> Result<(), Failure> {
         let links = match live {
             Some(live) => Some(Links {
                 owners: self.owners_in(identity, live).await?,
@@ -85,8 +85,10 @@ impl<'a> Owners<'a> {
             links.owners.retain(|owner| !released.contains(&Key::of(owner)));
             links.owners.extend(self.owners_in(identity, desired).await?);
             let is_retained = desired["spec"]["persistentVolumeReclaimPolicy"] == "Retain";
-            links.bound_to = links.bound_to.or_else(|| bound_to(identity, desired)).filter(|_| !is_retained);
+            links.bound_to =
+                if is_retained { None } else { links.bound_to.or_else(|| bound_to(identity, desired)) };
         }
+        // Read the chain of owners level by level, so that `through` can follow it without requests.
         let mut level: Vec<Identity> = links.all().cloned().collect();
         for _ in 0..MAX_DEPTH {
             self.read(level.clone()).await?;
@@ -104,7 +106,11 @@ impl<'a> Owners<'a> {
             let key = Key::of(owner);
             let mut causes = self.deletes.containers_of(&key);
             match (self.deletes.by_key.get(&key), self.known.get(&key)) {
-                (Some(delete), _) => causes.extend((!delete.handover.keeps(kind)).then_some(delete.index)),
+                (Some(delete), _) => {
+                    if !delete.handover.keeps(kind) {
+                        causes.insert(delete.index);
+                    }
+                }
                 (None, Some(Some(links))) => causes.extend(self.through(&key.kind, links, depth)),
                 (None, _) => return None,
             }
@@ -183,7 +189,10 @@ pub(super) async fn read_group(
         if let Ok(listed) = listed.await {
             let mut by_name: BTreeMap<String, Json> =
                 listed.into_iter().map(|live| (text(&live["metadata"]["name"]).to_owned(), live)).collect();
-            return Ok(group.into_iter().map(|it| (it.clone(), by_name.remove(&it.name))).collect());
+            return Ok(group
+                .into_iter()
+                .map(|identity| (identity.clone(), by_name.remove(&identity.name)))
+                .collect());
         }
     }
     let mut reads = Vec::new();

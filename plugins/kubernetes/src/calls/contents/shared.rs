@@ -99,14 +99,15 @@ pub(in crate::calls) async fn remaining(
     if !is_of_sources || is_terminating(live) {
         return Ok(None);
     }
-    let kinds = Kinds::demand(session).await?;
+    let kinds = Kinds::try_discover(session).await?;
     let objects = search(session, &kinds.namespaced, text(&live["metadata"]["name"]), &|_| false).await?;
-    let other = objects.into_iter().find(|(identity, live)| is_of_another(identity, live, managed));
+    let other =
+        objects.into_iter().find(|(identity, live)| belongs_to_another_project(identity, live, managed));
     Ok(other.map(|(identity, _)| Remaining::Object(identity)))
 }
 
 /// Whether an object shows that another project uses its namespace. A marked one rejects the delete instead.
-fn is_of_another(identity: &Identity, live: &Json, managed: &BTreeSet<Key>) -> bool {
+fn belongs_to_another_project(identity: &Identity, live: &Json, managed: &BTreeSet<Key>) -> bool {
     // The garbage collector may not have come to a deleted owner's objects yet.
     let has_owner = !items(&live["metadata"]["ownerReferences"]).is_empty();
     if !is_applied_by_us(live) || has_owner || is_terminating(live) || Mark::against_delete(live).is_some() {

@@ -18,7 +18,8 @@ const MAX_NAMED: usize = 5;
 /// Adds the objects that are not `managed` to the contents of namespaces, definitions and owners of claims.
 pub(super) async fn add(
     session: &Session,
-    (deletes, owners): (&Deletes, &mut Owners<'_>),
+    deletes: &Deletes,
+    owners: &mut Owners<'_>,
     request: &ContentsRequest,
     managed: &BTreeSet<Key>,
     all: &mut BTreeMap<usize, Contents>,
@@ -27,7 +28,7 @@ pub(super) async fn add(
         let Kinds { namespaced: kinds, unlisted, .. } = Kinds::discover(session).await;
         for (namespace, index) in &deletes.namespaces {
             let Some(contents) = all.get_mut(index) else { continue };
-            add_listed(session, (kinds.as_slice(), unlisted.clone()), namespace, managed, contents).await;
+            add_listed(session, &kinds, unlisted.clone(), namespace, managed, contents).await;
         }
     }
     for (index, definition) in deletes.definitions.values() {
@@ -36,7 +37,7 @@ pub(super) async fn add(
             Some(kind) => (vec![kind], Vec::new()),
             None => (Vec::new(), vec!["its kind, of which no version is served".to_owned()]),
         };
-        add_listed(session, (kinds.as_slice(), unlisted), "", managed, contents).await;
+        add_listed(session, &kinds, unlisted, "", managed, contents).await;
     }
 
     // The other dependents of a workload are only its pods, but claims hold data.
@@ -67,7 +68,8 @@ pub(super) async fn add(
 /// Adds the objects of some kinds in a namespace, or in all if that is empty.
 async fn add_listed(
     session: &Session,
-    (kinds, mut unlisted): (&[Listable], Vec<String>),
+    kinds: &[Listable],
+    mut unlisted: Vec<String>,
     namespace: &str,
     managed: &BTreeSet<Key>,
     contents: &mut Contents,
@@ -86,14 +88,14 @@ async fn add_listed(
         }
     }
     // The objects that cannot be made again from a manifest come first, since the list is cut.
-    found.sort_by_key(|it| (it.kind != CLAIM, it.kind != "Secret", Key::of(it)));
+    found.sort_by_key(|identity| (identity.kind != CLAIM, identity.kind != "Secret", Key::of(identity)));
     for identity in found {
         contents.add_unmanaged(identity.to_string());
     }
     if !unlisted.is_empty() {
         contents
             .warnings
-            .push(format!("also deletes objects that could not be listed: {}", first_of(&unlisted)));
+            .push(format!("also deletes objects that could not be listed: {}", truncated_list(&unlisted)));
     }
 }
 
@@ -109,7 +111,7 @@ async fn add_claims(
     for live in list_all(session, &claims_api(), namespace).await? {
         let claim = identity_in_list("v1", CLAIM, &live);
         if !managed.contains(&Key::of(&claim)) {
-            owners.learn(&claim, Some(&live)).await?;
+            owners.record(&claim, Some(&live)).await?;
             for cause in owners.causes(&claim, &Json::Null, &Json::Null).await? {
                 all.entry(cause).and_modify(|contents| contents.add_unmanaged(claim.to_string()));
             }
@@ -131,14 +133,14 @@ fn handover_warning(delete: &Delete, set: &Json, claims: &[String]) -> Option<St
     let is_own = |claim: &&String| {
         prefixes
             .iter()
-            .filter_map(|it| claim.strip_prefix(it.as_str()))
+            .filter_map(|prefix| claim.strip_prefix(prefix.as_str()))
             .any(|rest| rest.parse::<u32>().is_ok())
     };
     let own: Vec<String> = claims.iter().filter(is_own).map(|claim| format!("`{claim}`")).collect();
     (!own.is_empty()).then(|| {
         format!(
             "{pods} its claims: {}. A changed claim template applies only to new claims; resize these with `kubectl edit pvc`",
-            first_of(&own)
+            truncated_list(&own)
         )
     })
 }
@@ -154,7 +156,7 @@ fn is_generated(identity: &Identity, live: &Json) -> bool {
     }
 }
 
-fn first_of(names: &[String]) -> String {
+fn truncated_list(names: &[String]) -> String {
     let shown = names[..names.len().min(MAX_NAMED)].join(", ");
     match names.len().saturating_sub(MAX_NAMED) {
         0 => shown,

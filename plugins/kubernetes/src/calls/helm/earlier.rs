@@ -1,12 +1,12 @@
-//! Lets a restore return a release's generated values. No declaration has them, so each update of their Secret notes there
-//! which of them it changes.
+//! Lets a restore (the rollback of a failed apply) bring back a release's generated values, such as random passwords.
+//! No declaration has them, so each update of their Secret also stores the previous values of the keys that it changes.
 
 use super::settle;
 use crate::calls::find;
 use crate::connection::Session;
 use crate::failure::Failure;
 use crate::helm::generated::SECRET_TYPE;
-use crate::object::{Declared, text};
+use crate::object::{DeclaredObject, text};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::Json;
@@ -32,10 +32,13 @@ struct Earlier {
 pub(crate) async fn settle_update(
     session: &Session,
     context: &CallContext,
-    declared: &mut Declared,
+    declared: &mut DeclaredObject,
 ) -> Result<(), Failure> {
     let holds_values = declared.identity.kind == "Secret" && declared.manifest["type"] == SECRET_TYPE;
-    let Some(operation) = context.operation.as_ref().filter(|_| holds_values) else {
+    if !holds_values {
+        return settle(session, declared).await;
+    }
+    let Some(operation) = context.operation.as_ref() else {
         return settle(session, declared).await;
     };
     let found = find(session, &declared.identity).await?;

@@ -1,4 +1,5 @@
-//! Fills the Secret that holds a release's generated values.
+//! Fills the Secret that holds a release's *generated values*: those that a chart renders differently each time, such
+//! as random passwords. To *settle* them is to choose between the stored, the live and the newly generated value.
 
 use super::record::Record;
 use super::{identity_of, phase_of, releases};
@@ -9,7 +10,7 @@ use crate::helm::annotations::runs_at;
 use crate::helm::generated::settle::{self, Known, Settled};
 use crate::helm::generated::{DRAWN, DRAWN_PATTERNS, Entry, INDEX, SECRET_TYPE};
 use crate::helm::phase::Stage;
-use crate::object::{Declared, Identity, is_applied_by_us};
+use crate::object::{DeclaredObject, Identity, is_applied_by_us};
 use crate::schema::DECODED_DATA;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -35,12 +36,12 @@ struct Filled {
 }
 
 /// Puts the values to keep into such a Secret's manifest. Other objects stay as they are.
-pub(crate) async fn settle(session: &Session, declared: &mut Declared) -> Result<(), Failure> {
+pub(crate) async fn settle(session: &Session, declared: &mut DeclaredObject) -> Result<(), Failure> {
     fill(session, declared).await.map(drop)
 }
 
 /// [`settle`] for a dry run. The opinion has the warnings about the values, and names those that stay.
-pub(crate) async fn try_settle(session: &Session, declared: &mut Declared) -> Result<Opinion, Failure> {
+pub(crate) async fn try_settle(session: &Session, declared: &mut DeclaredObject) -> Result<Opinion, Failure> {
     let Some(Filled { entries, known, settled }) = fill(session, declared).await? else {
         return Ok(Opinion::default());
     };
@@ -91,26 +92,26 @@ fn release_of(secret: &Identity) -> Option<&str> {
     secret.name.strip_prefix("formwork.helm.")?.strip_suffix(".generated")
 }
 
-async fn fill(session: &Session, declared: &mut Declared) -> Result<Option<Filled>, Failure> {
-    let Declared { identity, manifest, secrets, .. } = declared;
+async fn fill(session: &Session, declared: &mut DeclaredObject) -> Result<Option<Filled>, Failure> {
+    let DeclaredObject { identity, manifest, secrets, .. } = declared;
     if identity.kind != "Secret" || manifest["type"] != SECRET_TYPE || identity.namespace.is_empty() {
         return Ok(None);
     }
     let invalid = || Failure::new(Cause::Invalid, format!("{identity} has no valid `{INDEX}`"));
     let entries: Vec<Entry> = parsed(&manifest["data"][INDEX]).ok_or_else(invalid)?;
-    let is_helms = match release_of(identity) {
-        Some(release) => releases::is_seen_as_helms(session, &identity.namespace, release).await?,
+    let is_owned_by_helm = match release_of(identity) {
+        Some(release) => releases::is_visibly_owned_by_helm(session, &identity.namespace, release).await?,
         None => false,
     };
     // Helm may have generated other values since it got the release back.
-    let found = if is_helms { None } else { find(session, identity).await? };
+    let found = if is_owned_by_helm { None } else { find(session, identity).await? };
     let mut known = candidates(&found.map(|found| found.live).unwrap_or_default(), manifest);
     for entry in &entries {
         if !known.stored.contains_key(&entry.key)
             && let Some(live) = live_object(session, entry).await?
         {
             known.live.extend(live_value(entry, &live).map(|value| (entry.key.clone(), value)));
-            if is_helms || !is_applied_by_us(&live) {
+            if is_owned_by_helm || !is_applied_by_us(&live) {
                 known.foreign.insert(entry.key.clone());
             }
         }
@@ -127,7 +128,7 @@ async fn fill(session: &Session, declared: &mut Declared) -> Result<Option<Fille
     Ok(Some(Filled { entries, known, settled }))
 }
 
-/// The values of the stored Secret, and the drawn ones, which it takes out of the manifest.
+/// The values of the stored Secret, and the newly generated ones, which it takes out of the manifest.
 fn candidates(stored: &Json, manifest: &mut Json) -> Known {
     let mut known = Known { earlier: parsed(&stored["data"][INDEX]).unwrap_or_default(), ..Known::default() };
     for Entry { key, .. } in &known.earlier {
@@ -136,7 +137,7 @@ fn candidates(stored: &Json, manifest: &mut Json) -> Known {
     for (key, value) in manifest["data"].as_object_mut().into_iter().flatten() {
         if key.starts_with(DRAWN) {
             known.drawn = parsed(&std::mem::replace(value, "".into())).unwrap_or_default();
-            known.is_drawn_old = !stored["data"][key].is_null();
+            known.were_drawn_sent = !stored["data"][key].is_null();
         } else if key.starts_with(DRAWN_PATTERNS) {
             known.drawn_patterns = parsed(&std::mem::replace(value, "".into())).unwrap_or_default();
         }

@@ -21,7 +21,7 @@ const RUN_ANNOTATION: &str = "formwork/hook-run";
 /// The time that a poll leaves itself for saving its progress.
 const MARGIN: Duration = Duration::from_secs(8);
 
-/// How far a hook or a run is.
+/// The state of a hook, or of a run of all the hooks of one event.
 pub(super) enum Progress {
     Done,
     Waiting(String),
@@ -30,7 +30,8 @@ pub(super) enum Progress {
 
 fn identity(hook: &Json, default: &str) -> Identity {
     let metadata = &hook["metadata"];
-    let namespace = metadata["namespace"].as_str().filter(|it| !it.is_empty()).unwrap_or(default);
+    let namespace =
+        metadata["namespace"].as_str().filter(|namespace| !namespace.is_empty()).unwrap_or(default);
     identity_of(text(&hook["apiVersion"]), text(&hook["kind"]), namespace, text(&metadata["name"]))
 }
 
@@ -49,10 +50,11 @@ fn is_in_the_way(hook: &Json, live: &Json) -> bool {
 }
 
 /// Rejects the hooks of an event if an object is in the way of one. Even if the plan deletes that, it does so after them.
-pub(super) async fn demand_room(
+pub(super) async fn check_names_are_free(
     session: &Session,
     namespace: &str,
-    (event, hooks): (&str, &[&Json]),
+    event: &str,
+    hooks: &[&Json],
     unfinished: Option<&Run>,
 ) -> Result<(), Failure> {
     for hook in hooks {
@@ -74,7 +76,7 @@ pub(super) async fn demand_room(
     Ok(())
 }
 
-/// Goes on with a run until a hook has to be awaited.
+/// Continues a run until a hook has to be awaited.
 pub(super) async fn advance(
     session: &Session,
     namespace: &str,
@@ -82,17 +84,24 @@ pub(super) async fn advance(
     run: &mut Run,
 ) -> Result<Progress, Failure> {
     let hooks = hooks_of(&spec.hooks, &run.event);
-    while let Some(hook) = hooks.get(run.done).filter(|_| run.failure.is_none()) {
+    while run.failure.is_none()
+        && let Some(hook) = hooks.get(run.done)
+    {
         let identity = identity(hook, namespace);
         let subject = format!("the {} hook {identity}", run.event);
-        let progress = step(session, (hook, &identity), run).await.unwrap_or_else(|it| match it.cause {
-            Cause::Credentials | Cause::Denied | Cause::Invalid | Cause::Malformed => {
-                Progress::Failed(it.message)
-            }
-            _ => Progress::Waiting(it.message),
-        });
+        let progress =
+            step(session, hook, &identity, run).await.unwrap_or_else(|failure| match failure.cause {
+                Cause::Credentials | Cause::Denied | Cause::Invalid | Cause::Malformed => {
+                    Progress::Failed(failure.message)
+                }
+                _ => Progress::Waiting(failure.message),
+            });
         match progress {
-            Progress::Done => (run.done, run.uid, run.since) = (run.done + 1, None, now()),
+            Progress::Done => {
+                run.done += 1;
+                run.uid = None;
+                run.since = now();
+            }
             Progress::Failed(reason) => run.failure = Some(format!("{subject} failed: {reason}")),
             Progress::Waiting(note) if now().saturating_sub(run.since) > spec.timeout_seconds => {
                 let limit = spec.timeout_seconds;
@@ -105,6 +114,7 @@ pub(super) async fn advance(
             return Ok(Progress::Waiting(format!("running the {} hooks", run.event)));
         }
     }
+    // The run is over: apply the delete policies of the hooks that ran, last first.
     for (at, hook) in hooks.iter().enumerate().take(run.done + 1).rev() {
         if is_deleted_at(hook, if at < run.done { "hook-succeeded" } else { "hook-failed" }) {
             remove(session, &identity(hook, namespace), |live| run_of(live) == Some(&run.id)).await?;
@@ -113,10 +123,11 @@ pub(super) async fn advance(
     Ok(run.failure.clone().map_or(Progress::Done, Progress::Failed))
 }
 
-/// Creates a hook's object in place of an earlier one, and judges it.
+/// Creates a hook's object in place of an earlier one, and reports its progress.
 async fn step(
     session: &Session,
-    (hook, identity): (&Json, &Identity),
+    hook: &Json,
+    identity: &Identity,
     run: &mut Run,
 ) -> Result<Progress, Failure> {
     identity.check()?;

@@ -1,5 +1,7 @@
-//! The calls for the resources that stand for a Helm release. A write only records what is to be done; polls do it, so a
-//! hook survives a restart.
+//! Creates, reads, updates and deletes the *phases* of a Helm release.
+//!
+//! A phase is a resource that runs a release's hooks: one comes before the release's objects, and one after them. A
+//! write only saves a [`Record`] of the work to do. Polls do the work, so that a hook survives a restart.
 
 mod earlier;
 mod generated;
@@ -19,7 +21,7 @@ use crate::failure::{Cause, Failure};
 use crate::helm::annotations::hooks_of;
 use crate::helm::phase::{self, Spec, Stage};
 use crate::helm::planned::{self, Announcement, UNFINISHED, Unfinished};
-use crate::object::{Declared, Identity, Secrets, Type, items};
+use crate::object::{DeclaredObject, Identity, Secrets, Type, items};
 use crate::sources::UNINSTALL;
 use formwork_core_model::restore::restored_apply;
 use formwork_core_model::{Json, NativeId, OperationErrorCode, Path, Secret, StepHooks};
@@ -58,11 +60,11 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
             if warnings.is_some() {
                 return Ok(warnings);
             }
-        } else if is_new && releases::is_seen_as_helms(session, namespace, &spec.release).await? {
+        } else if is_new && releases::is_visibly_owned_by_helm(session, namespace, &spec.release).await? {
             return Ok(None);
         }
         let old = Record::load(session, &phase_of(namespace, &spec.release, spec.stage)).await?;
-        old.iter().try_for_each(|old| demand_templates(&old.spec, &spec))?;
+        old.iter().try_for_each(|old| check_has_templates(&old.spec, &spec))?;
         let mut record = Record::new(Spec { hooks: items(&properties["spec"]["hooks"]).to_vec(), ..spec });
         match old {
             Some(old) => record.follow(old),
@@ -72,9 +74,15 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
         let event = record.spec.stage.events().iter().position(|event| *event == run.event);
         announced = Some(Announcement { event, done: run.done });
         let hooks = hooks_of(&record.spec.hooks, &run.event);
-        hooks::demand_room(session, namespace, (&run.event, &hooks[run.done.min(hooks.len())..]), Some(run))
-            .await
-            .map(|()| None)
+        hooks::check_names_are_free(
+            session,
+            namespace,
+            &run.event,
+            &hooks[run.done.min(hooks.len())..],
+            Some(run),
+        )
+        .await
+        .map(|()| None)
     };
     let checked = checked.await;
     let change = |announced: Announcement| {
@@ -91,7 +99,7 @@ pub(crate) async fn dry_run(session: &Session, properties: &Json, is_new: bool) 
 }
 
 /// Rejects a release whose templates no longer render anything. Its CRDs keep it from counting as empty.
-fn demand_templates(old: &Spec, new: &Spec) -> Result<(), Failure> {
+fn check_has_templates(old: &Spec, new: &Spec) -> Result<(), Failure> {
     if old.only_definitions || !new.only_definitions {
         return Ok(());
     }
@@ -112,13 +120,13 @@ async fn current(session: &Session, identity: &Identity) -> Result<Option<Record
     let Some(record) = Record::load(session, identity).await? else { return Ok(None) };
     let namespace = &identity.namespace;
     let release = &record.spec.release;
-    if !releases::is_seen_as_helms(session, namespace, release).await? {
+    if !releases::is_visibly_owned_by_helm(session, namespace, release).await? {
         return Ok(Some(record));
     }
     // Helm also has the release during a takeover, which the last phase completes.
     let last = Record::load(session, &phase_of(namespace, release, Stage::After)).await?;
-    let is_left_over = last.is_some_and(|it| it.run.is_none_or(|run| run.event != TAKE_OVER));
-    Ok((!is_left_over).then_some(record))
+    let is_left_over = last.is_some_and(|last| last.run.is_none_or(|run| run.event != TAKE_OVER));
+    Ok(if is_left_over { None } else { Some(record) })
 }
 
 /// Creates or updates a phase.
@@ -126,9 +134,10 @@ pub(crate) async fn write(
     session: &Session,
     context: &CallContext,
     operation: Operation,
-    (properties, secret_paths): (&Json, &[Path]),
+    properties: &Json,
+    secret_paths: &[Path],
 ) -> Result<ProgressResult, Failure> {
-    let identity = Declared::new(Type::Custom, properties, &[])?.identity;
+    let identity = DeclaredObject::new(Type::Custom, properties, &[])?.identity;
     let mut answer = properties.clone();
     let secrets = secret_paths.iter().filter_map(|path| Some(path.get_mut(&mut answer)?.take())).collect();
     let mut record = Record {
@@ -148,7 +157,7 @@ pub(crate) async fn write(
         }
         Some(old) if is_restore(context) => record.restore(old),
         Some(old) => {
-            demand_templates(&old.spec, &record.spec)?;
+            check_has_templates(&old.spec, &record.spec)?;
             record.follow(old);
         }
         None if operation == Operation::Update => {
@@ -158,7 +167,8 @@ pub(crate) async fn write(
             // The record of an earlier takeover would make this one look complete.
             let last = phase_of(&identity.namespace, &record.spec.release, Stage::After);
             Record::remove(session, &last).await?;
-            (record.is_installed, record.taken_over_in) = (true, record.operation.clone());
+            record.is_installed = true;
+            record.taken_over_in.clone_from(&record.operation);
             record.run = (record.spec.stage == Stage::After).then(|| Run::new(TAKE_OVER));
         }
         None => record.start_write(),
@@ -231,9 +241,9 @@ pub(crate) async fn read(
     // An operation must find the first phase as its plan did, although it has deleted the last one since.
     let has_left_objects = record.left_objects_in.is_some()
         && record.left_objects_in != context.operation.as_ref().map(ToString::to_string);
-    let is_helms = record.taken_over_in.is_some()
-        && releases::is_seen_as_helms(session, &identity.namespace, &spec.release).await?;
-    let runs_delete_hooks = record.is_installed && !has_left_objects && !is_helms;
+    let is_owned_by_helm = record.taken_over_in.is_some()
+        && releases::is_visibly_owned_by_helm(session, &identity.namespace, &spec.release).await?;
+    let runs_delete_hooks = record.is_installed && !has_left_objects && !is_owned_by_helm;
     if let Some(members) = properties.as_object_mut() {
         members.shift_remove(UNFINISHED);
         if record.run.is_some() || !runs_delete_hooks {
@@ -260,7 +270,9 @@ pub(crate) async fn delete(
     let metadata = &successor["metadata"];
     let namespace = &identity.namespace;
     // The release stays installed, so its delete hooks must not run.
-    if metadata["name"] == identity.name && metadata["namespace"].as_str().is_none_or(|it| it == namespace) {
+    if metadata["name"] == identity.name
+        && metadata["namespace"].as_str().is_none_or(|wanted| wanted == namespace)
+    {
         record.is_replaced = true;
         return record.save(session, &identity).await.and(deleted);
     }
@@ -268,9 +280,9 @@ pub(crate) async fn delete(
     let restored = context.operation.as_ref().and_then(restored_apply).map(|apply| apply.to_string());
     if record.taken_over_in.is_some() {
         if record.taken_over_in == operation || record.taken_over_in == restored {
-            releases::give_back(session, namespace, &record.spec.release).await?;
+            releases::return_to_helm(session, namespace, &record.spec.release).await?;
         }
-        if releases::is_helms(session, namespace, &record.spec.release).await? {
+        if releases::is_owned_by_helm(session, namespace, &record.spec.release).await? {
             return Record::remove(session, &identity).await.and(deleted);
         }
     }
@@ -321,7 +333,7 @@ pub(crate) async fn poll(
     let namespace = identity.namespace.as_str();
     let progress = match operation {
         _ if run.event == TAKE_OVER => {
-            releases::set_aside(session, namespace, &spec.release).await.map(|()| Progress::Done)
+            releases::hide_from_helm(session, namespace, &spec.release).await.map(|()| Progress::Done)
         }
         Operation::Delete if !record.is_installed => Ok(Progress::Done),
         _ => hooks::advance(session, namespace, spec, &mut run).await,
@@ -336,7 +348,7 @@ pub(crate) async fn poll(
         }
         return forget(session, &identity, &record).await.map(|()| ProgressResult::deleted(id));
     }
-    let run = (!matches!(progress, Ok(Progress::Done))).then_some(run);
+    let run = if matches!(progress, Ok(Progress::Done)) { None } else { Some(run) };
     if run != record.run {
         record.is_installed |= run.is_none();
         record.run = run;

@@ -1,4 +1,5 @@
-//! Decides which hooks the write of a phase runs. Its dry run decides in the same way, so that the plan names them.
+//! Decides which hooks run when a phase (the resource that runs a release's hooks) is written. Its dry run decides in
+//! the same way, so that the plan can name them.
 
 use super::TAKE_OVER;
 use super::record::{Record, Run};
@@ -63,7 +64,7 @@ impl Record {
     }
 }
 
-/// Whether a write is no upgrade. Rollback hooks do not count, since a release may have been installed without them. A value that
+/// Whether a write is not an upgrade. Rollback hooks do not count, since a release may have been installed without them. A value that
 /// a dry run does not know yet is null, and so counts as a change.
 fn is_same_revision(new: &Spec, old: &Spec) -> bool {
     let events = new.stage.events();

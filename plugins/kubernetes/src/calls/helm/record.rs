@@ -1,4 +1,5 @@
-//! The Secret in which a phase keeps its hooks and their progress. A delete and a poll are sent no properties.
+//! The Secret in which a phase (the resource that runs a release's hooks) stores its hooks and their progress. They are
+//! stored in the cluster because a delete and a poll are sent no properties.
 
 use super::identity_of;
 use crate::calls::wait::now;
@@ -19,8 +20,9 @@ use serde_json::json;
 use std::io::Read as _;
 
 /// The largest record, ours or Helm's, after decompression.
-const LARGEST: u64 = 64 << 20;
+const MAX_RECORD_BYTES: u64 = 64 << 20;
 
+/// The stored state of one phase.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Record {
     pub(super) spec: Spec,
@@ -65,7 +67,7 @@ impl Run {
         Self { id, event: event.to_owned(), done: 0, uid: None, since: now(), failure: None }
     }
 
-    /// The same run after an interruption, with its whole time again.
+    /// The same run after an interruption, with its timeout restarted.
     pub(super) fn resumed(self) -> Self {
         Self { since: now(), ..self }
     }
@@ -78,7 +80,7 @@ fn secret_of(phase: &Identity) -> Identity {
 /// Reads JSON that is compressed and in base64.
 pub(super) fn unpacked<T: DeserializeOwned>(encoded: &[u8]) -> Option<T> {
     let mut text = Vec::new();
-    GzDecoder::new(&STANDARD.decode(encoded).ok()?[..]).take(LARGEST).read_to_end(&mut text).ok()?;
+    GzDecoder::new(&STANDARD.decode(encoded).ok()?[..]).take(MAX_RECORD_BYTES).read_to_end(&mut text).ok()?;
     serde_json::from_slice(&text).ok()
 }
 

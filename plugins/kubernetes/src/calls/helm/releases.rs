@@ -23,7 +23,7 @@ const OURS: &str = "formwork";
 /// The owner of a Secret that only holds the name of a release's first record.
 const GUARD: &str = "formwork-guard";
 /// The most records whose objects are remembered. Each object of a release needs them, and parsing them is costly.
-const MOST_REMEMBERED: usize = 32;
+const MAX_CACHED_RECORDS: usize = 32;
 
 /// The record of one revision.
 struct Revision {
@@ -61,21 +61,28 @@ async fn revisions(
 }
 
 async fn latest(session: &Session, namespace: &str, release: &str) -> Result<Option<Revision>, Failure> {
-    Ok(revisions(session, namespace, release, HELM).await?.pop().filter(|it| it.status != "uninstalled"))
+    Ok(revisions(session, namespace, release, HELM)
+        .await?
+        .pop()
+        .filter(|revision| revision.status != "uninstalled"))
 }
 
 /// Whether Helm has the release installed.
-pub(super) async fn is_helms(session: &Session, namespace: &str, release: &str) -> Result<bool, Failure> {
-    Ok(latest(session, namespace, release).await?.is_some())
-}
-
-/// [`is_helms`], but `false` for a user who may not list Helm's records.
-pub(super) async fn is_seen_as_helms(
+pub(super) async fn is_owned_by_helm(
     session: &Session,
     namespace: &str,
     release: &str,
 ) -> Result<bool, Failure> {
-    match is_helms(session, namespace, release).await {
+    Ok(latest(session, namespace, release).await?.is_some())
+}
+
+/// [`is_owned_by_helm`], but `false` for a user who may not list Helm's records.
+pub(super) async fn is_visibly_owned_by_helm(
+    session: &Session,
+    namespace: &str,
+    release: &str,
+) -> Result<bool, Failure> {
+    match is_owned_by_helm(session, namespace, release).await {
         Err(failure) if failure.cause == Cause::Denied => Ok(false),
         other => other,
     }
@@ -105,7 +112,7 @@ pub(crate) async fn stored_manifests(session: &Session, live: &Json) -> Result<V
         listed => listed?,
     };
     let deployed = all.iter().rposition(|revision| revision.status == "deployed").unwrap_or(0);
-    let is_it = |stored: &&Json| {
+    let is_same_object = |stored: &&Json| {
         let own_namespace = stored["metadata"]["namespace"].as_str().filter(|name| !name.is_empty());
         stored["kind"] == live["kind"]
             && group_of(text(&stored["apiVersion"])) == group_of(text(&live["apiVersion"]))
@@ -128,12 +135,12 @@ pub(crate) async fn stored_manifests(session: &Session, live: &Json) -> Result<V
             };
             let Some(record) = record else { continue };
             let objects = read_rendered("release", text(&record["manifest"])).unwrap_or_default();
-            if known.len() >= MOST_REMEMBERED {
+            if known.len() >= MAX_CACHED_RECORDS {
                 known.clear();
             }
             known.insert(revision.uid.clone(), objects.into_iter().map(|manifest| manifest.object).collect());
         }
-        manifests.extend(known[&revision.uid].iter().filter(is_it).cloned());
+        manifests.extend(known[&revision.uid].iter().filter(is_same_object).cloned());
     }
     Ok(manifests)
 }
@@ -170,8 +177,12 @@ pub(super) async fn check(
         vec![format!("takes over {subject}. No hook runs, and Helm no longer lists the release")];
     match read_rendered("release", text(&record["manifest"])) {
         Ok(objects) => warnings.extend(
-            (objects.iter().map(|it| described(&it.object)).filter(|it| !declared.contains(it))).map(|it| {
-                format!("leaves {it} unmanaged: Helm installed it, but these values do not render it")
+            (objects
+                .iter()
+                .map(|manifest| described(&manifest.object))
+                .filter(|name| !declared.contains(name)))
+            .map(|name| {
+                format!("leaves {name} unmanaged: Helm installed it, but these values do not render it")
             }),
         ),
         Err(_) => warnings.push("cannot tell whether Helm installed further objects".to_owned()),
@@ -192,7 +203,7 @@ async fn relabel(session: &Session, revisions: &[Revision], owner: &str) -> Resu
     Ok(())
 }
 
-/// Makes Helm 4 go on from a revision as Helm 3 does, if it gets the release back. Its server-side apply would conflict with
+/// Makes Helm 4 continue from a revision as Helm 3 does, if it gets the release back. Its server-side apply would conflict with
 /// each field that Formwork has written, and could not remove any.
 async fn prefer_client_side_apply(session: &Session, identity: &Identity) -> Result<(), Failure> {
     let Some(mut record) = load(session, identity).await? else { return Ok(()) };
@@ -212,7 +223,7 @@ async fn prefer_client_side_apply(session: &Session, identity: &Identity) -> Res
 }
 
 /// Hides a release from Helm.
-pub(super) async fn set_aside(session: &Session, namespace: &str, release: &str) -> Result<(), Failure> {
+pub(super) async fn hide_from_helm(session: &Session, namespace: &str, release: &str) -> Result<(), Failure> {
     // `helm upgrade --install` would take the objects back, but fails while this name is taken. Helm prunes old records.
     let first = identity_of("v1", "Secret", namespace, &format!("sh.helm.release.v1.{release}.v1"));
     if find(session, &first).await?.is_none() {
@@ -225,8 +236,8 @@ pub(super) async fn set_aside(session: &Session, namespace: &str, release: &str)
     relabel(session, &helms, OURS).await
 }
 
-/// Undoes [`set_aside`].
-pub(super) async fn give_back(session: &Session, namespace: &str, release: &str) -> Result<(), Failure> {
+/// Undoes [`hide_from_helm`].
+pub(super) async fn return_to_helm(session: &Session, namespace: &str, release: &str) -> Result<(), Failure> {
     relabel(session, &revisions(session, namespace, release, OURS).await?, HELM).await?;
     remove(session, namespace, release).await
 }

@@ -56,10 +56,10 @@ fn refusal(old: &Spec, namespace: &str, created: &[&Json]) -> Option<String> {
     }
     let release = old.release.as_str();
     let chart = old.chart.split(' ').next();
-    let successor = created.iter().find(|it| {
-        text(&it["metadata"]["namespace"]) == namespace
-            && text(&it["spec"]["chart"]).split(' ').next() == chart
-            && text(&it["spec"]["release"]) != release
+    let successor = created.iter().find(|properties| {
+        text(&properties["metadata"]["namespace"]) == namespace
+            && text(&properties["spec"]["chart"]).split(' ').next() == chart
+            && text(&properties["spec"]["release"]) != release
     })?;
     Some(format!(
         "the release `{release}` would become `{}`, which uninstalls it and runs its delete hooks. To keep it, set \

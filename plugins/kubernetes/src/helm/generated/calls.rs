@@ -1,5 +1,6 @@
 //! Rewrites the calls of those template functions whose results differ between renderings.
 //!
+//! A *stand-in* is a template that returns a fixed value in place of a random one.
 //! Helm takes no functions from outside, so each call becomes an `include` of a stand-in: `randAlpha 8` becomes
 //! `list 8 | include "formwork.randAlpha"`. That also works for a call whose last argument comes through a pipe.
 
@@ -161,7 +162,7 @@ impl Rewriter {
     }
 }
 
-/// The length of the first token in an action. A field or a variable includes its `.` or `$`, so it is no function's name.
+/// The length of the first token in an action. A field or a variable includes its `.` or `$`, so it is not a function's name.
 pub(crate) fn token_length(text: &str) -> usize {
     let through =
         |start: usize, end: &str| text[start..].find(end).map_or(text.len(), |at| start + at + end.len());

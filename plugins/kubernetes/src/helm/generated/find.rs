@@ -1,4 +1,5 @@
-//! Finds the generated fields of a chart by comparing its renderings.
+//! Finds the generated fields of a chart, such as random passwords, by comparing two renderings. In each, the random
+//! and time-dependent functions are replaced by different *stand-ins*, which return fixed values.
 
 use super::groups::groups;
 use super::pattern::Pattern;
@@ -100,7 +101,7 @@ fn is_aligned(own: &[Json], other: &[Json]) -> bool {
 }
 
 /// The release that the fields are in.
-pub(crate) struct Surroundings<'a> {
+pub(crate) struct ReleaseContext<'a> {
     /// The objects, [blanked].
     pub(crate) objects: &'a [Json],
     /// The template of each object.
@@ -113,36 +114,36 @@ pub(crate) struct Surroundings<'a> {
 }
 
 /// The entry of each field. `values` are those of one rendering.
-pub(crate) fn entries(fields: &[Field], values: &[String], around: &Surroundings<'_>) -> Vec<Entry> {
+pub(crate) fn entries(fields: &[Field], values: &[String], context: &ReleaseContext<'_>) -> Vec<Entry> {
     let paths: Vec<Vec<String>> =
-        fields.iter().map(|field| steps(&around.objects[field.object], &field.path)).collect();
+        fields.iter().map(|field| steps(&context.objects[field.object], &field.path)).collect();
     let is_of_pods =
         |path: &Vec<String>| path.windows(3).any(|keys| keys == ["template", "metadata", "annotations"]);
     let are_of_pods: Vec<bool> = paths.iter().map(is_of_pods).collect();
     let groups = groups(fields, values, &are_of_pods);
-    let name_of = |field: &Field| text(&around.objects[field.object]["metadata"]["name"]);
-    let configuration: Vec<Json> = (around.objects.iter())
+    let name_of = |field: &Field| text(&context.objects[field.object]["metadata"]["name"]);
+    let configuration: Vec<Json> = (context.objects.iter())
         .filter(|object| object["kind"] == "ConfigMap" || object["kind"] == "Secret")
         .map(|object| json!([object["data"], object["stringData"], object["binaryData"]]))
         .collect();
-    let configuration = sha256_hex(&canonical_bytes(&json!([configuration, around.regenerate])));
+    let configuration = sha256_hex(&canonical_bytes(&json!([configuration, context.regenerate])));
     let entry = |(at, field): (usize, &Field)| {
-        let object = &around.objects[field.object];
+        let object = &context.objects[field.object];
         let members = || (0..fields.len()).filter(|other| groups[*other] == groups[at]);
         let restarts =
             members().all(|other| are_of_pods[other]) && !field.is_json && !field.pattern.has_credentials();
         let requests: BTreeSet<String> = members()
-            .filter_map(|other| around.regenerate.get_key_value(name_of(&fields[other])))
+            .filter_map(|other| context.regenerate.get_key_value(name_of(&fields[other])))
             .map(|(name, request)| format!("{name}={request}"))
             .collect();
         let api_version = text(&object["apiVersion"]);
         let kind = text(&object["kind"]);
         let name = name_of(field);
         let namespace = object["metadata"]["namespace"].as_str().filter(|name| !name.is_empty());
-        let namespace = namespace.unwrap_or(around.namespace);
+        let namespace = namespace.unwrap_or(context.namespace);
         let unnamed = name.is_empty().then(|| {
-            let template = around.templates[field.object];
-            (template, around.templates[..field.object].iter().filter(|other| **other == template).count())
+            let template = context.templates[field.object];
+            (template, context.templates[..field.object].iter().filter(|other| **other == template).count())
         });
         let identity = json!([group_of(api_version), kind, namespace, name, unnamed, paths[at]]);
         Entry {
@@ -160,7 +161,7 @@ pub(crate) fn entries(fields: &[Field], values: &[String], around: &Surroundings
             pattern: Some(field.pattern.clone()),
             is_json: field.is_json,
             is_irregular: !field.pattern.matches(&values[at]),
-            revision: around.revision.map(str::to_owned),
+            revision: context.revision.map(str::to_owned),
         }
     };
     fields.iter().enumerate().map(entry).collect()
@@ -177,7 +178,7 @@ fn steps(mut value: &Json, path: &Path) -> Vec<String> {
             }
             Segment::Index(at) => {
                 let name = value[*at]["name"].as_str().filter(|name| {
-                    crate::object::items(value).iter().filter(|it| it["name"] == *name).count() == 1
+                    crate::object::items(value).iter().filter(|item| item["name"] == *name).count() == 1
                 });
                 steps.push(name.map_or_else(|| at.to_string(), str::to_owned));
                 value = &value[*at];

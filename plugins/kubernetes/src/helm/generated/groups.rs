@@ -1,4 +1,5 @@
-//! Finds the generated fields whose values only work together.
+//! Finds the generated fields whose values only work together, such as a password and its hash, or a certificate and
+//! its key.
 
 use super::find::Field;
 use super::pattern::{decoded_word, is_hash_of};

@@ -1,9 +1,10 @@
 //! The fixed text and the generated parts of a field, as two renderings with different stand-ins show them.
 //!
-//! A pattern depends on everything that the field depends on, and neither on chance nor on the clock. Patterns hold secrets, and
-//! so have no `Debug`.
+//! A *stand-in* is a fixed value that replaces the result of a random or time-dependent template function. A pattern
+//! therefore depends on everything that the field depends on, but not on randomness or the clock. Patterns hold secrets,
+//! and so have no `Debug`.
 
-use super::pem::Subject;
+use super::pem::CertificateSubject;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_core_model::{Json, sha256_hex};
@@ -52,7 +53,7 @@ enum Part {
     /// A key or a certificate.
     Pem {
         digest: String,
-        subject: Option<Subject>,
+        subject: Option<CertificateSubject>,
     },
     /// The salt and the digest of a given password, which is in base64, or [sealed](Pattern::sealed).
     Hash {
@@ -197,10 +198,12 @@ impl Pattern {
         hashes.map(|(_, text)| text).collect()
     }
 
+    /// The generated parts: all but the fixed text.
     fn holes(&self) -> impl Iterator<Item = &Part> {
         self.parts.iter().filter(|part| !matches!(part, Part::Text(_)))
     }
 
+    /// The value without its layers of base64.
     fn peeled(&self, value: &str) -> Option<String> {
         (0..self.layers).try_fold(value.to_owned(), |text, _| decoded(&text))
     }
@@ -225,6 +228,7 @@ impl Pattern {
         Some(self.joined(captures))
     }
 
+    /// Builds a value from the fixed text and these generated parts, and encodes it in the pattern's layers of base64.
     fn joined(&self, captures: Vec<String>) -> String {
         let mut captures = captures.into_iter();
         let text = |part: &Part| match part {
@@ -243,7 +247,9 @@ impl Part {
             return Self::Text(first);
         }
         let digest = sha256_hex(json!([first, second]).to_string().as_bytes());
-        if let Some((own, other)) = mark(&first).zip(mark(&second)).filter(|_| relation == Relation::Marks) {
+        if relation == Relation::Marks
+            && let Some((own, other)) = mark(&first).zip(mark(&second))
+        {
             let given = |name: &str| own.get(name).filter(|value| **value == other[name]);
             return match given("password").and_then(Json::as_str) {
                 Some(password) => Self::Hash { password: password.to_owned() },
@@ -254,7 +260,8 @@ impl Part {
                     is_computed: false,
                 },
                 None => {
-                    let subject = given("subject").and_then(|subject| Subject::deserialize(subject).ok());
+                    let subject =
+                        given("subject").and_then(|subject| CertificateSubject::deserialize(subject).ok());
                     Self::Pem { digest, subject }
                 }
             };
@@ -349,6 +356,7 @@ fn capture(parts: &[Part], text: &str, tried: &mut HashSet<(usize, usize)>) -> O
     None
 }
 
+/// The JSON between [`MARK_START`] and [`MARK_END`].
 fn mark(text: &str) -> Option<Json> {
     serde_json::from_str(&decoded(text.strip_prefix(MARK_START)?.strip_suffix(MARK_END)?)?).ok()
 }
@@ -412,7 +420,8 @@ fn spans(first: &str, second: &str) -> Vec<Span> {
     spans
 }
 
-/// Adds a span, and joins it with its like. The words of a date or a UUID are one span, with the punctuation between them.
+/// Adds a span, merging it with the last one if their relations are equal. The words of a date or a UUID are one span,
+/// with the punctuation between them.
 fn add_span(spans: &mut Vec<Span>, relation: Relation, first: &str, second: &str) {
     if first.is_empty() && second.is_empty() {
         return;

@@ -23,18 +23,18 @@ const CONSTRUCTED: u8 = 0x20;
 /// The fewest bytes of a public key.
 const SHORTEST_KEY: usize = 32;
 /// The most levels of values that are read.
-const DEEPEST: usize = 16;
+const MAX_DEPTH: usize = 16;
 
 /// The arguments with which a certificate is generated.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Subject {
+pub(crate) struct CertificateSubject {
     name: String,
     addresses: Vec<String>,
     hosts: Vec<String>,
     days: i64,
 }
 
-impl Subject {
+impl CertificateSubject {
     /// Whether a text is one certificate with these names and this lifetime.
     pub(super) fn has(&self, text: &str) -> bool {
         let blocks = blocks(text);
@@ -103,7 +103,10 @@ fn values(der: &[u8]) -> Vec<(u8, &[u8])> {
 }
 
 fn add_values<'d>(mut der: &'d [u8], depth: usize, found: &mut Vec<(u8, &'d [u8])>) {
-    while let Some((tag, value, rest)) = split(der).filter(|_| depth < DEEPEST) {
+    if depth >= MAX_DEPTH {
+        return;
+    }
+    while let Some((tag, value, rest)) = split(der) {
         der = rest;
         let inner = if tag == BITS { value.get(1..).unwrap_or_default() } else { value };
         let holds_der = [BITS, OCTETS].contains(&tag) && matches!(split(inner), Some((SEQUENCE, _, [])));
@@ -173,7 +176,7 @@ E3SUU8X9gAwy/VB3NdeB32Mn2+qTGA7jVqRq0jANtA==
             let mut subject =
                 json!({"name": "web", "addresses": ["10.0.0.1"], "hosts": ["a.test", "b.test"], "days": 20});
             subject[member] = value;
-            Subject::deserialize(subject).unwrap().has(&SIGNED.replace('\n', "\\n"))
+            CertificateSubject::deserialize(subject).unwrap().has(&SIGNED.replace('\n', "\\n"))
         };
         assert!(has("days", json!(20)));
         assert!(!has("days", json!(21)) && !has("name", json!("ca")));

@@ -1,5 +1,7 @@
-//! Decides the value of each generated field. Its generated parts change only on request, and its other text follows the
-//! chart, or else the change is refused.
+//! Decides the value of each generated field of a chart, such as a random password. Its generated parts change only on
+//! request. Its other text follows the chart, or else the change is rejected.
+//!
+//! A *drawn* value is one that a rendering has newly generated. It is used only if no stored or live value is kept.
 
 use super::pattern::Pattern;
 use super::{Entry, Nature};
@@ -25,7 +27,7 @@ pub(crate) struct Known {
     /// Their patterns. If release 0.2.0 drew the values, these are from the first apply of a later one.
     pub(crate) drawn_patterns: BTreeMap<String, Pattern>,
     /// Whether the drawn values were sent before.
-    pub(crate) is_drawn_old: bool,
+    pub(crate) were_drawn_sent: bool,
 }
 
 /// The contents of the release's Secret.
@@ -36,10 +38,11 @@ pub(crate) struct Settled {
 }
 
 /// The outcome for a field that has a value: the one that it is to have, or `None` for a newly drawn one.
-type Outcome = Result<Option<String>, String>;
+type FieldOutcome = Result<Option<String>, String>;
 
 /// The contents to store, or the reason why there are none.
 pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String> {
+    // First decide each field that already has a stored or live value.
     let mut warnings = Vec::new();
     let mut outcomes = Vec::new();
     for entry in entries {
@@ -49,7 +52,7 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
         let mut remarks = Vec::new();
         let outcome = match (old, &entry.pattern) {
             (Some(old), Some(pattern)) => {
-                remarks.extend(unchecked(entry, pattern, old));
+                remarks.extend(unchecked_warning(entry, pattern, old));
                 follow(entry, pattern, old, value, known).map(Some)
             }
             (Some(old), None) => follow_without_pattern(entry, old, value, &mut remarks).map(Some),
@@ -59,7 +62,7 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
         outcomes.push((entry, outcome, remarks));
     }
     // Without earlier entries, a request may have been honoured long ago. It then counts only as the way out of a refusal.
-    let is_requested = |entry: &Entry, outcome: &Outcome| {
+    let is_requested = |entry: &Entry, outcome: &FieldOutcome| {
         known.has_new_request(entry) && (outcome.is_err() || !known.earlier.is_empty())
     };
     let requested = outcomes.iter().filter(|(entry, outcome, _)| is_requested(entry, outcome));
@@ -76,18 +79,19 @@ pub(crate) fn settle(entries: &[Entry], known: &Known) -> Result<Settled, String
     let (kept, new): (Vec<&Entry>, Vec<&Entry>) =
         entries.iter().partition(|entry| values.contains_key(&entry.key));
     check_no_new_ties(&kept, known)?;
+    // A field without a value copies that of an equal field, or else gets the drawn one.
     for entry in new {
         let twin = kept.iter().find(|other| other.twins == entry.twins);
         let partner = kept.iter().find(|other| other.group == entry.group && other.nature != Nature::Restart);
         let value = match (twin, partner) {
             (Some(twin), _) => values.get(&twin.key).cloned(),
-            (None, Some(other)) => return Err(misfit(entry, "is new, and would not fit", other)),
+            (None, Some(other)) => return Err(misfit_message(entry, "is new, and would not fit", other)),
             (None, None) => {
                 check_no_rename(entry, entries, known)?;
                 known.drawn_value(entry)
             }
         };
-        let lost = || format!("the generated value of {} is lost: {}", entry.shown(), regenerate(entry));
+        let lost = || format!("the generated value of {} is lost: {}", entry.shown(), regenerate_hint(entry));
         values.insert(entry.key.clone(), value.ok_or_else(lost)?);
     }
     let entries = entries.iter().map(|entry| known.to_store(entry, &values[&entry.key])).collect();
@@ -198,7 +202,7 @@ fn follow(
         entry.is_irregular
             || first.explains(value)
             || restarts && !first.has_text()
-            || known.is_drawn_old && known.drawn.get(&entry.key).is_some_and(|drawn| first.explains(drawn))
+            || known.were_drawn_sent && known.drawn.get(&entry.key).is_some_and(|drawn| first.explains(drawn))
     };
     let earlier = old.pattern.clone().or_else(|| is_explained().then(|| first.sealed(value)));
     if restarts {
@@ -207,26 +211,26 @@ fn follow(
         return Ok(if stays { value.to_owned() } else { restarted(entry, pattern, value) });
     }
     if let Some(earlier) = earlier {
-        return pattern.carried_over(&earlier, value).ok_or_else(|| cannot_change(entry));
+        return pattern.carried_over(&earlier, value).ok_or_else(|| cannot_change_message(entry));
     }
     pattern.conformed(value).ok_or_else(|| {
         format!(
             "{} has a generated part, and does not fit these `values`. Formwork 0.2.0 did not record which part that is, \
              so apply once with the values that the field was made from, and then repeat the change. Or {}",
             entry.shown(),
-            regenerate(entry)
+            regenerate_hint(entry)
         )
     })
 }
 
 /// The warning about a value of release 0.2.0 that cannot show whether it has today's inputs.
-fn unchecked(entry: &Entry, pattern: &Pattern, old: &Entry) -> Option<String> {
+fn unchecked_warning(entry: &Entry, pattern: &Pattern, old: &Entry) -> Option<String> {
     let is_hidden = entry.is_irregular || pattern.hides_inputs();
     (old.pattern.is_none() && entry.nature != Nature::Restart && is_hidden).then(|| {
         format!(
             "keeps {}, whose inputs Formwork 0.2.0 did not record. If it depends on a value that has changed, {}",
             entry.shown(),
-            regenerate(entry)
+            regenerate_hint(entry)
         )
     })
 }
@@ -247,12 +251,12 @@ fn follow_without_pattern(
     }
     // The digest of a hash's text is followed by one of all the chart's values.
     if old.inputs.split(' ').next() != entry.inputs.split(' ').next() {
-        return Err(cannot_change(entry));
+        return Err(cannot_change_message(entry));
     }
     let field = entry.shown();
     warnings.push(format!(
         "keeps the password hash in {field}. If that password has changed, {}",
-        regenerate(entry)
+        regenerate_hint(entry)
     ));
     Ok(value.to_owned())
 }
@@ -264,7 +268,7 @@ fn adopt(
     value: &str,
     known: &Known,
     warnings: &mut Vec<String>,
-) -> Outcome {
+) -> FieldOutcome {
     let is_foreign = known.foreign.contains(&entry.key);
     if entry.nature == Nature::Restart {
         let stays = is_foreign && (!pattern.has_text() || pattern.matches(value));
@@ -281,7 +285,7 @@ fn adopt(
         warnings.push(format!(
             "keeps the live value of {field}, which is unlike those that the chart generates. To replace it, {} \
              after the takeover",
-            regenerate(entry)
+            regenerate_hint(entry)
         ));
         return Ok(Some(value.to_owned()));
     }
@@ -295,7 +299,7 @@ fn adopt(
     Err(format!(
         "{field} has a value that the chart would not generate from these `values`. To keep it, set it in them. To \
          replace it, {}",
-        regenerate(entry)
+        regenerate_hint(entry)
     ))
 }
 
@@ -317,7 +321,7 @@ fn check_no_new_ties(kept: &[&Entry], known: &Known) -> Result<(), String> {
                 && earlier_group(entry).zip(earlier_group(other)).is_some_and(|(own, other)| own != other)
         };
         if let Some(other) = kept[..at].iter().find(|other| was_apart(other)) {
-            return Err(misfit(entry, "would have to fit", other));
+            return Err(misfit_message(entry, "would have to fit", other));
         }
     }
     Ok(())
@@ -332,32 +336,32 @@ fn check_no_rename(entry: &Entry, entries: &[Entry], known: &Known) -> Result<()
              `values`, or {}",
             entry.shown(),
             old.shown(),
-            regenerate(entry)
+            regenerate_hint(entry)
         )),
         _ => Ok(()),
     }
 }
 
-fn cannot_change(entry: &Entry) -> String {
+fn cannot_change_message(entry: &Entry) -> String {
     format!(
         "{} has a generated part, and cannot take this change without regenerating that. Copy the generated part \
          from the cluster into the chart's `values`, or {}",
         entry.shown(),
-        regenerate(entry)
+        regenerate_hint(entry)
     )
 }
 
-fn misfit(entry: &Entry, relation: &str, other: &Entry) -> String {
+fn misfit_message(entry: &Entry, relation: &str, other: &Entry) -> String {
     format!(
         "{} {relation} {}, which was generated earlier. Copy that value from the cluster into the chart's `values`, \
          or {}",
         entry.shown(),
         other.shown(),
-        regenerate(other)
+        regenerate_hint(other)
     )
 }
 
-fn regenerate(entry: &Entry) -> String {
+fn regenerate_hint(entry: &Entry) -> String {
     let numbers = entry.requests.iter().filter_map(|request| request.rsplit('=').next()?.parse::<u32>().ok());
     let next = u64::from(numbers.max().unwrap_or(0)) + 1;
     format!("set `regenerate {{ [\"{}\"] = \"{next}\" }}`", entry.name)
@@ -477,7 +481,7 @@ mod tests {
         }
         // The chart drew three letters then too, so the longer value was taken from a live object.
         assert!(values(&[entry("a", "***")], &known).is_err());
-        known.is_drawn_old = true;
+        known.were_drawn_sent = true;
         assert_eq!(values(&[entry("a", "***")], &known).unwrap(), ["x/old"]);
     }
 

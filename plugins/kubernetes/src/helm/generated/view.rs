@@ -1,4 +1,5 @@
-//! A private view of a chart whose templates call the stand-ins. It holds nothing of the user's values.
+//! A temporary copy of a chart (a *view*) whose templates call stand-ins with fixed results in place of random and
+//! time-dependent functions. It holds none of the user's values.
 
 use super::calls::{Rewriter, Run, Scope};
 use flate2::Compression;
@@ -12,9 +13,9 @@ use std::path::{Path, PathBuf};
 /// The template that defines the stand-ins for the chart and its subcharts.
 const STAND_INS: &str = "templates/_formwork_stand_ins.tpl";
 /// The most bytes of an archive after decompression.
-const LARGEST: u64 = 256 << 20;
+const MAX_ARCHIVE_BYTES: u64 = 256 << 20;
 /// The most levels of folders and archives that are rewritten.
-const DEEPEST: usize = 64;
+const MAX_DEPTH: usize = 64;
 
 /// The files of an archive, each with its path in the chart.
 type Files = Vec<(PathBuf, Vec<u8>)>;
@@ -114,7 +115,7 @@ fn mirror(rewrite: Rewrite<'_>, folder: &Path, view: &Path, role: Role, depth: u
         let source = folder.join(&name);
         let target = view.join(&name);
         let own = role.of_child(&name);
-        if own != Role::Other && depth < DEEPEST && source.is_dir() {
+        if own != Role::Other && depth < MAX_DEPTH && source.is_dir() {
             is_rewritten |= mirror(rewrite, &source, &target, own, depth + 1)?;
             continue;
         }
@@ -134,7 +135,7 @@ fn mirror(rewrite: Rewrite<'_>, folder: &Path, view: &Path, role: Role, depth: u
 fn rewrite_file(rewrite: Rewrite<'_>, bytes: &[u8], role: Role, depth: usize) -> Option<Vec<u8>> {
     match role {
         Role::Template => rewrite(std::str::from_utf8(bytes).ok()?).map(String::into_bytes),
-        Role::Chart if depth < DEEPEST => {
+        Role::Chart if depth < MAX_DEPTH => {
             let files = unpack(rewrite, bytes, depth + 1).ok()??;
             pack(files.iter(), Compression::fast()).ok()
         }
@@ -144,7 +145,7 @@ fn rewrite_file(rewrite: Rewrite<'_>, bytes: &[u8], role: Role, depth: usize) ->
 
 /// The files of an archive with their calls rewritten; `None` if they have none.
 fn unpack(rewrite: Rewrite<'_>, archive: impl Read, depth: usize) -> io::Result<Option<Files>> {
-    let mut archive = tar::Archive::new(MultiGzDecoder::new(archive).take(LARGEST));
+    let mut archive = tar::Archive::new(MultiGzDecoder::new(archive).take(MAX_ARCHIVE_BYTES));
     let mut files = Files::new();
     let mut is_rewritten = false;
     for entry in archive.entries()? {

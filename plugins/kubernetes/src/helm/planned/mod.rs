@@ -1,4 +1,5 @@
-//! The hooks that a plan names for the steps of phases. No I/O: the facts of the cluster come from a dry run or a read.
+//! Lists the Helm hooks that each step of a plan will run. Hooks belong to *phases*: the two resources that are applied
+//! before and after a release's objects. No I/O: the facts of the cluster come from a dry run or a read.
 
 mod staying;
 #[cfg(test)]
@@ -123,7 +124,7 @@ pub fn hooks(query: &HookQuery<'_>) -> Option<StepHooks> {
         return Some(hooks);
     }
     let announced = query.announced.and_then(|announced| Announcement::deserialize(announced).ok());
-    let Announcement { event, done } = announced.unwrap_or_else(|| foreseen(query, &phase));
+    let Announcement { event, done } = announced.unwrap_or_else(|| predicted_run(query, &phase));
     if let Some(event) = event.and_then(|position| phase.stage.events().get(position).copied()) {
         hooks.run = phase.hooks(event).into_iter().skip(done).collect();
     }
@@ -148,7 +149,7 @@ fn unfinished(query: &HookQuery<'_>) -> Option<Unfinished> {
 }
 
 /// The run of a write that had no dry run: its cluster is new, it replaces its phase, or it waits for references.
-fn foreseen(query: &HookQuery<'_>, phase: &Phase) -> Announcement {
+fn predicted_run(query: &HookQuery<'_>, phase: &Phase) -> Announcement {
     let step = query.step;
     let is_same_phase = |old: &Object| {
         old.native_id.as_str() == phase.id_of(phase.stage) && old.target.name == step.target.name

@@ -113,11 +113,11 @@ fn staying_dependency(
 ) -> Option<Label> {
     let declared = &last.declared_metadata().lifecycle().depends_on;
     // A rule may give a hook a value of any resource.
-    let mut lenders = Vec::new();
+    let mut referenced = Vec::new();
     if let Some(object) = &last.current {
         object.sent.for_each_leaf(&mut |_, leaf| {
             if let StoredLeaf::Resolved { reference, .. } | StoredLeaf::Held { reference, .. } = leaf {
-                lenders.push(reference.to.clone());
+                referenced.push(reference.to.clone());
             }
         });
     }
@@ -132,7 +132,7 @@ fn staying_dependency(
             return Some(label_outside(declared, query.rows).unwrap_or_else(|| id.as_str().into()));
         };
         let stays = if row.current.is_some() {
-            row.type_name.as_str() != TARGET_TYPE && fates.stays(row) && !is_among(row, &lenders)
+            row.type_name.as_str() != TARGET_TYPE && fates.stays(row) && !is_among(row, &referenced)
         } else {
             // It has left the state, unless a failed apply created it and its rollback deleted it.
             is_among(row, declared) && treatment::<()>(Some(&row.type_name), None) == Treatment::Deleted

@@ -1,6 +1,6 @@
 //! A position in a YAML text, and the reading of its tokens. The text ends with a line feed, and has no carriage returns.
 
-use super::Mistake;
+use super::YamlError;
 use std::borrow::Cow;
 
 /// YAML 1.1 takes these for line breaks too, but never folds them.
@@ -20,8 +20,8 @@ impl<'t> Cursor<'t> {
         Self { text, at: 0, line_start: 0, line }
     }
 
-    pub(super) fn mistake(&self, reason: &'static str) -> Mistake {
-        Mistake { line: self.line, reason }
+    pub(super) fn mistake(&self, reason: &'static str) -> YamlError {
+        YamlError { line: self.line, reason }
     }
 
     /// The next byte; zero at the end.
@@ -146,7 +146,7 @@ impl<'t> Cursor<'t> {
     }
 
     /// [`Self::skip_space`] outside brackets, where the next token's column counts.
-    pub(super) fn skip_to_token(&mut self) -> Result<(), Mistake> {
+    pub(super) fn skip_to_token(&mut self) -> Result<(), YamlError> {
         self.skip_space();
         if self.is_first_on_line() && self.text.as_bytes()[self.line_start..self.at].contains(&b'\t') {
             return Err(self.mistake("a line is indented with a tab: use spaces"));
@@ -155,7 +155,7 @@ impl<'t> Cursor<'t> {
     }
 
     /// Reads the name after `&` or `*`.
-    pub(super) fn anchor_name(&mut self) -> Result<&'t str, Mistake> {
+    pub(super) fn anchor_name(&mut self) -> Result<&'t str, YamlError> {
         self.advance();
         let start = self.at;
         while self.peek().is_ascii_alphanumeric() || matches!(self.peek(), b'_' | b'-') {
@@ -244,7 +244,7 @@ impl<'t> Cursor<'t> {
     }
 
     /// Reads a scalar in single or double quotes.
-    pub(super) fn quoted_scalar(&mut self) -> Result<String, Mistake> {
+    pub(super) fn quoted_scalar(&mut self) -> Result<String, YamlError> {
         let unclosed = self.mistake("a quote is not closed");
         let quote = self.peek();
         let is_escape = |cursor: &Self| quote == b'"' && cursor.peek() == b'\\';
@@ -299,7 +299,7 @@ impl<'t> Cursor<'t> {
     }
 
     /// Reads a scalar that begins with `|` or `>`, in a collection whose values begin at `least_column` or further right.
-    pub(super) fn block_scalar(&mut self, least_column: usize) -> Result<String, Mistake> {
+    pub(super) fn block_scalar(&mut self, least_column: usize) -> Result<String, YamlError> {
         let folds = self.peek() == b'>';
         self.advance();
         let mut chomping = None;

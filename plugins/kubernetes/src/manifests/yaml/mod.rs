@@ -18,16 +18,16 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 /// The limit of nesting. The deepest published CRDs have about 40 levels.
-const DEEPEST: usize = 100;
+const MAX_DEPTH: usize = 100;
 /// The limit of the bytes that the anchors and the aliases of a document copy.
-const MOST_COPIED: usize = 16 << 20;
+const MAX_COPIED_BYTES: usize = 16 << 20;
 
 const MISPLACED_COLON: &str = "a `:` is not allowed here: check the indentation, or put the value in quotes";
 const UNKNOWN_TAG: &str = "a value has an unknown tag: put a value that begins with `!` in quotes";
 
-/// A mistake in a document.
+/// A syntax error in a document.
 #[derive(Debug)]
-pub(super) struct Mistake {
+pub(super) struct YamlError {
     pub(super) line: usize,
     pub(super) reason: &'static str,
 }
@@ -38,11 +38,11 @@ pub(super) struct Document {
     /// It has no parts unless they were asked for.
     pub(super) lines: Lines,
     /// The first text that go-yaml drops without a word.
-    pub(super) dropped: Option<Mistake>,
+    pub(super) dropped: Option<YamlError>,
 }
 
 /// Parses the first document of a text, which has `lines_before` it in its file.
-pub(super) fn parse(text: &str, lines_before: usize, records_lines: bool) -> Result<Document, Mistake> {
+pub(super) fn parse(text: &str, lines_before: usize, records_lines: bool) -> Result<Document, YamlError> {
     let text = text.trim_start_matches('\u{feff}');
     // `kubectl` needs no space between the marker and a comment.
     let mut text = Cow::Borrowed(if text.starts_with("---#") { &text["---".len()..] } else { text });
@@ -130,12 +130,12 @@ struct Parser<'t> {
     depth: usize,
     copied: usize,
     records_lines: bool,
-    dropped: Option<Mistake>,
+    dropped: Option<YamlError>,
 }
 
 impl<'t> Parser<'t> {
     /// Reads a node outside brackets, whose lines begin at `least_column` or further right.
-    fn block_node(&mut self, least_column: usize, follows: Follows) -> Result<Node, Mistake> {
+    fn block_node(&mut self, least_column: usize, follows: Follows) -> Result<Node, YamlError> {
         let mut may_begin_collection = matches!(follows, Follows::Dash | Follows::ExplicitKey);
         let mut line = self.cursor.line;
         // Properties on a line of their own belong to a mapping, and not to its first key.
@@ -184,7 +184,7 @@ impl<'t> Parser<'t> {
         }
     }
 
-    fn block_sequence(&mut self, column: usize) -> Result<Node, Mistake> {
+    fn block_sequence(&mut self, column: usize) -> Result<Node, YamlError> {
         let mut sequence = self.open(Json::Array(Vec::new()))?;
         loop {
             self.cursor.advance();
@@ -197,7 +197,7 @@ impl<'t> Parser<'t> {
     }
 
     /// Reads a mapping. If its first key has been read, the cursor is at that key's colon.
-    fn block_mapping(&mut self, column: usize, mut first_key: Option<Node>) -> Result<Node, Mistake> {
+    fn block_mapping(&mut self, column: usize, mut first_key: Option<Node>) -> Result<Node, YamlError> {
         let mut mapping = self.open(Json::Object(Map::new()))?;
         loop {
             if first_key.is_none() && self.cursor.is_at_indicator(b'?') {
@@ -225,7 +225,7 @@ impl<'t> Parser<'t> {
     }
 
     /// Reads a key up to its colon.
-    fn block_key(&mut self, column: usize) -> Result<Node, Mistake> {
+    fn block_key(&mut self, column: usize) -> Result<Node, YamlError> {
         let line = self.cursor.line;
         if self.cursor.is_at_indicator(b'-') {
             return Err(self.cursor.mistake("expected a key, but found an item of a list"));
@@ -234,13 +234,13 @@ impl<'t> Parser<'t> {
         let content = self.content(Some(column + 1), properties)?;
         self.cursor.skip_blanks();
         if self.cursor.line != line || !self.cursor.is_at_indicator(b':') {
-            return Err(Mistake { line, reason: "expected a key that is followed by `:` and a space" });
+            return Err(YamlError { line, reason: "expected a key that is followed by `:` and a space" });
         }
         self.finish(content, properties, line)
     }
 
     /// Moves to the next token, and returns whether it belongs to the collection at a column.
-    fn continues_block(&mut self, column: usize) -> Result<bool, Mistake> {
+    fn continues_block(&mut self, column: usize) -> Result<bool, YamlError> {
         self.cursor.skip_to_token()?;
         if self.cursor.is_at_boundary() || self.cursor.column() < column {
             return Ok(false);
@@ -259,7 +259,7 @@ impl<'t> Parser<'t> {
         &mut self,
         least_column: Option<usize>,
         before: Properties<'t>,
-    ) -> Result<Content<'t>, Mistake> {
+    ) -> Result<Content<'t>, YamlError> {
         Ok(match self.cursor.peek() {
             b'*' => Content::Complete(self.alias()?),
             b'[' => Content::Complete(self.flow_collection(Json::Array(Vec::new()), b']')?),
@@ -277,7 +277,7 @@ impl<'t> Parser<'t> {
         })
     }
 
-    fn flow_collection(&mut self, empty: Json, closer: u8) -> Result<Node, Mistake> {
+    fn flow_collection(&mut self, empty: Json, closer: u8) -> Result<Node, YamlError> {
         let mut collection = self.open(empty)?;
         let line = self.cursor.line;
         self.cursor.advance();
@@ -310,15 +310,15 @@ impl<'t> Parser<'t> {
     }
 
     /// Moves to the next token inside the brackets that were opened at a line, and returns its first byte.
-    fn flow_token(&mut self, opened_at: usize) -> Result<u8, Mistake> {
+    fn flow_token(&mut self, opened_at: usize) -> Result<u8, YamlError> {
         self.cursor.skip_space();
         if self.cursor.is_at_boundary() {
-            return Err(Mistake { line: opened_at, reason: "a bracket is not closed" });
+            return Err(YamlError { line: opened_at, reason: "a bracket is not closed" });
         }
         Ok(self.cursor.peek())
     }
 
-    fn flow_node(&mut self, opened_at: usize) -> Result<Node, Mistake> {
+    fn flow_node(&mut self, opened_at: usize) -> Result<Node, YamlError> {
         let mut properties = Properties::default();
         while matches!(self.flow_token(opened_at)?, b'&' | b'!') {
             properties = self.properties()?.or(properties);
@@ -329,7 +329,7 @@ impl<'t> Parser<'t> {
     }
 
     /// Reads the properties at the cursor, as far as they are on its line.
-    fn properties(&mut self) -> Result<Properties<'t>, Mistake> {
+    fn properties(&mut self) -> Result<Properties<'t>, YamlError> {
         let mut properties = Properties::default();
         loop {
             match self.cursor.peek() {
@@ -341,7 +341,7 @@ impl<'t> Parser<'t> {
         }
     }
 
-    fn alias(&mut self) -> Result<Node, Mistake> {
+    fn alias(&mut self) -> Result<Node, YamlError> {
         let name = self.cursor.anchor_name()?;
         let Some(value) = self.anchors.get(name) else {
             return Err(self
@@ -353,9 +353,9 @@ impl<'t> Parser<'t> {
         Ok(Node::new(value, self.cursor.line))
     }
 
-    fn count_copy(&mut self, value: &Json) -> Result<(), Mistake> {
+    fn count_copy(&mut self, value: &Json) -> Result<(), YamlError> {
         self.copied = self.copied.saturating_add(weight(value, self.depth));
-        if self.copied > MOST_COPIED {
+        if self.copied > MAX_COPIED_BYTES {
             return Err(self.cursor.mistake("the aliases make the document too large or too deep"));
         }
         Ok(())
@@ -366,10 +366,10 @@ impl<'t> Parser<'t> {
         content: Content<'t>,
         properties: Properties<'t>,
         line: usize,
-    ) -> Result<Node, Mistake> {
+    ) -> Result<Node, YamlError> {
         let scalar = |value: Result<Json, &'static str>| match value {
             Ok(value) => Ok(Node::new(value, line)),
-            Err(reason) => Err(Mistake { line, reason }),
+            Err(reason) => Err(YamlError { line, reason }),
         };
         let node = match (content, properties.tag) {
             (Content::Complete(node), _) => node,
@@ -381,7 +381,7 @@ impl<'t> Parser<'t> {
             (Content::Plain(text), Some(tag)) => {
                 // This is how a password such as `!abc` becomes an empty string.
                 if text.is_empty() && scalars::standard_name(tag).is_none() {
-                    self.dropped.get_or_insert(Mistake { line, reason: UNKNOWN_TAG });
+                    self.dropped.get_or_insert(YamlError { line, reason: UNKNOWN_TAG });
                 }
                 Node {
                     is_merge_key: text == "<<" && matches!(tag, "!" | "!!merge"),
@@ -396,9 +396,9 @@ impl<'t> Parser<'t> {
         Ok(node)
     }
 
-    fn open(&mut self, empty: Json) -> Result<Node, Mistake> {
+    fn open(&mut self, empty: Json) -> Result<Node, YamlError> {
         self.depth += 1;
-        if self.depth > DEEPEST {
+        if self.depth > MAX_DEPTH {
             return Err(self.cursor.mistake("the document is nested more than 100 levels deep"));
         }
         Ok(Node::new(empty, self.cursor.line))
@@ -418,7 +418,7 @@ impl<'t> Parser<'t> {
     }
 
     /// Adds a member. It replaces an earlier one, and so do the members that `<<` brings.
-    fn insert(&self, mapping: &mut Node, key: Node, value: Node) -> Result<(), Mistake> {
+    fn insert(&self, mapping: &mut Node, key: Node, value: Node) -> Result<(), YamlError> {
         let Json::Object(members) = &mut mapping.value else { return Ok(()) };
         let line = key.lines.line;
         if key.is_merge_key {
@@ -428,13 +428,13 @@ impl<'t> Parser<'t> {
             };
             for inherited in merged.into_iter().rev() {
                 let Json::Object(inherited) = inherited else {
-                    return Err(Mistake { line, reason: "`<<` must be given mappings" });
+                    return Err(YamlError { line, reason: "`<<` must be given mappings" });
                 };
                 members.extend(inherited);
             }
             return Ok(());
         }
-        let name = scalars::key(key.value).ok_or(Mistake { line, reason: "a key is not a string" })?;
+        let name = scalars::key(key.value).ok_or(YamlError { line, reason: "a key is not a string" })?;
         if self.records_lines {
             mapping.lines.parts.push((name.clone(), Lines { line, ..value.lines }));
         }
@@ -447,7 +447,7 @@ impl<'t> Parser<'t> {
 fn weight(value: &Json, depth: usize) -> usize {
     const PER_VALUE: usize = 8;
     match value {
-        _ if depth > DEEPEST => usize::MAX,
+        _ if depth > MAX_DEPTH => usize::MAX,
         Json::String(text) => PER_VALUE + text.len(),
         Json::Array(items) => {
             items.iter().map(|item| weight(item, depth + 1)).fold(PER_VALUE, usize::saturating_add)

@@ -1,23 +1,23 @@
 //! Reads the standard YAML that go-yaml rejects or cuts short, such as directives, or a second document after `...`.
 
-use super::DEEPEST;
+use super::MAX_DEPTH;
 use pkl_data::read::yaml;
 use pkl_data::tree::Tree;
 use serde_json::{Map, Value as Json};
 
 /// The limit of a document's aliases of collections.
-const MOST_ALIASES: usize = 10_000;
+const MAX_ALIASES: usize = 10_000;
 
 /// The documents of a text; `None` if it is invalid, or JSON cannot hold them.
 pub(crate) fn parse_standard(text: &str) -> Option<Vec<Json>> {
     let options =
-        yaml::Options { use_mapping: true, max_collection_aliases: MOST_ALIASES, ..Default::default() };
+        yaml::Options { use_mapping: true, max_collection_aliases: MAX_ALIASES, ..Default::default() };
     yaml::parse_all(text, &options).ok()?.into_iter().map(|tree| json(tree, 0)).collect()
 }
 
 fn json(tree: Tree, depth: usize) -> Option<Json> {
     match tree {
-        _ if depth > DEEPEST => None,
+        _ if depth > MAX_DEPTH => None,
         Tree::Null => Some(Json::Null),
         Tree::Bool(value) => Some(value.into()),
         Tree::Int(value) => Some(value.into()),

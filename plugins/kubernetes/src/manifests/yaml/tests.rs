@@ -86,7 +86,7 @@ fn a_mistake_has_its_line() {
         ("a: 1\nb\nc: 2\n", 2, "expected a key"),
         ("a: *b\n", 1, "no anchor"),
         ("a: .inf\n", 1, "JSON cannot hold"),
-        (&*"[".repeat(DEEPEST + 1), 1, "nested"),
+        (&*"[".repeat(MAX_DEPTH + 1), 1, "nested"),
         (&*bomb, 4, "too large"),
     ] {
         let Err(mistake) = parse(text, 0, false) else { panic!("`{words}` was not found") };
