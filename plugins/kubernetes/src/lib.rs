@@ -1,7 +1,7 @@
 //! The K8S plugin: Kubernetes objects, with a schema for each API version.
 //!
-//! A *target* (a provider configuration) is a cluster. Objects are written by server-side apply. The plugin returns only
-//! the fields that were declared, so defaults and the fields of other managers never show as drift.
+//! A *target* (a provider configuration) is a cluster. Objects are written by server-side apply. The plugin returns
+//! only the fields that were declared, so defaults and the fields of other managers never show as drift.
 
 mod calls;
 mod capabilities;

@@ -1,15 +1,15 @@
-//! Why a call is refused: a code of the protocol, and words for a person.
+//! The plugin's error type: a code of the plugin protocol, and a message for the user.
 
 use formwork_plugin::OperationErrorCode as Code;
 use rustix::io::Errno;
 use std::fmt::Display;
 
-/// A refusal.
+/// The failure of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fault {
-    /// What kind of refusal it is.
+    /// The protocol's error code.
     pub(crate) code: Code,
-    /// Why, without any secret in it.
+    /// The message, which never has a secret.
     pub(crate) message: String,
 }
 
@@ -18,22 +18,22 @@ impl Fault {
         Self { code, message: message.into() }
     }
 
-    /// What was asked for makes no sense.
+    /// The request is invalid.
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
         Self::new(Code::InvalidRequest, message)
     }
 
-    /// Something is not there.
+    /// An object does not exist.
     pub(crate) fn missing(message: impl Into<String>) -> Self {
         Self::new(Code::NotFound, message)
     }
 
-    /// Something is in the way.
+    /// The name is taken.
     pub(crate) fn exists(message: impl Into<String>) -> Self {
         Self::new(Code::AlreadyExists, message)
     }
 
-    /// It may not be done.
+    /// Access is denied.
     pub(crate) fn denied(message: impl Into<String>) -> Self {
         Self::new(Code::AccessDenied, message)
     }
@@ -43,12 +43,12 @@ impl Fault {
         Self { code: Code::InternalFailure, ..self }
     }
 
-    /// What the system says of an attempt: `cannot {attempt}: {what the system says}`.
+    /// A failed system call, as `cannot {attempt}: {the system's message}`.
     pub(crate) fn system(errno: Errno, attempt: impl Display) -> Self {
-        Self::new(code_of(errno), format!("cannot {attempt}: {}", words(errno)))
+        Self::new(code_of(errno), format!("cannot {attempt}: {}", system_message(errno)))
     }
 
-    /// [`system`](Self::system), for what the standard library brings.
+    /// [`system`](Self::system), for an error of the standard library.
     pub(crate) fn io(error: &std::io::Error, attempt: impl Display) -> Self {
         match Errno::from_io_error(error) {
             Some(errno) => Self::system(errno, attempt),
@@ -57,8 +57,8 @@ impl Fault {
     }
 }
 
-/// The protocol's code for an error of the system. `NOT_FOUND` means what is asked for, or the way to
-/// it; a full disk is out of service, since it may be emptied.
+/// The protocol's code for an error of the system. `NOT_FOUND` covers the object and its parent directories. A full
+/// disk is `SERVICE_UNAVAILABLE`, since space may be freed.
 fn code_of(errno: Errno) -> Code {
     match errno {
         Errno::NOENT | Errno::NOTDIR => Code::NotFound,
@@ -76,8 +76,8 @@ fn code_of(errno: Errno) -> Code {
     }
 }
 
-/// What the system says, in its own words.
-fn words(errno: Errno) -> String {
+/// The system's message for an error, without its number.
+fn system_message(errno: Errno) -> String {
     let text = std::io::Error::from(errno).to_string();
     text.split(" (os error").next().unwrap_or(&text).to_owned()
 }

@@ -1,17 +1,16 @@
-//! Reading declared properties strictly: every problem is found, with its place, and an unknown
-//! property is one.
+//! Parses declared properties strictly. Every problem is collected with its path, and an unknown property is a problem.
 
 use crate::fault::Fault;
 use formwork_model::{Json, Path, Suggest};
 use formwork_plugin::PropertyProblem;
 use serde_json::Map;
 
-/// How much of a declaration is there.
+/// Whether a declaration is complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extent {
     /// All of it.
     Whole,
-    /// What is known before a plan is made; what is missing may come.
+    /// Only the values that are known before the plan. A missing one may still be supplied.
     Known,
 }
 
@@ -35,7 +34,7 @@ impl<'a> Fields<'a> {
         fields
     }
 
-    /// A property that must be there.
+    /// Reads a required property.
     pub(crate) fn required<T>(
         &mut self,
         name: &'static str,
@@ -51,7 +50,7 @@ impl<'a> Fields<'a> {
         self.optional(name, read)
     }
 
-    /// A property that may be there; `null` is as good as nothing.
+    /// Reads an optional property; `null` counts as absent.
     pub(crate) fn optional<T>(
         &mut self,
         name: &'static str,
@@ -80,13 +79,13 @@ impl<'a> Fields<'a> {
         value
     }
 
-    /// Something that is wrong with one property, seen beside the others.
+    /// Reports a problem with a property, such as a conflict with another.
     pub(crate) fn report(&mut self, name: &'static str, message: impl Into<String>) {
         let path = self.at.key(name);
         self.problem(path, message);
     }
 
-    /// Whether all is there that is going to be.
+    /// Whether the declaration is complete.
     pub(crate) fn is_whole(&self) -> bool {
         self.extent == Extent::Whole
     }
@@ -122,7 +121,7 @@ pub(crate) fn problems<'a, T>(
     fields.finish()
 }
 
-/// What an object's members say; a fault that names all problems.
+/// Parses a complete declaration, or fails with all its problems.
 ///
 /// # Errors
 /// `INVALID_REQUEST`, with a message that begins with `what`.
@@ -150,7 +149,7 @@ pub(crate) fn text(value: &Json) -> Result<&str, String> {
     value.as_str().ok_or_else(|| "must be a string".to_owned())
 }
 
-/// A text with something in it, of at most so many bytes and on one line.
+/// A string that is not empty, of at most `most` bytes and without control characters.
 pub(crate) fn short_text(value: &Json, most: usize) -> Result<String, String> {
     let text = text(value)?;
     if text.is_empty() || text.len() > most || text.contains(char::is_control) {
@@ -159,7 +158,7 @@ pub(crate) fn short_text(value: &Json, most: usize) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Texts, none of them twice.
+/// A list of distinct strings.
 pub(crate) fn texts(value: &Json) -> Result<Vec<&str>, String> {
     let items = value.as_array().ok_or("must be a list of strings")?;
     let mut texts: Vec<&str> = Vec::with_capacity(items.len());
@@ -173,7 +172,7 @@ pub(crate) fn texts(value: &Json) -> Result<Vec<&str>, String> {
     Ok(texts)
 }
 
-/// A truth value.
+/// A boolean.
 pub(crate) fn flag(value: &Json) -> Result<bool, String> {
     value.as_bool().ok_or_else(|| "must be true or false".to_owned())
 }
@@ -181,9 +180,12 @@ pub(crate) fn flag(value: &Json) -> Result<bool, String> {
 /// A whole number within bounds.
 pub(crate) fn whole(value: &Json, least: u64, most: u64) -> Result<u64, String> {
     let whole = match value.as_u64() {
-        // Pkl and JSON may spell a whole number with a fraction of nothing.
+        // Pkl and JSON may spell a whole number as a float, such as `2.0`.
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "checked to be whole")]
-        None => value.as_f64().filter(|it| it.fract() == 0.0 && (0.0..9e15).contains(it)).map(|it| it as u64),
+        None => value
+            .as_f64()
+            .filter(|number| number.fract() == 0.0 && (0.0..9e15).contains(number))
+            .map(|number| number as u64),
         found => found,
     };
     whole
@@ -191,7 +193,7 @@ pub(crate) fn whole(value: &Json, least: u64, most: u64) -> Result<u64, String> 
         .ok_or_else(|| format!("must be a whole number between {least} and {most}"))
 }
 
-/// One of these texts.
+/// One of the allowed strings.
 pub(crate) fn one_of<'a>(value: &'a Json, allowed: &[&str]) -> Result<&'a str, String> {
     let text = text(value)?;
     if allowed.contains(&text) {

@@ -1,4 +1,4 @@
-//! What each type can do, in terms of one root.
+//! The trait that each resource type of the plugin implements. Every call works below one directory, the target's root.
 
 use crate::confined::Root;
 use crate::fault::Fault;
@@ -8,8 +8,8 @@ use formwork_plugin::{ListResult, PropertyProblem};
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
-/// Where and when a call happens.
-pub(crate) struct Site {
+/// The root and the time of one call.
+pub(crate) struct LocalContext {
     pub(crate) root: Root,
     pub(crate) now: SystemTime,
 }
@@ -23,10 +23,10 @@ pub(crate) struct Object {
 
 /// How much a read shows.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct View<'a> {
+pub(crate) struct ReadOptions<'a> {
     /// Whether secrets are left out.
     pub(crate) redact: bool,
-    /// What the caller knew of the object.
+    /// The object's prior properties, as the caller has them.
     pub(crate) prior: Option<&'a Json>,
 }
 
@@ -48,20 +48,26 @@ pub(crate) trait LocalType: Send + Sync {
         TypeAbilities::default()
     }
 
-    /// What is wrong with declared properties.
+    /// The problems in declared properties.
     fn problems(&self, properties: &Json, extent: Extent) -> Vec<PropertyProblem>;
 
-    /// Makes an object.
-    fn create(&self, site: &Site, properties: &Json, token: Option<ClientToken>) -> Result<Object, Fault>;
+    /// Creates an object.
+    fn create(
+        &self,
+        context: &LocalContext,
+        properties: &Json,
+        token: Option<ClientToken>,
+    ) -> Result<Object, Fault>;
 
     /// An object's properties; `None` if it is gone.
-    fn read(&self, site: &Site, id: &str, view: View<'_>) -> Result<Option<Json>, Fault>;
+    fn read(&self, context: &LocalContext, id: &str, options: ReadOptions<'_>)
+    -> Result<Option<Json>, Fault>;
 
     /// Changes an object in place.
     ///
     /// # Errors
     /// `NOT_FOUND` if it is gone.
-    fn update(&self, site: &Site, id: &str, desired: &Json) -> Result<Object, Fault>;
+    fn update(&self, context: &LocalContext, id: &str, desired: &Json) -> Result<Object, Fault>;
 
     /// Like [`update`](Self::update), but leaves the secrets at some paths as they are. Only a file can have a secret that
     /// was changed outside.
@@ -70,17 +76,17 @@ pub(crate) trait LocalType: Send + Sync {
     /// `NOT_FOUND` if it is gone.
     fn update_keeping(
         &self,
-        site: &Site,
+        context: &LocalContext,
         id: &str,
         desired: &Json,
         _kept: &[formwork_model::Path],
     ) -> Result<Object, Fault> {
-        self.update(site, id, desired)
+        self.update(context, id, desired)
     }
 
     /// Deletes an object, if it is there. Returns whether it was.
-    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault>;
+    fn delete(&self, context: &LocalContext, id: &str) -> Result<bool, Fault>;
 
-    /// The ids of what there is.
-    fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault>;
+    /// A page of the ids of existing objects.
+    fn list(&self, context: &LocalContext, page: Page<'_>) -> Result<ListResult, Fault>;
 }

@@ -1,13 +1,13 @@
-//! The plugin: which type a call is for, and what becomes of its outcome.
+//! Implements [`ResourcePlugin`]: runs each call for its resource type on a blocking thread, and converts the result.
 
 use crate::fault::Fault;
 use crate::fields::Extent;
 use crate::fs::{DIRECTORY, DirectoryType, FileType, SymlinkType, contents, is_deleted_directory};
-use crate::kept::Kept;
-use crate::local_type::{LocalType, Object, Page, Site, View};
-use crate::random::{IdMaker, PasswordMaker};
+use crate::kept::RecordType;
+use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
+use crate::random::{IdGenerator, PasswordGenerator};
 use crate::target::{refusal_to_delete, root_of, scope_of};
-use crate::tls::{CertificateMaker, PrivateKeyMaker};
+use crate::tls::{CertificateGenerator, PrivateKeyGenerator};
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, Secret, TypeAbilities, TypeName, WireCode};
 use formwork_plugin::{
@@ -24,18 +24,19 @@ use tokio::sync::Semaphore;
 /// The prefix of the plugin's types.
 pub const NAMESPACE: &str = "LOCAL";
 
-/// How many ids a page has if nobody says, and at most.
-const PAGE: (usize, usize) = (100, 1_000);
+/// How many ids a page has by default, and at most.
+const DEFAULT_PAGE: usize = 100;
+const MAX_PAGE: usize = 1_000;
 
 /// The types by name.
 static TYPES: [(&str, &dyn LocalType); 7] = [
     ("LOCAL::FS::Directory", &DirectoryType),
     ("LOCAL::FS::File", &FileType),
     ("LOCAL::FS::Symlink", &SymlinkType),
-    ("LOCAL::Random::Id", &Kept(IdMaker)),
-    ("LOCAL::Random::Password", &Kept(PasswordMaker)),
-    ("LOCAL::TLS::PrivateKey", &Kept(PrivateKeyMaker)),
-    ("LOCAL::TLS::SelfSignedCert", &Kept(CertificateMaker)),
+    ("LOCAL::Random::Id", &RecordType(IdGenerator)),
+    ("LOCAL::Random::Password", &RecordType(PasswordGenerator)),
+    ("LOCAL::TLS::PrivateKey", &RecordType(PrivateKeyGenerator)),
+    ("LOCAL::TLS::SelfSignedCert", &RecordType(CertificateGenerator)),
 ];
 
 /// How many objects, by their ids, can be changed side by side.
@@ -48,7 +49,7 @@ const THREADS: usize = 16;
 /// system calls.
 const ORPHAN_MILLIS: u64 = 2_000;
 
-/// What tells the time.
+/// The source of the current time.
 type Clock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
 
 /// Files, random values, keys and certificates below one directory of this machine.
@@ -67,12 +68,12 @@ impl Default for LocalPlugin {
 }
 
 impl LocalPlugin {
-    /// The plugin, by the system's clock.
+    /// The plugin, with the system's clock.
     pub fn new() -> Self {
         Self::with_clock(SystemTime::now)
     }
 
-    /// The plugin by another clock: certificates begin when it says, and are due by it.
+    /// The plugin with another clock, which decides when certificates begin and when they are due for renewal.
     pub fn with_clock(clock: impl Fn() -> SystemTime + Send + Sync + 'static) -> Self {
         Self {
             clock: Arc::new(clock),
@@ -88,23 +89,23 @@ impl LocalPlugin {
         Self { host: Arc::new(host), ..self }
     }
 
-    /// Does something with a type at a target, where it may wait for the disk.
-    async fn at<T: Send + 'static>(
+    /// Opens a target's root, and calls `act` with it and a resource type on a blocking thread.
+    async fn run_at_target<T: Send + 'static>(
         &self,
         type_name: &TypeName,
         target_config: Secret<Json>,
-        act: impl FnOnce(&'static dyn LocalType, &Site) -> Result<T, Fault> + Send + 'static,
+        act: impl FnOnce(&'static dyn LocalType, &LocalContext) -> Result<T, Fault> + Send + 'static,
     ) -> Result<Result<T, Fault>, PluginError> {
-        let turn = Arc::clone(&self.threads).acquire_owned().await;
+        let permit = Arc::clone(&self.threads).acquire_owned().await;
         let now = (self.clock)();
         let host = Arc::clone(&self.host);
         let found = type_of(type_name);
         let acting = tokio::task::spawn_blocking(move || {
             let root = root_of(target_config.expose(), &host);
-            // If the turn ended here, the next call would find this thread busy and start another.
-            (root.and_then(|root| act(found?, &Site { root, now })), turn)
+            // If the permit were released here, the next call would find this thread busy and start another.
+            (root.and_then(|root| act(found?, &LocalContext { root, now })), permit)
         });
-        acting.await.map(|(outcome, _turn)| outcome).map_err(|error| PluginError::Lost {
+        acting.await.map(|(outcome, _permit)| outcome).map_err(|error| PluginError::Lost {
             namespace: NAMESPACE.to_owned(),
             reason: if error.is_panic() { "a call panicked" } else { "the plugin is shutting down" }
                 .to_owned(),
@@ -112,9 +113,9 @@ impl LocalPlugin {
     }
 }
 
-/// Lets one call at a time change an object: an update that nobody waits for any more must not bring
-/// back what is deleted meanwhile.
-fn alone<'a>(changing: &'a [Mutex<()>; LOCKS], id: &NativeId) -> MutexGuard<'a, ()> {
+/// Lets one call at a time change an object: an abandoned update must not bring back an object that is
+/// deleted meanwhile.
+fn lock_object<'a>(changing: &'a [Mutex<()>; LOCKS], id: &NativeId) -> MutexGuard<'a, ()> {
     let mut hasher = DefaultHasher::new();
     id.hash(&mut hasher);
     let place = usize::try_from(hasher.finish() % LOCKS as u64).unwrap_or(0);
@@ -165,17 +166,16 @@ impl ResourcePlugin for LocalPlugin {
         CallLimits::default().with_orphan_millis(ORPHAN_MILLIS)
     }
 
-    /// What a file system keeps for itself is nobody's, and the root is the target's: it is listed for what is in it,
-    /// and could never be deleted.
+    /// Discovery skips `lost+found`, which belongs to the file system, and the root, which could never be deleted.
     fn discovery_filters(&self) -> Vec<MatchFilter> {
-        let passed_over = |path: &str| MatchFilter {
+        let skipped = |path: &str| MatchFilter {
             resource_types: vec!["LOCAL::FS::Directory".to_owned()],
             conditions: vec![FilterCondition {
                 property_path: "$.path".to_owned(),
                 property_value: path.to_owned(),
             }],
         };
-        vec![passed_over("."), passed_over("lost+found")]
+        vec![skipped("."), skipped("lost+found")]
     }
 
     fn label_config(&self) -> LabelConfig {
@@ -207,11 +207,11 @@ impl ResourcePlugin for LocalPlugin {
     ) -> Result<ProgressResult, PluginError> {
         let CreateRequest { resource_type, properties, target_config, .. } = request;
         let token = context.token;
-        let act = move |found: &dyn LocalType, site: &Site| {
-            let created = found.create(site, properties.expose(), token);
-            created.inspect(|object| site.root.remove_leftovers(&object.native_id))
+        let act = move |found: &dyn LocalType, local: &LocalContext| {
+            let created = found.create(local, properties.expose(), token);
+            created.inspect(|object| local.root.remove_leftovers(&object.native_id))
         };
-        let outcome = self.at(&resource_type, target_config, act).await?;
+        let outcome = self.run_at_target(&resource_type, target_config, act).await?;
         Ok(progress(Operation::Create, outcome))
     }
 
@@ -221,14 +221,14 @@ impl ResourcePlugin for LocalPlugin {
         let id = native_id.clone();
         // Recovery may need nothing but a read. A plan's read changes nothing.
         let in_operation = context.operation.is_some();
-        let act = move |found: &dyn LocalType, site: &Site| {
+        let act = move |found: &dyn LocalType, local: &LocalContext| {
             if in_operation {
-                site.root.remove_leftovers(id.as_str());
+                local.root.remove_leftovers(id.as_str());
             }
-            let view = View { redact: redact_sensitive, prior: prior_properties.as_ref() };
-            found.read(site, id.as_str(), view)
+            let options = ReadOptions { redact: redact_sensitive, prior: prior_properties.as_ref() };
+            found.read(local, id.as_str(), options)
         };
-        Ok(match self.at(&resource_type, target_config, act).await? {
+        Ok(match self.run_at_target(&resource_type, target_config, act).await? {
             Ok(Some(properties)) => ReadResult::present(resource_type, native_id, properties),
             Ok(None) => ReadResult::absent(resource_type, native_id),
             Err(Fault { code, message }) => ReadResult::failure(resource_type, native_id, code, message),
@@ -239,12 +239,12 @@ impl ResourcePlugin for LocalPlugin {
         let UpdateRequest { resource_type, native_id, desired_properties, target_config, kept_paths, .. } =
             request;
         let changing = self.changing.clone();
-        let act = move |found: &dyn LocalType, site: &Site| {
-            let _alone = alone(&changing, &native_id);
-            site.root.remove_leftovers(native_id.as_str());
-            found.update_keeping(site, native_id.as_str(), desired_properties.expose(), &kept_paths)
+        let act = move |found: &dyn LocalType, local: &LocalContext| {
+            let _guard = lock_object(&changing, &native_id);
+            local.root.remove_leftovers(native_id.as_str());
+            found.update_keeping(local, native_id.as_str(), desired_properties.expose(), &kept_paths)
         };
-        let outcome = self.at(&resource_type, target_config, act).await?;
+        let outcome = self.run_at_target(&resource_type, target_config, act).await?;
         Ok(progress(Operation::Update, outcome))
     }
 
@@ -252,12 +252,12 @@ impl ResourcePlugin for LocalPlugin {
         let DeleteRequest { resource_type, native_id, target_config } = request;
         let id = native_id.clone();
         let changing = self.changing.clone();
-        let act = move |found: &dyn LocalType, site: &Site| {
-            let _alone = alone(&changing, &id);
-            site.root.remove_leftovers(id.as_str());
-            found.delete(site, id.as_str())
+        let act = move |found: &dyn LocalType, local: &LocalContext| {
+            let _guard = lock_object(&changing, &id);
+            local.root.remove_leftovers(id.as_str());
+            found.delete(local, id.as_str())
         };
-        Ok(match self.at(&resource_type, target_config, act).await? {
+        Ok(match self.run_at_target(&resource_type, target_config, act).await? {
             Ok(true) => ProgressResult::deleted(native_id),
             Ok(false) => {
                 ProgressResult::success(Operation::Delete, native_id, serde_json::json!({ EXISTED: false }))
@@ -284,8 +284,8 @@ impl ResourcePlugin for LocalPlugin {
         if !objects.iter().any(is_deleted_directory) {
             return Ok(Vec::new());
         }
-        let act = move |_: &dyn LocalType, site: &Site| Ok(contents(site, &objects));
-        let found = self.at(&DIRECTORY.into(), target_config, act).await?;
+        let act = move |_: &dyn LocalType, local: &LocalContext| Ok(contents(local, &objects));
+        let found = self.run_at_target(&DIRECTORY.into(), target_config, act).await?;
         found.map_err(|Fault { message, .. }| PluginError::Failed {
             code: WireCode::RequestRejected,
             message,
@@ -295,19 +295,18 @@ impl ResourcePlugin for LocalPlugin {
 
     async fn list(&self, _: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let ListRequest { resource_type, target_config, page_token, page_size, list_parameters } = request;
-        let (usual, most) = PAGE;
-        let limit = usize::try_from(page_size).unwrap_or(most).min(most);
-        let act = move |found: &dyn LocalType, site: &Site| {
+        let limit = usize::try_from(page_size).unwrap_or(MAX_PAGE).min(MAX_PAGE);
+        let act = move |found: &dyn LocalType, local: &LocalContext| {
             found.list(
-                site,
+                local,
                 Page {
                     after: page_token.as_deref(),
-                    limit: if limit == 0 { usual } else { limit },
+                    limit: if limit == 0 { DEFAULT_PAGE } else { limit },
                     parameters: &list_parameters,
                 },
             )
         };
-        let listed = self.at(&resource_type, target_config, act).await?;
+        let listed = self.run_at_target(&resource_type, target_config, act).await?;
         Ok(listed.unwrap_or_else(|Fault { code, message }| ListResult::failure(code, message)))
     }
 

@@ -1,5 +1,5 @@
-//! What the plugin must remember: records in a directory below the target's root, one file each, which
-//! only the plugin's user can read.
+//! Stores the plugin's *records*: one JSON file each, in a directory below the target's root that only the plugin's
+//! user can read.
 //!
 //! Random values and keys have no provider that would keep them, so these files are the objects: they are
 //! read, listed and deleted like any other.
@@ -13,13 +13,13 @@ use std::io::Read as _;
 
 /// The version of the records' form.
 const VERSION: u32 = 1;
-/// What the files' names end with.
+/// The extension of the files.
 const ENDING: &str = ".json";
 /// The longest record, in bytes.
 const LONGEST: u64 = 4 << 20;
 
 /// Records of one kind.
-pub(crate) struct Shelf<'a> {
+pub(crate) struct RecordStore<'a> {
     root: &'a Root,
     name: &'static str,
 }
@@ -27,11 +27,11 @@ pub(crate) struct Shelf<'a> {
 /// A record. It is not to be printed.
 #[derive(Clone)]
 pub(crate) struct Record {
-    /// What was declared.
+    /// The declared properties.
     pub(crate) declared: Json,
-    /// What came of it and may be shown.
+    /// The generated values that may be shown.
     pub(crate) outputs: Json,
-    /// What came of it and is secret.
+    /// The generated values that are secret.
     pub(crate) secrets: Secret<Json>,
 }
 
@@ -65,14 +65,14 @@ impl Record {
     }
 }
 
-impl<'a> Shelf<'a> {
+impl<'a> RecordStore<'a> {
     pub(crate) fn new(root: &'a Root, name: &'static str) -> Self {
         Self { root, name }
     }
 
     /// A record; `None` if there is none.
     pub(crate) fn get(&self, id: &str) -> Result<Option<Record>, Fault> {
-        let (Some(name), Some(directory)) = (file_name(id), self.opened()?) else { return Ok(None) };
+        let (Some(name), Some(directory)) = (file_name(id), self.open()?) else { return Ok(None) };
         let Some(found) = directory.open_file(&name)? else { return Ok(None) };
         let mut bytes = Vec::new();
         let reading = found.file.take(LONGEST).read_to_end(&mut bytes);
@@ -82,24 +82,24 @@ impl<'a> Shelf<'a> {
         Record::from_bytes(bytes.expose()).map(Some).ok_or_else(damaged)
     }
 
-    /// Keeps a record that there is not yet.
+    /// Stores a new record.
     ///
     /// # Errors
-    /// `ALREADY_EXISTS` if there is.
+    /// `ALREADY_EXISTS` if the id has one.
     pub(crate) fn insert(&self, id: &str, record: &Record) -> Result<(), Fault> {
         let bytes = written(record)?;
-        self.made()?.make_file(&self.name_of(id)?, bytes.expose(), private(0o600))
+        self.open_or_create()?.make_file(&self.name_of(id)?, bytes.expose(), private(0o600))
     }
 
-    /// Keeps a record in place of another.
+    /// Stores a record, replacing any with that id.
     pub(crate) fn put(&self, id: &str, record: &Record) -> Result<(), Fault> {
         let bytes = written(record)?;
-        self.made()?.replace_file(&self.name_of(id)?, bytes.expose(), private(0o600))
+        self.open_or_create()?.replace_file(&self.name_of(id)?, bytes.expose(), private(0o600))
     }
 
-    /// Forgets a record, and returns whether there was one.
+    /// Deletes a record, and returns whether there was one.
     pub(crate) fn remove(&self, id: &str) -> Result<bool, Fault> {
-        match (file_name(id), self.opened()?) {
+        match (file_name(id), self.open()?) {
             (Some(name), Some(directory)) if directory.status(&name)?.is_some() => {
                 directory.unlink(&name)?;
                 Ok(true)
@@ -110,7 +110,7 @@ impl<'a> Shelf<'a> {
 
     /// The ids after one, in order, and whether there are more.
     pub(crate) fn ids(&self, after: Option<&str>, limit: usize) -> Result<(Vec<String>, bool), Fault> {
-        let Some(directory) = self.opened()? else { return Ok((Vec::new(), false)) };
+        let Some(directory) = self.open()? else { return Ok((Vec::new(), false)) };
         let entries = directory.entries()?;
         let ids = entries.iter().filter_map(|entry| entry.name.strip_suffix(ENDING));
         let mut ids = ids.filter(|id| is_id(id) && after.is_none_or(|after| *id > after));
@@ -123,7 +123,7 @@ impl<'a> Shelf<'a> {
     }
 
     /// The directory of the records; `None` if there is none yet.
-    fn opened(&self) -> Result<Option<Directory>, Fault> {
+    fn open(&self) -> Result<Option<Directory>, Fault> {
         let mut directory = self.root.for_records();
         for name in [STATE, self.name] {
             if directory.status(name)?.is_none() {
@@ -135,7 +135,8 @@ impl<'a> Shelf<'a> {
         Ok(Some(directory))
     }
 
-    fn made(&self) -> Result<Directory, Fault> {
+    /// The directory of the records, which is created if it is missing.
+    fn open_or_create(&self) -> Result<Directory, Fault> {
         let mut directory = self.root.for_records();
         for name in [STATE, self.name] {
             match directory.make_directory(name, private(0o700)) {
@@ -148,7 +149,7 @@ impl<'a> Shelf<'a> {
     }
 }
 
-/// A record as a file that can be read again.
+/// A record's bytes, unless they are too many to be read back.
 fn written(record: &Record) -> Result<Secret<Vec<u8>>, Fault> {
     let bytes = record.to_bytes();
     if bytes.expose().len() as u64 > LONGEST {
@@ -174,7 +175,7 @@ fn ensure_private(directory: &Directory) -> Result<(), Fault> {
     )))
 }
 
-/// Ids are names of files: of few letters, so that none leads elsewhere.
+/// Ids become file names, so they may have only characters that cannot lead out of the directory.
 fn is_id(id: &str) -> bool {
     (1..=128).contains(&id.len())
         && id.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
@@ -207,7 +208,7 @@ mod tests {
     fn records_are_kept_changed_and_forgotten() {
         let directory = tempfile::tempdir().unwrap();
         let root = root(directory.path());
-        let shelf = Shelf::new(&root, "passwords");
+        let shelf = RecordStore::new(&root, "passwords");
         assert!(shelf.get("a").unwrap().is_none() && shelf.ids(None, 9).unwrap().0.is_empty());
         assert!(!directory.path().join(STATE).exists(), "looking makes nothing");
         shelf.insert("a", &record("one")).unwrap();
@@ -229,7 +230,7 @@ mod tests {
     fn only_the_user_can_read_a_record() {
         let directory = tempfile::tempdir().unwrap();
         let root = root(directory.path());
-        let shelf = Shelf::new(&root, "passwords");
+        let shelf = RecordStore::new(&root, "passwords");
         shelf.insert("a", &record("one")).unwrap();
         let mode = |path: &str| std::fs::metadata(directory.path().join(path)).unwrap().permissions().mode();
         assert_eq!(mode(STATE) & 0o777, 0o700);
@@ -245,7 +246,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let other = tempfile::tempdir().unwrap();
         let root_of = root(directory.path());
-        let shelf = Shelf::new(&root_of, "passwords");
+        let shelf = RecordStore::new(&root_of, "passwords");
         for id in ["../a", "a/b", "", "A", "a.b", "ä", &"a".repeat(129)] {
             assert!(shelf.get(id).unwrap().is_none(), "{id}");
             assert_eq!(shelf.insert(id, &record("x")).unwrap_err().code, Code::InvalidRequest, "{id}");
@@ -261,7 +262,7 @@ mod tests {
     fn a_damaged_record_is_not_taken_for_none() {
         let directory = tempfile::tempdir().unwrap();
         let root = root(directory.path());
-        let shelf = Shelf::new(&root, "passwords");
+        let shelf = RecordStore::new(&root, "passwords");
         shelf.insert("a", &record("one")).unwrap();
         let path = directory.path().join(".formwork/passwords/a.json");
         for text in ["", "{}", "{\"version\":2,\"declared\":{},\"outputs\":{}}"] {

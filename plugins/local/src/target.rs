@@ -7,7 +7,7 @@ use formwork_model::{Json, sha256_hex};
 use formwork_plugin::{HostPaths, Scope};
 use std::sync::Arc;
 
-/// What a target's configuration says its type is.
+/// The `Type` in a target's configuration.
 const TYPE: &str = "LOCAL";
 
 /// Opens the root that a target's configuration names.

@@ -1,8 +1,9 @@
-//! What was found, spelled as it was declared.
+//! Reshapes properties that were read from the server to match their declaration wherever the two mean the same, so
+//! that order and defaults do not show as drift.
 
 use formwork_model::{Json, same};
 
-/// What a nested member is where nothing is declared, wherever it stands.
+/// The defaults of nested members, by name, at any depth.
 const DEFAULTS: [(&str, Scalar); 13] = [
     ("comment", Scalar::Text("")),
     ("nullable", Scalar::Bool(true)),
@@ -26,14 +27,13 @@ enum Scalar {
     Nothing,
 }
 
-/// Gives what was found the shape of what was declared wherever the two mean the same: sets in the
-/// declared order, and defaults said or left out as in the declaration.
+/// Gives `found` the shape of `declared`: sets get the declared order, and defaults are present or absent as declared.
 pub(crate) fn align(found: &mut Json, declared: &Json) {
     let (Some(members), Some(wanted)) = (found.as_object_mut(), declared.as_object()) else { return };
     for (name, value) in wanted {
         match members.get_mut(name) {
             Some(found) => align_value(name, found, value),
-            None if says_nothing(value) || name == "comment" && value == "" => {
+            None if is_empty_value(value) || name == "comment" && value == "" => {
                 members.insert(name.clone(), value.clone());
             }
             None => {}
@@ -54,7 +54,7 @@ fn align_value(name: &str, found: &mut Json, declared: &Json) {
             for (name, value) in declared {
                 match found.get_mut(name) {
                     Some(found) => align_value(name, found, value),
-                    None if says_nothing(value) || is_default(name, value) => {
+                    None if is_empty_value(value) || is_default(name, value) => {
                         found.insert(name.clone(), value.clone());
                     }
                     None => {}
@@ -65,7 +65,7 @@ fn align_value(name: &str, found: &mut Json, declared: &Json) {
     }
 }
 
-/// Whether the order of a list says something: arguments, and the columns of a key.
+/// Whether the order of a list matters: arguments, and the columns of a key.
 fn is_ordered(name: &str, declared: &[Json]) -> bool {
     match name {
         "arguments" | "keys" | "referencedColumns" => true,
@@ -74,8 +74,7 @@ fn is_ordered(name: &str, declared: &[Json]) -> bool {
     }
 }
 
-/// Puts elements into the declared order, each found by its name or its value; what is declared
-/// nowhere comes after.
+/// Puts elements into the declared order, each found by its name or its value; undeclared ones come last.
 fn align_list(name: &str, found: &mut Vec<Json>, declared: &[Json]) {
     let mut rest = std::mem::take(found);
     for wanted in declared {
@@ -101,7 +100,7 @@ fn is_same_element(found: &Json, declared: &Json) -> bool {
     }
 }
 
-fn says_nothing(value: &Json) -> bool {
+fn is_empty_value(value: &Json) -> bool {
     match value {
         Json::Null => true,
         Json::Array(items) => items.is_empty(),
@@ -116,7 +115,7 @@ fn is_default(name: &str, value: &Json) -> bool {
             && match default {
                 Scalar::Bool(default) => value == default,
                 Scalar::Text(default) => value == default,
-                Scalar::Nothing => says_nothing(value),
+                Scalar::Nothing => is_empty_value(value),
             }
     })
 }

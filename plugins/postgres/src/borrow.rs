@@ -9,7 +9,7 @@ use formwork_model::Json;
 
 /// Borrows those of these roles that the target's user lacks and may grant itself, until the transaction ends.
 pub(crate) async fn roles(session: &Session, oids: &[u32]) -> Result<(), Failure> {
-    session.owe(grant(session, oids).await?);
+    session.add_loans(grant(session, oids).await?);
     Ok(())
 }
 
@@ -68,7 +68,7 @@ pub(crate) async fn grant(session: &Session, oids: &[u32]) -> Result<Vec<String>
     let mut undo = Vec::new();
     if !lacking.is_empty() {
         // Two calls that borrow the same roles in different orders would deadlock.
-        session.alone_with("borrowed roles").await?;
+        session.advisory_lock("borrowed roles").await?;
     }
     for role in lacking {
         let quoted = role.quoted();

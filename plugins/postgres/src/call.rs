@@ -1,4 +1,5 @@
-//! One call of the plugin as a transaction.
+//! Runs a create, read, update or delete of any resource type (a [`Kind`]) in a transaction, and retries a write that
+//! another session blocks.
 
 use crate::align::align;
 use crate::borrow;
@@ -7,7 +8,7 @@ use crate::id::Id;
 use crate::kinds::Kind;
 use crate::pool::Pool;
 use crate::properties::{Change, text};
-use crate::session::{Doubt, Limits, Session};
+use crate::session::{EffectTracker, Limits, Session};
 use crate::system::is_system;
 use formwork_model::{Json, NativeId};
 use formwork_plugin::OperationErrorCode;
@@ -15,7 +16,7 @@ use formwork_rules::Backoff;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The properties that a read shows and nobody declares.
+/// The properties that a read adds, which cannot be declared.
 const ADDED: [&str; 2] = ["id", "system"];
 
 /// The pauses of a blocked write, during which other sessions get the locks they queued for.
@@ -25,7 +26,7 @@ const BACKOFF: Backoff = Backoff::from_millis(500, 8_000);
 pub(crate) struct Call {
     pub(crate) pool: Arc<Pool>,
     pub(crate) deadline: Instant,
-    pub(crate) doubt: Doubt,
+    pub(crate) effects: EffectTracker,
 }
 
 impl Call {
@@ -35,7 +36,7 @@ impl Call {
     }
 
     async fn begin(&self, database: &str, lock_timeout: Duration) -> Result<Session, Failure> {
-        let limits = Limits { deadline: self.deadline, lock_timeout, doubt: self.doubt.clone() };
+        let limits = Limits { deadline: self.deadline, lock_timeout, effects: self.effects.clone() };
         let failure = match self.pool.begin(database, &limits).await {
             Err(failure) if failure.is_of_pooler() && database != self.pool.target.database => failure,
             begun => return begun,
@@ -87,7 +88,7 @@ impl Call {
             let has_time =
                 Instant::now() + pause + self.pool.target.lock_timeout + BACKOFF.first < self.deadline;
             match outcome {
-                Err(Failure::Blocked { message }) if has_time && !self.doubt.has_created() => {
+                Err(Failure::Blocked { message }) if has_time && !self.effects.has_created() => {
                     tracing::info!(%message, "blocked by another session; trying again");
                 }
                 outcome => return outcome,
@@ -99,7 +100,7 @@ impl Call {
 
     async fn is_superuser(&self) -> Result<bool, Failure> {
         // Without the target's database, the write itself reports that.
-        let Some(session) = if_there(self.begin_read(&self.pool.target.database).await)? else {
+        let Some(session) = if_database_exists(self.begin_read(&self.pool.target.database).await)? else {
             return Ok(false);
         };
         let is_superuser = session.server.is_superuser;
@@ -140,12 +141,12 @@ impl Call {
                 if kind.parts() > 1 {
                     borrow_involved(&session, &[properties]).await?;
                 }
-                let id = kind.create(&session, &Change::anew(properties)).await?;
-                let shown = shown(kind, &session, &id, &[properties]).await?.ok_or_else(vanished)?;
+                let id = kind.create(&session, &Change::for_create(properties)).await?;
+                let shown = shown(kind, &session, &id, &[properties]).await?.ok_or_else(deleted_meanwhile)?;
                 Ok((id.native(), shown))
             };
             let made = made.await;
-            conclude(session, made).await
+            commit_or_roll_back(session, made).await
         })
         .await
     }
@@ -156,7 +157,7 @@ impl Call {
         id: &Id,
         prior: Option<&Json>,
     ) -> Result<Option<Json>, Failure> {
-        let Some(session) = if_there(self.begin_at(kind, id.part(0), Duration::ZERO).await)? else {
+        let Some(session) = if_database_exists(self.begin_at(kind, id.part(0), Duration::ZERO).await)? else {
             return Ok(None);
         };
         kind.settle(&session, id).await?;
@@ -197,21 +198,25 @@ impl Call {
                 let id = renamed.as_ref().unwrap_or(id);
                 if renamed.is_some() {
                     // The old name may be in other properties too, such as a foreign key to the object itself.
-                    current =
-                        shown(kind, &session, id, &[change.desired, prior]).await?.ok_or_else(vanished)?;
+                    current = shown(kind, &session, id, &[change.desired, prior])
+                        .await?
+                        .ok_or_else(deleted_meanwhile)?;
                 }
                 kind.update(&session, id, &current, change).await.map_err(Failure::of_update)?;
-                Ok((id.native(), shown(kind, &session, id, &[change.desired]).await?.ok_or_else(vanished)?))
+                Ok((
+                    id.native(),
+                    shown(kind, &session, id, &[change.desired]).await?.ok_or_else(deleted_meanwhile)?,
+                ))
             };
             let changed = changed.await;
-            conclude(session, changed).await
+            commit_or_roll_back(session, changed).await
         })
         .await
     }
 
     pub(crate) async fn delete(&self, kind: &dyn Kind, id: &Id) -> Result<(), Failure> {
         self.write(kind.leaves_transaction(None), || async {
-            let Some(session) = if_there(self.begin_write(kind, id.part(0)).await)? else {
+            let Some(session) = if_database_exists(self.begin_write(kind, id.part(0)).await)? else {
                 return Ok(());
             };
             let deleted = async {
@@ -224,7 +229,7 @@ impl Call {
                 kind.delete(&session, id).await
             };
             let deleted = deleted.await;
-            conclude(session, deleted).await
+            commit_or_roll_back(session, deleted).await
         })
         .await
     }
@@ -304,23 +309,23 @@ fn check_fixed(kind: &dyn Kind, current: &Json, desired: &Json) -> Result<(), Fa
 }
 
 /// `None` if the database does not exist, so that no object in it does.
-pub(crate) fn if_there(session: Result<Session, Failure>) -> Result<Option<Session>, Failure> {
+pub(crate) fn if_database_exists(session: Result<Session, Failure>) -> Result<Option<Session>, Failure> {
     match session {
         Err(failure) if failure.is(OperationErrorCode::NotFound) => Ok(None),
         session => session.map(Some),
     }
 }
 
-fn vanished() -> Failure {
+fn deleted_meanwhile() -> Failure {
     Failure::new(OperationErrorCode::NotStabilized, "the object was deleted during the call")
 }
 
 /// Commits a success, or rolls back a failure.
-async fn conclude<T>(session: Session, outcome: Result<T, Failure>) -> Result<T, Failure> {
+async fn commit_or_roll_back<T>(session: Session, outcome: Result<T, Failure>) -> Result<T, Failure> {
     if outcome.is_ok() {
         session.commit().await?;
     } else {
-        // A connection that does not take this is closed, which rolls back as well.
+        // If this fails, the connection is closed, which rolls back as well.
         let _ = session.roll_back().await;
     }
     outcome

@@ -1,5 +1,5 @@
-//! SQL that an author writes: expressions and type names. PostgreSQL judges what they mean; what is
-//! judged here is that they end where they should, so that nothing of them is read as anything else.
+//! The SQL that a user writes: expressions and type names. PostgreSQL checks their meaning. This file checks only that
+//! they cannot break out of their place in a statement.
 
 use serde::Deserialize;
 

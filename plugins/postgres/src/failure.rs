@@ -1,4 +1,4 @@
-//! What went wrong, in the protocol's codes.
+//! The plugin's error type, and the mapping of PostgreSQL's errors to the codes of the plugin protocol.
 
 use formwork_libpq::{Rejection, tls_error};
 use formwork_model::Path;
@@ -12,7 +12,7 @@ use tokio_postgres::error::{DbError, SqlState};
 
 pub(crate) use formwork_libpq::is_lost;
 
-/// Why a call did not do what it should.
+/// The failure of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
     /// It did nothing.
@@ -29,9 +29,9 @@ pub(crate) enum Failure {
         /// For a person.
         message: String,
     },
-    /// The connection was lost when the call had been told to take effect.
+    /// The outcome is unknown, as when the connection is lost during a commit.
     InDoubt {
-        /// What happened.
+        /// The reason.
         reason: String,
     },
 }
@@ -73,8 +73,8 @@ impl Failure {
         matches!(self, Self::Refused { code, .. } if !code.may_pass())
     }
 
-    /// The same failure of an update of something that is there: what does not exist is something that
-    /// the declaration refers to.
+    /// Turns `NOT_FOUND` into an invalid request, for an update of an object that exists: the missing object is then
+    /// one that the declaration refers to.
     pub(crate) fn of_update(self) -> Self {
         match self {
             Self::Refused { code: NotFound, message, .. } => Self::invalid(message),
@@ -85,23 +85,23 @@ impl Failure {
 
 impl From<tokio_postgres::Error> for Failure {
     fn from(error: tokio_postgres::Error) -> Self {
-        if let Some(said) = error.as_db_error() {
-            if is_blocked(said) {
-                return Self::Blocked { message: in_words(said) };
+        if let Some(db_error) = error.as_db_error() {
+            if is_blocked(db_error) {
+                return Self::Blocked { message: full_message(db_error) };
             }
             // Neon says so when it hands a verifier to its control plane.
-            if said.message().contains("only supports being given plaintext passwords") {
+            if db_error.message().contains("only supports being given plaintext passwords") {
                 return Self::invalid(
                     "the server accepts only the password itself, not its verifier: set `plaintextPasswords = true` in \
                      the target's configuration (`PlaintextPasswords` in a template)",
                 );
             }
-            if is_refused_without_tls(said) {
+            if is_refused_without_tls(db_error) {
                 let advice = "If the server requires TLS, remove `sslMode = \"disable\"` from the target's configuration";
-                return Self::new(AccessDenied, format!("{}. {advice}", in_words(said)));
+                return Self::new(AccessDenied, format!("{}. {advice}", full_message(db_error)));
             }
-            let cause = (*said.code() == SqlState::PROTOCOL_VIOLATION).then_some(Cause::Pooler);
-            return Self::Refused { code: code_of(said), message: in_words(said), cause };
+            let cause = (*db_error.code() == SqlState::PROTOCOL_VIOLATION).then_some(Cause::Pooler);
+            return Self::Refused { code: code_of(db_error), message: full_message(db_error), cause };
         }
         let cause = match Rejection::of(&error) {
             Some(rejection) if rejection.has_clear_cause() => {
@@ -116,27 +116,27 @@ impl From<tokio_postgres::Error> for Failure {
 }
 
 /// Whether `pg_hba.conf` has rejected a connection over TCP that has no TLS.
-fn is_refused_without_tls(said: &DbError) -> bool {
-    *said.code() == SqlState::INVALID_AUTHORIZATION_SPECIFICATION
-        && ["no encryption", "SSL off"].iter().any(|ending| said.message().ends_with(*ending))
-        && !said.message().contains("[local]")
+fn is_refused_without_tls(db_error: &DbError) -> bool {
+    *db_error.code() == SqlState::INVALID_AUTHORIZATION_SPECIFICATION
+        && ["no encryption", "SSL off"].iter().any(|ending| db_error.message().ends_with(*ending))
+        && !db_error.message().contains("[local]")
 }
 
 /// Whether the error is a lock timeout, a deadlock, or two transactions changing one catalog row.
-fn is_blocked(said: &DbError) -> bool {
-    match said.code().code() {
+fn is_blocked(db_error: &DbError) -> bool {
+    match db_error.code().code() {
         "55P03" | "40P01" => true,
-        "XX000" => said.message().contains("concurrently"),
+        "XX000" => db_error.message().contains("concurrently"),
         _ => false,
     }
 }
 
-/// The code of what the server says.
-fn code_of(said: &DbError) -> OperationErrorCode {
-    let state = said.code().code();
+/// The protocol's code for an error of the server.
+fn code_of(db_error: &DbError) -> OperationErrorCode {
+    let state = db_error.code().code();
     match state {
         // Two transactions make the same object; the catalog's index notices.
-        "23505" if said.schema() == Some("pg_catalog") => AlreadyExists,
+        "23505" if db_error.schema() == Some("pg_catalog") => AlreadyExists,
         _ => code_of_state(state),
     }
 }
@@ -161,18 +161,18 @@ fn code_of_state(state: &str) -> OperationErrorCode {
     }
 }
 
-fn in_words(said: &DbError) -> String {
-    let mut message = said.message().to_owned();
-    for (before, more) in [("; ", said.detail()), ("; hint: ", said.hint())] {
+fn full_message(db_error: &DbError) -> String {
+    let mut message = db_error.message().to_owned();
+    for (before, more) in [("; ", db_error.detail()), ("; hint: ", db_error.hint())] {
         if let Some(more) = more {
             message.push_str(before);
             message.push_str(&more.replace('\n', "; "));
         }
     }
-    format!("{message} (SQLSTATE {})", said.code().code())
+    format!("{message} (SQLSTATE {})", db_error.code().code())
 }
 
-/// The code of what went wrong without a word of the server.
+/// The protocol's code for an error that did not come from the server.
 fn code_of_client(error: &tokio_postgres::Error) -> OperationErrorCode {
     if tls_error(error).is_some() {
         return AccessDenied;

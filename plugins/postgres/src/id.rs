@@ -5,7 +5,7 @@ use formwork_model::NativeId;
 use percent_encoding::{percent_decode_str, percent_encode_byte};
 
 /// The parts of a native id. Roles and databases have one, which is their name as it is; for all
-/// others it is the database's name followed by what leads on from there, each percent-encoded.
+/// others it is the database's name followed by the names within it, each percent-encoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Id(pub(crate) Vec<String>);
 
@@ -57,7 +57,7 @@ fn decode(part: &str) -> Option<String> {
     let bytes: Vec<u8> = percent_decode_str(part).collect();
     // Each escape saves two bytes; a `%` that begins none saves nothing.
     let is_proper = bytes.len() + 2 * part.matches('%').count() == part.len();
-    String::from_utf8(bytes).ok().filter(|_| is_proper)
+    if is_proper { String::from_utf8(bytes).ok() } else { None }
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The plugin: requests as calls with a deadline, and their outcomes as answers.
+//! Implements [`ResourcePlugin`]: runs each request within its deadline, and reports whether a failed one had an
+//! effect.
 
 use crate::call::Call;
 use crate::contents::contents;
@@ -9,7 +10,7 @@ use crate::listing::{self, Page};
 use crate::pool::Pools;
 use crate::properties::{Change, without_unchanged_password};
 use crate::review::review;
-use crate::session::Doubt;
+use crate::session::EffectTracker;
 use crate::target::Target;
 use crate::validate::wrong_value;
 use async_trait::async_trait;
@@ -52,15 +53,15 @@ fn lost(reason: String) -> PluginError {
     PluginError::Lost { namespace: NAMESPACE.to_owned(), reason }
 }
 
-/// How a call ended that did not do what it should.
-enum Ended {
+/// The result of an unsuccessful call.
+enum CallError {
     /// It did nothing.
     Failed { code: OperationErrorCode, message: String },
     /// Whether it did anything is not known.
     Unknown(PluginError),
 }
 
-impl Ended {
+impl CallError {
     /// The error of a call whose result has no room for a failure.
     fn into_error(self) -> PluginError {
         match self {
@@ -75,7 +76,7 @@ impl Ended {
     }
 }
 
-impl From<Failure> for Ended {
+impl From<Failure> for CallError {
     fn from(failure: Failure) -> Self {
         match failure {
             Failure::Refused { code, message, .. } => Self::Failed { code, message },
@@ -96,31 +97,36 @@ impl PostgresPlugin {
     }
 
     /// Makes a call within its deadline.
-    async fn within<T, F, C>(&self, context: &CallContext, config: &Secret<Json>, call: C) -> Result<T, Ended>
+    async fn within<T, F, C>(
+        &self,
+        context: &CallContext,
+        config: &Secret<Json>,
+        call: C,
+    ) -> Result<T, CallError>
     where
         C: FnOnce(Call) -> F + Send,
-        F: Future<Output = Result<T, Ended>> + Send,
+        F: Future<Output = Result<T, CallError>> + Send,
     {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let until = Duration::from_millis(u64::try_from(context.deadline.0).unwrap_or_default());
         let left = until.saturating_sub(now);
-        let doubt = Doubt::default();
+        let effects = EffectTracker::default();
         let pool = self.pools.of(Target::parse(config)?)?;
-        let made = Call { pool, deadline: Instant::now() + left, doubt: doubt.clone() };
+        let made = Call { pool, deadline: Instant::now() + left, effects: effects.clone() };
         let outcome = tokio::time::timeout(left, call(made)).await;
         let outcome = outcome.unwrap_or_else(|_| {
             let millis = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
-            if doubt.is_nothing_done() {
+            if effects.is_nothing_done() {
                 let message = format!("the server did not respond within {millis} ms; nothing was changed");
                 return Err(Failure::new(OperationErrorCode::ServiceUnavailable, message).into());
             }
-            Err(Ended::Unknown(PluginError::Deadline { namespace: NAMESPACE.to_owned(), millis }))
+            Err(CallError::Unknown(PluginError::Deadline { namespace: NAMESPACE.to_owned(), millis }))
         });
         match outcome {
             // A failure would tell the engine that nothing was created. This way it looks the object up.
-            Err(Ended::Failed { message, .. }) if doubt.has_created() => {
-                Err(Ended::Unknown(lost(format!("the object was created, but reading it failed: {message}"))))
-            }
+            Err(CallError::Failed { message, .. }) if effects.has_created() => Err(CallError::Unknown(lost(
+                format!("the object was created, but reading it failed: {message}"),
+            ))),
             outcome => outcome,
         }
     }
@@ -129,12 +135,12 @@ impl PostgresPlugin {
 /// The answer of a call with effects.
 fn progress(
     operation: Operation,
-    outcome: Result<ProgressResult, Ended>,
+    outcome: Result<ProgressResult, CallError>,
 ) -> Result<ProgressResult, PluginError> {
     match outcome {
         Ok(result) => Ok(result),
-        Err(Ended::Failed { code, message }) => Ok(ProgressResult::failure(operation, code, message)),
-        Err(Ended::Unknown(error)) => Err(error),
+        Err(CallError::Failed { code, message }) => Ok(ProgressResult::failure(operation, code, message)),
+        Err(CallError::Unknown(error)) => Err(error),
     }
 }
 
@@ -182,17 +188,17 @@ impl ResourcePlugin for PostgresPlugin {
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
         let found =
             self.within(context, &request.target_config, |call| async move { Ok(call.scope().await?) });
-        found.await.map(Scope::new).map_err(|ended| match ended {
-            Ended::Failed { code: OperationErrorCode::AccessDenied, message } => {
+        found.await.map(Scope::new).map_err(|error| match error {
+            CallError::Failed { code: OperationErrorCode::AccessDenied, message } => {
                 PluginError::Failed { code: WireCode::Forbidden, message, meta: Json::Null }
             }
-            ended => ended.into_error(),
+            error => error.into_error(),
         })
     }
 
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
         let kind =
-            kind(request.resource_type.as_str()).map_err(|failure| Ended::from(failure).into_error())?;
+            kind(request.resource_type.as_str()).map_err(|failure| CallError::from(failure).into_error())?;
         Ok(Vec::from_iter(wrong_value(kind, request.properties.expose())))
     }
 
@@ -205,7 +211,7 @@ impl ResourcePlugin for PostgresPlugin {
         let found = self.within(context, &request.target_config, |call| async move {
             Ok(review(&call, kind(request.resource_type.as_str())?, request).await?)
         });
-        found.await.map_err(Ended::into_error)
+        found.await.map_err(CallError::into_error)
     }
 
     async fn list_contents(
@@ -217,7 +223,7 @@ impl ResourcePlugin for PostgresPlugin {
         let found = self.within(context, &request.target_config, |call| async move {
             Ok(contents(&call, request).await?)
         });
-        found.await.map_err(Ended::into_error)
+        found.await.map_err(CallError::into_error)
     }
 
     async fn create(
@@ -231,8 +237,8 @@ impl ResourcePlugin for PostgresPlugin {
             Ok(ProgressResult::success(Operation::Create, id, properties))
         });
         match made.await {
-            // A create that says so could have made something, and here it is certain that it did not.
-            Err(Ended::Failed { code, message })
+            // As a result, such a code would mean that the create may have had an effect. Here it certainly had none.
+            Err(CallError::Failed { code, message })
                 if code.may_pass() && code != OperationErrorCode::Throttling =>
             {
                 Err(PluginError::Unavailable { namespace: NAMESPACE.to_owned(), reason: message })
@@ -253,10 +259,10 @@ impl ResourcePlugin for PostgresPlugin {
         match found.await {
             Ok(Some(properties)) => Ok(ReadResult::present(resource_type, native_id, properties)),
             Ok(None) => Ok(ReadResult::absent(resource_type, native_id)),
-            Err(Ended::Failed { code, message }) => {
+            Err(CallError::Failed { code, message }) => {
                 Ok(ReadResult::failure(resource_type, native_id, code, message))
             }
-            Err(Ended::Unknown(error)) => Err(error),
+            Err(CallError::Unknown(error)) => Err(error),
         }
     }
 
@@ -301,12 +307,12 @@ impl ResourcePlugin for PostgresPlugin {
             let ids = listing::list(&call, kind, &page).await?;
             let is_full = ids.len() >= usize::try_from(page.size).unwrap_or(usize::MAX);
             let native_ids: Vec<_> = ids.iter().map(Id::native).collect();
-            let next_page_token = native_ids.last().filter(|_| is_full).map(ToString::to_string);
+            let next_page_token = if is_full { native_ids.last().map(ToString::to_string) } else { None };
             Ok(ListResult::page(native_ids, next_page_token))
         });
         match found.await {
-            Err(Ended::Failed { code, message }) => Ok(ListResult::failure(code, message)),
-            Err(Ended::Unknown(error)) => Err(error),
+            Err(CallError::Failed { code, message }) => Ok(ListResult::failure(code, message)),
+            Err(CallError::Unknown(error)) => Err(error),
             Ok(page) => Ok(page),
         }
     }

@@ -14,20 +14,20 @@ use tokio_postgres::config::{ChannelBinding, SslMode};
 use tokio_postgres::{Client, Config};
 
 /// The most connections to one target, those of all its databases together.
-const MOST_CONNECTIONS: usize = 8;
+const MAX_CONNECTIONS: usize = 8;
 
-/// The most targets whose connections are kept while nobody uses them.
-const MOST_TARGETS: usize = 64;
+/// The most targets whose idle connections are kept.
+const MAX_TARGETS: usize = 64;
 
-/// How long a connection is kept that nobody uses. It keeps its database from being dropped by others.
-const IDLE: Duration = Duration::from_secs(15);
+/// How long an idle connection is kept. It keeps its database from being dropped by others.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The pools of all targets.
 #[derive(Default)]
-pub(crate) struct Pools(Arc<All>);
+pub(crate) struct Pools(Arc<PoolMap>);
 
-/// The pools by what tells targets apart.
-type All = Mutex<HashMap<String, Arc<Pool>>>;
+/// The pools, by a digest of each target's configuration.
+type PoolMap = Mutex<HashMap<String, Arc<Pool>>>;
 
 /// The connections to one target.
 pub(crate) struct Pool {
@@ -37,10 +37,10 @@ pub(crate) struct Pool {
     /// that membership for a lasting one.
     pub(crate) writes: RwLock<()>,
     permits: Arc<Semaphore>,
-    idle: Mutex<Vec<Idle>>,
+    idle: Mutex<Vec<IdleConnection>>,
     /// The pools that this one is among: other targets may be the same server.
-    all: Weak<All>,
-    /// Whether somebody looks after connections that nobody uses.
+    all: Weak<PoolMap>,
+    /// Whether the task that closes idle connections is running.
     watched: AtomicBool,
 }
 
@@ -80,7 +80,7 @@ impl ServerFacts {
     }
 }
 
-struct Idle {
+struct IdleConnection {
     database: String,
     connection: Connection,
     since: Instant,
@@ -93,12 +93,12 @@ impl Pools {
         if let Some(pool) = pools.get(&target.key) {
             return Ok(pool.clone());
         }
-        if pools.len() >= MOST_TARGETS {
+        if pools.len() >= MAX_TARGETS {
             pools.retain(|_, pool| Arc::strong_count(pool) > 1);
         }
         let tls = crate::tls::of(&target)?;
         let key = target.key.clone();
-        let permits = Arc::new(Semaphore::new(MOST_CONNECTIONS));
+        let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         let idle = Mutex::default();
         let all = Arc::downgrade(&self.0);
         let watched = AtomicBool::new(false);
@@ -120,7 +120,7 @@ impl Pool {
         };
         let permit = match kept {
             None => permit,
-            // It may have been lost while nobody used it; nothing was said on it yet.
+            // It may have been lost while it was idle. Nothing has been run on it yet, so a new one can be tried.
             Some(connection) => match begin(connection, permit).await {
                 Err(error) if is_lost(&error) => {
                     self.permits.clone().acquire_owned().await.map_err(closed)?
@@ -137,13 +137,13 @@ impl Pool {
         if connection.client.is_closed() {
             return;
         }
-        locked(&self.idle).push(Idle { database, connection, since: Instant::now() });
+        locked(&self.idle).push(IdleConnection { database, connection, since: Instant::now() });
         if !self.watched.swap(true, Ordering::AcqRel) {
             tokio::spawn(watch(Arc::downgrade(self)));
         }
     }
 
-    /// Closes the connections to a database of this name that nobody uses, whichever target they are of.
+    /// Closes the idle connections to a database of this name, in the pools of all targets.
     pub(crate) fn close_idle(&self, database: &str) {
         let Some(all) = self.all.upgrade() else { return };
         for pool in locked(&all).values() {
@@ -153,12 +153,12 @@ impl Pool {
 
     fn take(&self, database: &str) -> Option<Connection> {
         let mut idle = locked(&self.idle);
-        idle.retain(|kept| !kept.connection.client.is_closed() && kept.since.elapsed() < IDLE);
+        idle.retain(|kept| !kept.connection.client.is_closed() && kept.since.elapsed() < IDLE_TIMEOUT);
         let found = idle.iter().rposition(|kept| kept.database == database);
         let connection = found.map(|at| idle.remove(at).connection);
-        // Whoever connects anew has a permit already.
-        let used = MOST_CONNECTIONS - self.permits.available_permits();
-        while connection.is_none() && !idle.is_empty() && idle.len() + used > MOST_CONNECTIONS {
+        // Make room for a new connection, which is already counted through its caller's permit.
+        let used = MAX_CONNECTIONS - self.permits.available_permits();
+        while connection.is_none() && !idle.is_empty() && idle.len() + used > MAX_CONNECTIONS {
             idle.remove(0);
         }
         connection
@@ -182,7 +182,7 @@ impl Pool {
             let (client, connection) = config.connect(self.tls.clone()).await?;
             tokio::spawn(async move {
                 if let Err(error) = connection.await {
-                    // Whoever uses the connection is told as well.
+                    // The connection's user gets an error too.
                     tracing::debug!(%error, "a connection to PostgreSQL ended");
                 }
             });
@@ -207,21 +207,22 @@ impl Pool {
         }
     }
 
+    /// Closes the expired idle connections, and returns whether none is left.
     fn close_old(&self) -> bool {
         let mut idle = locked(&self.idle);
-        idle.retain(|kept| !kept.connection.client.is_closed() && kept.since.elapsed() < IDLE);
+        idle.retain(|kept| !kept.connection.client.is_closed() && kept.since.elapsed() < IDLE_TIMEOUT);
         idle.is_empty()
     }
 }
 
-/// Closes connections that nobody uses any more, until none is left.
+/// Closes idle connections as they expire, until none is left.
 async fn watch(pool: Weak<Pool>) {
     loop {
-        tokio::time::sleep(IDLE / 3).await;
+        tokio::time::sleep(IDLE_TIMEOUT / 3).await;
         let Some(pool) = pool.upgrade() else { return };
         if pool.close_old() {
             pool.watched.store(false, Ordering::Release);
-            // One that came back just now is watched by nobody.
+            // A connection that was returned just before that store has started no task, so check again.
             if pool.close_old() || pool.watched.swap(true, Ordering::AcqRel) {
                 return;
             }

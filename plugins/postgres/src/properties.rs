@@ -6,9 +6,9 @@ use formwork_plugin::UpdateRequest;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 
-/// What an update is to bring about.
+/// The desired properties of a create or an update, and those that it removes.
 pub(crate) struct Change<'a> {
-    /// What should be.
+    /// The desired properties.
     pub(crate) desired: &'a Json,
     /// Properties that were declared and are no longer.
     removed: BTreeSet<&'a str>,
@@ -26,13 +26,13 @@ impl<'a> Change<'a> {
         Self { desired, removed: removed.collect(), is_repeat: patch.as_array().is_some_and(Vec::is_empty) }
     }
 
-    /// Nothing was declared before.
-    pub(crate) fn anew(desired: &'a Json) -> Self {
+    /// The change of a create, which removes nothing.
+    pub(crate) fn for_create(desired: &'a Json) -> Self {
         Self { desired, removed: BTreeSet::new(), is_repeat: false }
     }
 
-    /// What to make of a property: its declared value; the default if it is declared no longer; and
-    /// nothing at all if it never was, since it may be somebody else's.
+    /// The value to set for a property: the declared one, or the default if its declaration was removed. `None` if it
+    /// was never declared, since something else may manage it.
     pub(crate) fn wanted<T>(&self, name: &str, declared: Option<T>, default: T) -> Option<T> {
         declared.or_else(|| self.removed.contains(name).then_some(default))
     }
@@ -52,7 +52,7 @@ pub(crate) fn without_unchanged_password(request: &UpdateRequest) -> Secret<Json
     Secret::new(desired)
 }
 
-/// Reads declared properties; what no property is called is refused.
+/// Reads declared properties; an unknown one is an error.
 pub(crate) fn read<T: DeserializeOwned>(properties: &Json) -> Result<T, Failure> {
     serde_path_to_error::deserialize(properties).map_err(|error| {
         let at = error.path().to_string();
@@ -80,7 +80,7 @@ fn path(text: &str) -> Path {
     })
 }
 
-/// A property that every declaration has: a text.
+/// A required string property.
 pub(crate) fn text<'a>(properties: &'a Json, name: &str) -> Result<&'a str, Failure> {
     let missing = || Failure::invalid(format!("`{name}` must be a string"));
     properties.get(name).and_then(Json::as_str).ok_or_else(missing)

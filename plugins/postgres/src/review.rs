@@ -1,6 +1,6 @@
 //! Plan-time review of a change: warnings about lost data, and rejection of what the apply would reject.
 
-use crate::call::{Call, if_there};
+use crate::call::{Call, if_database_exists};
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::kinds::Kind;
@@ -12,7 +12,9 @@ pub(crate) async fn review(call: &Call, kind: &dyn Kind, request: &ReviewRequest
     let id = Id::parse(&request.native_id, kind.parts())?;
     let desired = request.desired_properties.as_ref().map(Secret::expose);
     let mut review = Review::default();
-    if let Some(desired) = desired.filter(|_| request.unknown_paths.is_empty()) {
+    if request.unknown_paths.is_empty()
+        && let Some(desired) = desired
+    {
         review = rejecting(review, kind.check(desired))?;
     }
     if !review.rejections.is_empty() {
@@ -24,7 +26,7 @@ pub(crate) async fn review(call: &Call, kind: &dyn Kind, request: &ReviewRequest
     let Some(loss) = kind.loss(&id) else { return Ok(review) };
     let obstacle = async {
         let database = if kind.parts() == 1 { call.pool.target.database.as_str() } else { id.part(0) };
-        let Some(session) = if_there(call.begin_read(database).await)? else { return Ok(None) };
+        let Some(session) = if_database_exists(call.begin_read(database).await)? else { return Ok(None) };
         let obstacle = kind.delete_obstacle(&session, &id).await?;
         session.roll_back().await?;
         Ok::<_, Failure>(obstacle)

@@ -1,4 +1,7 @@
-//! One connection in use by one call, and the transaction that the call is.
+//! The connection and the transaction of one call.
+//!
+//! A *borrowed role* is one that the target's user has granted itself for this transaction. A *loan* is the statement
+//! that revokes it again.
 
 use crate::failure::{Failure, is_lost};
 use crate::pool::{Connection, Pool, ServerFacts};
@@ -44,16 +47,15 @@ const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path
     SET LOCAL quote_all_identifiers TO off; SET LOCAL synchronous_commit TO on; \
     SET LOCAL idle_in_transaction_session_timeout TO '60s'";
 
-/// What a statement has at least, so that a call that is almost over still fails by its own end.
+/// The shortest statement timeout, so that a call that is almost over still fails by its own deadline.
 const SHORTEST: Duration = Duration::from_millis(100);
 
 /// How long the server may take to hear that a statement is to be cancelled.
 const CANCEL: Duration = Duration::from_secs(5);
 
-/// What of a call has taken effect for good, and whether the server has been told to let something take effect and
-/// has not answered.
+/// Records whether a call has had a lasting effect, or has sent a statement that may have one and is still unconfirmed.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Doubt(Arc<Effects>);
+pub(crate) struct EffectTracker(Arc<Effects>);
 
 #[derive(Debug, Default)]
 struct Effects {
@@ -62,7 +64,7 @@ struct Effects {
     created: AtomicBool,
 }
 
-impl Doubt {
+impl EffectTracker {
     /// Whether it is certain that the call did nothing.
     pub(crate) fn is_nothing_done(&self) -> bool {
         !self.0.open.load(Ordering::Acquire) && !self.0.lasting.load(Ordering::Acquire)
@@ -80,7 +82,7 @@ pub(crate) struct Limits {
     pub(crate) deadline: Instant,
     /// How long a statement may wait for a lock; zero is until the deadline.
     pub(crate) lock_timeout: Duration,
-    pub(crate) doubt: Doubt,
+    pub(crate) effects: EffectTracker,
 }
 
 /// A connection in a transaction. If it is dropped there, the connection is closed, which rolls the
@@ -149,8 +151,8 @@ impl Session {
 
     /// Gives back borrowed roles, commits, and returns the connection to the pool.
     pub(crate) async fn commit(mut self) -> Result<(), Failure> {
-        self.repay().await?;
-        self.decisive("COMMIT").await?;
+        self.return_borrowed_roles().await?;
+        self.run_lasting("COMMIT").await?;
         self.give_back();
         Ok(())
     }
@@ -182,7 +184,7 @@ impl Session {
     }
 
     /// Notes the statements that give back borrowed roles.
-    pub(crate) fn owe(&self, statements: Vec<String>) {
+    pub(crate) fn add_loans(&self, statements: Vec<String>) {
         self.loans.lock().unwrap_or_else(PoisonError::into_inner).extend(statements);
     }
 
@@ -196,7 +198,7 @@ impl Session {
     }
 
     /// Gives back borrowed roles.
-    pub(crate) async fn repay(&self) -> Result<(), Failure> {
+    pub(crate) async fn return_borrowed_roles(&self) -> Result<(), Failure> {
         for statement in self.take_loans().iter().rev() {
             self.run(statement).await?;
         }
@@ -205,19 +207,19 @@ impl Session {
 
     /// Commits, runs a statement that PostgreSQL allows only outside a transaction, and begins the next
     /// transaction. Borrowed roles last for the statement and are given back whether or not it succeeds.
-    pub(crate) async fn run_alone(&self, sql: &str) -> Result<(), Failure> {
-        self.alone(sql, false).await
+    pub(crate) async fn run_outside_transaction(&self, sql: &str) -> Result<(), Failure> {
+        self.run_outside(sql, false).await
     }
 
-    /// [`run_alone`](Self::run_alone), with the statement that creates the call's object.
-    pub(crate) async fn create_alone(&self, sql: &str) -> Result<(), Failure> {
-        self.alone(sql, true).await
+    /// [`run_outside_transaction`](Self::run_alone), with the statement that creates the call's object.
+    pub(crate) async fn create_outside_transaction(&self, sql: &str) -> Result<(), Failure> {
+        self.run_outside(sql, true).await
     }
 
-    async fn alone(&self, sql: &str, creates: bool) -> Result<(), Failure> {
-        let effects = &self.limits.doubt.0;
-        self.decisive("COMMIT").await?;
-        let outcome = self.decisive(sql).await;
+    async fn run_outside(&self, sql: &str, creates: bool) -> Result<(), Failure> {
+        let effects = &self.limits.effects.0;
+        self.run_lasting("COMMIT").await?;
+        let outcome = self.run_lasting(sql).await;
         match outcome {
             Ok(()) => {
                 effects.lasting.store(true, Ordering::Release);
@@ -228,21 +230,22 @@ impl Session {
         }
         self.begin().await?;
         if self.has_loans() {
-            self.repay().await?;
-            self.decisive("COMMIT").await?;
+            self.return_borrowed_roles().await?;
+            self.run_lasting("COMMIT").await?;
             self.begin().await?;
         }
         outcome
     }
 
     /// Runs a statement that takes effect for good.
-    async fn decisive(&self, sql: &str) -> Result<(), Failure> {
-        let open = &self.limits.doubt.0.open;
+    async fn run_lasting(&self, sql: &str) -> Result<(), Failure> {
+        let open = &self.limits.effects.0.open;
         open.store(true, Ordering::Release);
         match self.client().execute_typed(sql, &[]).await {
             Err(error) if is_lost(&error) => {
-                let cause =
-                    error.as_db_error().map_or_else(|| error.to_string(), |said| said.message().to_owned());
+                let cause = error
+                    .as_db_error()
+                    .map_or_else(|| error.to_string(), |db_error| db_error.message().to_owned());
                 let reason =
                     format!("the connection was lost before the server confirmed the change ({cause})");
                 Err(Failure::InDoubt { reason })
@@ -316,18 +319,18 @@ impl Session {
 
     /// Waits until no other call of ours changes the same thing: PostgreSQL fails one of two
     /// transactions that change a row of its catalogs at once.
-    pub(crate) async fn alone_with(&self, thing: &str) -> Result<(), Failure> {
+    pub(crate) async fn advisory_lock(&self, thing: &str) -> Result<(), Failure> {
         let lock = "SELECT pg_advisory_xact_lock(hashtextextended($1, 8245936452318752))";
         self.rows(lock, &[&thing]).await.map(drop)
     }
 
-    /// Looks unqualified names up in a schema, besides `pg_catalog`, until [`Session::names_in_full`].
-    pub(crate) async fn names_in(&self, schema: &Name) -> Result<(), Failure> {
+    /// Looks unqualified names up in a schema, besides `pg_catalog`, until [`Session::reset_search_path`].
+    pub(crate) async fn set_search_path(&self, schema: &Name) -> Result<(), Failure> {
         self.run(&format!("SET LOCAL search_path TO {}", schema.quoted())).await
     }
 
     /// Looks unqualified names up in `pg_catalog` only.
-    pub(crate) async fn names_in_full(&self) -> Result<(), Failure> {
+    pub(crate) async fn reset_search_path(&self) -> Result<(), Failure> {
         self.run("SET LOCAL search_path TO pg_catalog").await
     }
 }

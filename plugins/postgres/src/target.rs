@@ -1,4 +1,4 @@
-//! A target: one server, and as whom to reach it.
+//! Parses and checks a *target*: the configuration that names one server and the user to connect as.
 
 use crate::failure::Failure;
 use crate::sql::Name;
@@ -23,7 +23,7 @@ pub(crate) struct Target {
     pub(crate) tls: TlsMode,
     /// Certificate authorities in PEM; those of the system if there is none.
     pub(crate) authority: Option<String>,
-    /// The database to be in for what belongs to none.
+    /// The database to connect to for roles and databases, which belong to the whole server.
     pub(crate) database: String,
     pub(crate) connect_timeout: Duration,
     pub(crate) lock_timeout: Duration,
@@ -75,30 +75,30 @@ impl Target {
         let mut config = config.expose().clone();
         let password = take_password(&mut config, "Password")
             .map_err(|problem| Failure::invalid(format!("the target's `Password` {problem}")))?;
-        let written: Written = serde_path_to_error::deserialize(config).map_err(|error| {
+        let parsed: Written = serde_path_to_error::deserialize(config).map_err(|error| {
             Failure::invalid(format!(
                 "the target's configuration is invalid at `{}`: {}",
                 error.path(),
                 error.inner()
             ))
         })?;
-        written.check().map_err(|problem| {
+        parsed.check().map_err(|problem| {
             Failure::invalid(format!("the target's configuration is invalid: {problem}"))
         })?;
-        let is_socket = written.host.starts_with('/');
-        let tls = written.ssl_mode.unwrap_or(if is_socket { TlsMode::Disable } else { TlsMode::VerifyFull });
+        let is_socket = parsed.host.starts_with('/');
+        let tls = parsed.ssl_mode.unwrap_or(if is_socket { TlsMode::Disable } else { TlsMode::VerifyFull });
         Ok(Self {
             tls,
-            port: written.port.unwrap_or(5432),
-            user: written.user,
+            port: parsed.port.unwrap_or(5432),
+            user: parsed.user,
             password,
-            authority: written.ca_certificate,
-            database: written.database.unwrap_or_else(|| "postgres".to_owned()),
-            connect_timeout: Duration::from_secs(written.connect_timeout_seconds.unwrap_or(CONNECT_SECONDS)),
-            lock_timeout: Duration::from_secs(written.lock_timeout_seconds.unwrap_or(LOCK_SECONDS)),
-            clone_name: written.clone_name.map(|name| name.as_str().to_owned()),
-            plaintext_passwords: written.plaintext_passwords.unwrap_or(false),
-            host: written.host,
+            authority: parsed.ca_certificate,
+            database: parsed.database.unwrap_or_else(|| "postgres".to_owned()),
+            connect_timeout: Duration::from_secs(parsed.connect_timeout_seconds.unwrap_or(CONNECT_SECONDS)),
+            lock_timeout: Duration::from_secs(parsed.lock_timeout_seconds.unwrap_or(LOCK_SECONDS)),
+            clone_name: parsed.clone_name.map(|name| name.as_str().to_owned()),
+            plaintext_passwords: parsed.plaintext_passwords.unwrap_or(false),
+            host: parsed.host,
             key,
         })
     }
@@ -155,9 +155,9 @@ impl Written {
     }
 }
 
-/// Takes a password out of a bag, so that nothing else there can repeat it.
-pub(crate) fn take_password(bag: &mut Json, name: &str) -> Result<Option<Secret<String>>, &'static str> {
-    match bag.as_object_mut().and_then(|members| members.shift_remove(name)) {
+/// Removes a password from a JSON object, so that no error about the object can quote it.
+pub(crate) fn take_password(object: &mut Json, name: &str) -> Result<Option<Secret<String>>, &'static str> {
+    match object.as_object_mut().and_then(|members| members.shift_remove(name)) {
         None | Some(Json::Null) => Ok(None),
         Some(Json::String(text)) if text.contains('\0') => Err("must not contain the character U+0000"),
         Some(Json::String(text)) if text.is_empty() => Err("must not be empty"),

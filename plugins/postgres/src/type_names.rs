@@ -43,7 +43,7 @@ async fn oids(session: &Session, types: &[&TypeText]) -> Result<Vec<u32>, Failur
 /// The names of types, with their schema unless it is `pg_catalog`.
 async fn named(session: &Session, oids: &[u32], modifiers: &[i32]) -> Result<Vec<String>, Failure> {
     let path = session.text("SELECT current_setting('search_path')", &[]).await?.unwrap_or_default();
-    session.names_in_full().await?;
+    session.reset_search_path().await?;
     let named =
         "SELECT format_type(o, nullif(m, -1)) FROM unnest($1, $2) WITH ORDINALITY AS g(o, m, n) ORDER BY n";
     let names = session.column(named, &[&oids, &modifiers]).await?;

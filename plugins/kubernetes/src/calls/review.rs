@@ -47,7 +47,8 @@ pub(crate) async fn review(session: Option<&Session>, of: Type, request: &Review
     Review::default().warn(loss)
 }
 
-/// Rejects an update with which a `StatefulSet` loses a marked claim. The update repeats the check, which a restore needs.
+/// Rejects an update with which a `StatefulSet` loses a marked claim. The update repeats the check, which a restore
+/// needs.
 pub(crate) async fn check_claims_stay(
     session: &Session,
     identity: &Identity,

@@ -6,8 +6,9 @@ use super::generated::calls::token_length;
 
 const FIELD: &str = ".KubeVersion";
 
-/// A template that gets the version as it would from Helm; `None` if it uses only the version's members. `uses_helms_version` says
-/// whether Helm's own version, which the overlay has under `.Capabilities.Helm`, is the right one.
+/// A template that gets the version as it would from Helm; `None` if it uses only the version's members.
+/// `uses_helms_version` says whether Helm's own version, which the overlay has under `.Capabilities.Helm`, is the
+/// right one.
 pub(super) fn rewrite(template: &str, uses_helms_version: bool) -> Option<String> {
     if template.split(FIELD).skip(1).all(|rest| rest.starts_with('.')) {
         return None;

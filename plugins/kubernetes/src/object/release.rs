@@ -51,7 +51,7 @@ pub(crate) fn released(live: &Json, prior: &Json, desired: &Json) -> Option<Vec<
         }
     }
     let mut entries = entries(live).to_vec();
-    // What an autoscaler has set through `/scale` stays its own.
+    // A count that an autoscaler has set through `/scale` stays its own.
     for entry in entries.iter_mut().filter(|entry| !is_ours(entry) && entry["subresource"].is_null()) {
         if let Some(fields) = entry.get_mut("fieldsV1").and_then(Json::as_object_mut) {
             merge(&mut taken, &take(fields, &prior, desired).into());

@@ -8,7 +8,7 @@ use pkl_core::Evaluator;
 use pkl_core::reader::FileReader;
 use std::path::Path;
 
-/// What the extractor of `@formae` says of a version's tree.
+/// The output of the extractor of `@formae` for a version's tree.
 fn evaluated(version: &str) -> PackageDescriptor {
     let formae = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/forma/pkl");
     let formae = format!("file://{}/", formae.canonicalize().expect("it exists").display());

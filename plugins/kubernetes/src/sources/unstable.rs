@@ -1,5 +1,5 @@
-//! The values that a kustomization's charts generate anew at each rendering. Nothing stores them, so each apply would replace
-//! a password. They are flagged, and are an error unless a rule sets, removes or ignores them.
+//! The values that a kustomization's charts generate differently at each rendering. Nothing stores them, so each apply
+//! would replace a password. They are flagged, and are an error unless a rule sets, removes or ignores them.
 
 use super::leaves::Leaves;
 use super::{Document, error, located, patch};

@@ -19,7 +19,7 @@ pub(super) fn modernize(object: &mut Json) {
     object["apiVersion"] = "autoscaling/v2".into();
     if let Some(spec) = object.get_mut("spec").and_then(Json::as_object_mut)
         && let Some(percentage) =
-            spec.shift_remove("targetCPUUtilizationPercentage").filter(|it| !it.is_null())
+            spec.shift_remove("targetCPUUtilizationPercentage").filter(|value| !value.is_null())
     {
         let target = json!({ "type": "Utilization", "averageUtilization": percentage });
         let metric = json!({ "type": "Resource", "resource": { "name": "cpu", "target": target } });

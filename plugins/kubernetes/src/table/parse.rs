@@ -12,19 +12,19 @@ pub(super) fn checked(text: &'static str) -> Result<Table, String> {
         let number = text.lines().position(|line| line == row).unwrap_or_default() + 1;
         format!("line {number} is malformed")
     })?;
-    let demand = |class: &str| {
+    let check_exists = |class: &str| {
         if table.classes.contains_key(class) {
             Ok(())
         } else {
             Err(format!("the class {class:?} is missing"))
         }
     };
-    table.kinds.iter().try_for_each(|row| demand(row.class))?;
+    table.kinds.iter().try_for_each(|row| check_exists(row.class))?;
     for (name, class) in &table.classes {
         let (group, own) = name.split_once('.').unwrap_or_default();
         let is_valid = is_name(group)
-            && own.starts_with(|it: char| it.is_ascii_uppercase())
-            && own.chars().all(|it| it.is_ascii_alphanumeric());
+            && own.starts_with(|character: char| character.is_ascii_uppercase())
+            && own.chars().all(|character| character.is_ascii_alphanumeric());
         if !is_valid {
             return Err(format!("{name:?} is not a valid name of a class"));
         }
@@ -33,7 +33,7 @@ pub(super) fn checked(text: &'static str) -> Result<Table, String> {
                 return Err(format!("the field {:?} of `{name}` has an invalid name or key", field.name));
             }
             if let Shape::Object(class) = field.shape.innermost() {
-                demand(class)?;
+                check_exists(class)?;
             }
         }
     }
@@ -41,7 +41,8 @@ pub(super) fn checked(text: &'static str) -> Result<Table, String> {
 }
 
 fn is_name(name: &str) -> bool {
-    !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || matches!(it, '-' | '_'))
+    !name.is_empty()
+        && name.chars().all(|character| character.is_ascii_alphanumeric() || matches!(character, '-' | '_'))
 }
 
 fn has_valid_keys(shape: &Shape) -> bool {
@@ -79,7 +80,7 @@ fn add_row(table: &mut Table, line: &'static str) -> Option<()> {
         "field" => table.classes.last_mut()?.1.fields.push(Field {
             name: next()?,
             minors: minors(next()?)?,
-            shape: shape(next().filter(|it| it.len() <= MAX_SHAPE)?)?,
+            shape: shape(next().filter(|spelling| spelling.len() <= MAX_SHAPE)?)?,
             required: next()? == "required",
             description: next().unwrap_or_default(),
         }),

@@ -1,4 +1,4 @@
-//! What creates and updates do to a live object, and what counts as drift.
+//! The effect of creates and updates on a live object, and the changes that count as drift.
 
 use crate::support::{Fixture, assert_fails, message, on_each_version, type_of};
 use formwork_core_model::{ClientToken, Json, OperationErrorCode as Code};

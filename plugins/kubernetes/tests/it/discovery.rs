@@ -44,7 +44,7 @@ async fn only_the_objects_of_users_are_found(fixture: &Fixture) {
             own.extend(
                 id.as_str()
                     .strip_prefix(&format!("{}/", fixture.namespace))
-                    .map(|it| format!("{} {it}", kind.kind)),
+                    .map(|name| format!("{} {name}", kind.kind)),
             );
         }
     }
@@ -67,7 +67,7 @@ async fn an_object_is_found_as_it_was_written(fixture: &Fixture) {
     // `kubectl apply` records the manifest, so declared defaults and spellings are known too.
     let spelled = json!({"imagePullPolicy": "IfNotPresent", "resources": {"limits": {"cpu": "0.5"}}});
     let applied = fixture.deployment("b", spelled);
-    for (command, written) in created.iter().map(|it| ("create", it)).chain([("apply", &applied)]) {
+    for (command, written) in created.iter().map(|object| ("create", object)).chain([("apply", &applied)]) {
         fixture.cluster.kubectl_on(command, &written.to_string()).unwrap();
         let made = fixture.adopt(written).await;
         assert_eq!(

@@ -1,4 +1,4 @@
-//! What a plan learns from the server.
+//! Server-side dry runs during a plan.
 
 use crate::support::{Fixture, on_each_version};
 use formwork_core_model::Json;

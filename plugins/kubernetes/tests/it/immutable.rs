@@ -10,9 +10,11 @@ use serde_json::json;
 const NAMESPACE: &str = "immutable";
 
 fn merge(object: &mut Json, patch: &Json) {
-    match patch.as_object().filter(|_| object.is_object()) {
-        Some(members) => members.iter().for_each(|(key, value)| merge(&mut object[key], value)),
-        None => *object = patch.clone(),
+    match patch.as_object() {
+        Some(members) if object.is_object() => {
+            members.iter().for_each(|(key, value)| merge(&mut object[key], value));
+        }
+        _ => *object = patch.clone(),
     }
 }
 

@@ -95,9 +95,10 @@ async fn the_servers_own_certificate_may_be_the_authority() {
         (json!({"certificate-authority": other}), false),
         (json!({"certificate-authority": null, "insecure-skip-tls-verify": true}), true),
     ] {
-        let error = scope(&fixture, cluster.clone(), &admin(&fixture)).await.err().map(|it| it.to_string());
+        let error =
+            scope(&fixture, cluster.clone(), &admin(&fixture)).await.err().map(|error| error.to_string());
         assert_eq!(
-            error.as_ref().map(|it| it.contains("certificate")),
+            error.as_ref().map(|message| message.contains("certificate")),
             (!is_trusted).then_some(true),
             "{cluster} {error:?}"
         );

@@ -1,4 +1,4 @@
-//! An open directory, and what can be done with one name in it.
+//! An open directory below a target's root, and the operations on a single name in it. None follows a symbolic link.
 
 use super::path::{FilePath, is_temporary};
 use super::private::{PrivateFiles, refusal};
@@ -9,7 +9,7 @@ use rustix::io::Errno;
 use std::fs::File;
 use std::sync::Arc;
 
-/// The most names of one directory that are looked at.
+/// The largest directory that is listed, in entries.
 const MOST_ENTRIES: usize = 1_000_000;
 
 /// A directory.
@@ -20,7 +20,7 @@ pub(crate) struct Directory {
     pub(super) private: Arc<PrivateFiles>,
 }
 
-/// What kind of thing a name stands for.
+/// The type of a directory entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// A file.
@@ -33,7 +33,7 @@ pub(crate) enum Kind {
     Other,
 }
 
-/// What a name stands for.
+/// The metadata of a directory entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Status {
     pub(crate) kind: Kind,
@@ -43,7 +43,7 @@ pub(crate) struct Status {
     pub(crate) size: u64,
 }
 
-/// What a person can choose of a file or a directory beside what is in it.
+/// The mode and ownership to set on a file or a directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Attributes {
     /// Permissions; `None` leaves them.
@@ -55,7 +55,7 @@ pub(crate) struct Attributes {
 }
 
 /// A file that is open to be read.
-pub(crate) struct Found {
+pub(crate) struct OpenFile {
     pub(crate) file: File,
     pub(crate) status: Status,
 }
@@ -67,7 +67,7 @@ pub(crate) struct Entry {
     pub(crate) kind: Kind,
 }
 
-impl Found {
+impl OpenFile {
     /// Gives the file attributes, and leaves its content alone.
     pub(crate) fn set(self, attributes: Attributes, path: &FilePath) -> Result<(), Fault> {
         let failed = |errno| Fault::system(errno, format_args!("set the mode and owner of `{path}`"));
@@ -102,7 +102,7 @@ impl Status {
 }
 
 impl Attributes {
-    /// Gives a file these attributes. The owner comes first, since changing it takes bits of the mode.
+    /// Gives a file these attributes. The owner comes first, since changing it clears bits of the mode.
     #[allow(
         clippy::unnecessary_cast,
         clippy::cast_possible_truncation,
@@ -122,14 +122,14 @@ impl Directory {
     }
 
     /// The status of something in it, unless that is one of Formwork's own files.
-    fn admitted(&self, stat: &Stat, name: &str) -> Result<Status, Fault> {
+    fn checked_status(&self, stat: &Stat, name: &str) -> Result<Status, Fault> {
         if self.private.has(stat) { Err(self.refusal(name)) } else { Ok(Status::of(stat)) }
     }
 
     /// Whether a name stands for one of Formwork's own files.
     pub(super) fn is_private(&self, name: &str) -> bool {
         rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW)
-            .is_ok_and(|it| self.private.has(&it))
+            .is_ok_and(|stat| self.private.has(&stat))
     }
 
     pub(super) fn refusal(&self, name: &str) -> Fault {
@@ -164,12 +164,11 @@ impl Directory {
             Ok(descriptor) => {
                 let stat =
                     rustix::fs::fstat(&descriptor).map_err(|errno| self.fault(errno, "inspect", name))?;
-                self.admitted(&stat, name)?;
+                self.checked_status(&stat, name)?;
                 Ok(self.with(descriptor, path))
             }
             Err(Errno::NOENT) => Err(Fault::missing(format!("there is no directory `{path}`"))),
-            // Which of the two the system says of a link differs; what the name stands for is only
-            // asked for the message.
+            // Systems differ in which of the two errors a link gives. The status is read only to word the message.
             Err(errno @ (Errno::NOTDIR | Errno::LOOP)) => match self.status(name) {
                 Ok(Some(Status { kind: Kind::Symlink, .. })) => {
                     Err(Fault::denied(format!("`{path}` is a symbolic link, and links are not followed")))
@@ -181,19 +180,19 @@ impl Directory {
         }
     }
 
-    /// What a name stands for; `None` if there is nothing.
+    /// The status of an entry; `None` if it does not exist.
     ///
     /// # Errors
     /// `ACCESS_DENIED` if it is one of Formwork's own files.
     pub(crate) fn status(&self, name: &str) -> Result<Option<Status>, Fault> {
         match rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW) {
-            Ok(stat) => self.admitted(&stat, name).map(Some),
+            Ok(stat) => self.checked_status(&stat, name).map(Some),
             Err(Errno::NOENT) => Ok(None),
             Err(errno) => Err(self.fault(errno, "inspect", name)),
         }
     }
 
-    /// What this directory is itself.
+    /// The status of this directory itself.
     pub(crate) fn own_status(&self) -> Result<Status, Fault> {
         match rustix::fs::fstat(&self.descriptor) {
             Ok(stat) => Ok(Status::of(&stat)),
@@ -209,9 +208,9 @@ impl Directory {
         self.flush()
     }
 
-    /// Opens a file to read it; `None` if there is none of the name, or something else. What is not a
-    /// file is never opened, since opening a device may do something, and a pipe would wait.
-    pub(crate) fn open_file(&self, name: &str) -> Result<Option<Found>, Fault> {
+    /// Opens a regular file for reading; `None` if the name is missing or is not one. Anything else is never opened,
+    /// since opening a device may have effects, and a pipe would block.
+    pub(crate) fn open_file(&self, name: &str) -> Result<Option<OpenFile>, Fault> {
         match self.status(name)? {
             Some(Status { kind: Kind::File, .. }) => {}
             _ => return Ok(None),
@@ -223,14 +222,14 @@ impl Directory {
             Err(errno) => return Err(self.fault(errno, "open", name)),
         };
         let stat = rustix::fs::fstat(&descriptor).map_err(|errno| self.fault(errno, "inspect", name))?;
-        let status = self.admitted(&stat, name)?;
-        Ok((status.kind == Kind::File).then(|| Found { file: File::from(descriptor), status }))
+        let status = self.checked_status(&stat, name)?;
+        Ok((status.kind == Kind::File).then(|| OpenFile { file: File::from(descriptor), status }))
     }
 
     /// Where a symbolic link points; `None` if there is none of the name.
     ///
     /// # Errors
-    /// `INVALID_REQUEST` also if where it points is no text.
+    /// `INVALID_REQUEST` also if the destination is not UTF-8.
     pub(crate) fn read_link(&self, name: &str) -> Result<Option<String>, Fault> {
         match rustix::fs::readlinkat(&self.descriptor, name, Vec::new()) {
             Ok(target) => match target.into_string() {
@@ -261,7 +260,8 @@ impl Directory {
         }
     }
 
-    /// The names in it that are texts, in order. Others can't be named in JSON.
+    /// Its entries in order, without temporary files. Names that are not UTF-8 are skipped, since JSON cannot hold
+    /// them.
     pub(crate) fn entries(&self) -> Result<Vec<Entry>, Fault> {
         let mut entries = Vec::new();
         self.for_each_name(&mut |name, kind| {
@@ -273,8 +273,8 @@ impl Directory {
         Ok(entries)
     }
 
-    /// Removes what an earlier process left unfinished; says whether there was any.
-    pub(crate) fn sweep(&self) -> Result<bool, Fault> {
+    /// Removes the temporary files in it, and returns whether there were any.
+    pub(crate) fn remove_temporaries(&self) -> Result<bool, Fault> {
         let mut left = Vec::new();
         self.for_each_name(&mut |name, kind| {
             if is_temporary(&name) {
@@ -320,10 +320,10 @@ impl Directory {
         Ok(())
     }
 
-    /// Makes what was done to its names durable.
+    /// Makes changes to its entries durable.
     pub(super) fn flush(&self) -> Result<(), Fault> {
-        let shared = |it: Stat| {
-            super::flushes::shared((it.st_dev.into(), it.st_ino.into()), || {
+        let shared = |stat: Stat| {
+            super::flushes::shared((stat.st_dev.into(), stat.st_ino.into()), || {
                 super::flushes::to_medium(&self.descriptor)
             })
         };

@@ -37,9 +37,9 @@ impl Root {
             parent.remove_leftovers();
         }
         let Ok(state) = self.directory.enter(STATE) else { return };
-        let shelves = state.entries().unwrap_or_default();
-        for shelf in shelves.iter().filter_map(|entry| state.enter(&entry.name).ok()) {
-            shelf.remove_leftovers();
+        let directories = state.entries().unwrap_or_default();
+        for directory in directories.iter().filter_map(|entry| state.enter(&entry.name).ok()) {
+            directory.remove_leftovers();
         }
     }
 }

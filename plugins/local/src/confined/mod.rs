@@ -1,4 +1,4 @@
-//! Files below one directory, whatever else is on the way to them.
+//! File access that is confined to one directory, the target's *root*.
 //!
 //! **Architecture invariant:** the system is never given a path of more than one name. A path is walked
 //! from the root's descriptor name by name, each opened without following a symbolic link, so that
@@ -13,7 +13,7 @@ mod private;
 mod walk;
 mod write;
 
-pub(crate) use directory::{Attributes, Directory, Found, Kind, Status};
+pub(crate) use directory::{Attributes, Directory, Kind, OpenFile, Status};
 pub(crate) use path::{FILE_NOTES, FilePath, STATE};
 pub(crate) use walk::{Query, Scope, list};
 
@@ -31,11 +31,11 @@ pub(crate) struct Root {
 }
 
 impl Root {
-    /// Opens a root. Links on the way to it are followed: whoever configures the target names it.
+    /// Opens a root. Links on the way to it are followed: the target's configuration names it explicitly.
     ///
     /// # Errors
-    /// `INVALID_REQUEST` if it is no directory: never `NOT_FOUND`, which would say that all that was in
-    /// it is gone. `ACCESS_DENIED` if it is one of the host's private paths, or leads out of a shared one.
+    /// `INVALID_REQUEST` if it is not a directory: never `NOT_FOUND`, which would mean that all its objects are gone.
+    /// `ACCESS_DENIED` if it is one of the host's private paths, or leads out of a shared one.
     pub(crate) fn open(path: &str, host: &Arc<HostPaths>) -> Result<Self, Fault> {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         match rustix::fs::open(path, flags, Mode::empty()) {
@@ -53,7 +53,7 @@ impl Root {
         }
     }
 
-    /// A directory of it.
+    /// Opens a directory below the root.
     ///
     /// # Errors
     /// `NOT_FOUND` if it is not there, `ACCESS_DENIED` if a link is on the way.
@@ -67,7 +67,7 @@ impl Root {
         Directory { private: Arc::default(), ..self.directory.clone() }
     }
 
-    /// The directory that something is in.
+    /// Opens the parent directory of a path.
     ///
     /// # Errors
     /// As [`directory`](Self::directory).

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-/// The directory below the root that holds what this plugin keeps.
+/// The directory below the root that holds the plugin's own records.
 pub(crate) const STATE: &str = ".formwork";
 /// The directory in [`STATE`] that records which files are secret.
 pub(crate) const FILE_NOTES: &str = "files";
-/// What names of files begin with that are not finished, and what they end with.
+/// The prefix and the suffix of the names of temporary files.
 pub(crate) const TEMPORARY: (&str, &str) = (".formwork-", ".tmp");
 /// The longest name of a file, in bytes.
 const LONGEST_NAME: usize = 255;
@@ -23,10 +23,10 @@ impl FilePath {
         Self(".".to_owned())
     }
 
-    /// The path as a person writes it; the root too.
+    /// Parses a declared path, which may be the root.
     ///
     /// # Errors
-    /// In words that follow the property's name, if it is not in the one spelling that each path has.
+    /// The path is not in its canonical form. The message continues a sentence that begins with the property's name.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         if text == "." {
             return Ok(Self::root());
@@ -49,7 +49,7 @@ impl FilePath {
         Ok(Self(text.to_owned()))
     }
 
-    /// [`parse`](Self::parse) for what can't be the root.
+    /// [`parse`](Self::parse) for a path that must not be the root.
     ///
     /// # Errors
     /// As there, and for the root.
@@ -70,7 +70,8 @@ impl FilePath {
 
     /// The names from the root.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.split('/').filter(|_| !self.is_root())
+        // The root's `.` is not a name.
+        self.0.split('/').skip(usize::from(self.is_root()))
     }
 
     /// The directory that it is in; the root is in itself.
@@ -113,7 +114,7 @@ fn check_name(name: &str) -> Result<(), String> {
     }
 }
 
-/// Whether a name is one that unfinished files have.
+/// Whether a name is that of a temporary file.
 pub(crate) fn is_temporary(name: &str) -> bool {
     let (begin, end) = TEMPORARY;
     name.starts_with(begin) && name.ends_with(end)

@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The most directories above a root.
-const DEEPEST: usize = 1_000;
+const MAX_DEPTH: usize = 1_000;
 /// The most symbolic links that are followed, one through another, on the way to a private path.
-const MOST_LINKS: u8 = 8;
+const MAX_LINKS: u8 = 8;
 
 /// The private paths, as they are during one call.
 #[derive(Default)]
@@ -32,14 +32,15 @@ impl PrivateFiles {
         if self.existing.is_empty() && shared().next().is_none() {
             return Ok(());
         }
-        let way = up_from(root).map_err(|errno| {
+        let ancestors = up_from(root).map_err(|errno| {
             Fault::denied(format!("cannot inspect the directories above the target's root `{path}`: {errno}"))
         })?;
-        if way.iter().any(|directory| self.has(directory)) {
+        if ancestors.iter().any(|directory| self.has(directory)) {
             return Err(refusal(format_args!("the target's root `{path}`")));
         }
-        let is_on_the_way = |shared: &Path| stat(shared).is_some_and(|it| way.iter().any(|on| same(on, &it)));
-        match shared().find(|shared| !is_on_the_way(shared)) {
+        let is_ancestor =
+            |shared: &Path| stat(shared).is_some_and(|shared| ancestors.iter().any(|on| same(on, &shared)));
+        match shared().find(|shared| !is_ancestor(shared)) {
             Some(shared) => Err(Fault::denied(format!(
                 "the target's root `{path}` leads out of `{}` through a symbolic link, which \
                  `FORMWORK_ALLOWED_LOCAL_ROOTS` does not allow: use the directory's real path",
@@ -61,7 +62,7 @@ impl PrivateFiles {
 
     /// Whether a private path leads through a name in a directory, so that a symbolic link there would redirect it.
     pub(super) fn leads_through(&self, directory: &OwnedFd, name: &str) -> bool {
-        self.paths.private.iter().any(|path| passes(path, directory, name, MOST_LINKS))
+        self.paths.private.iter().any(|path| passes(path, directory, name, MAX_LINKS))
     }
 }
 
@@ -71,6 +72,7 @@ pub(super) fn refusal(subject: impl Display) -> Fault {
     ))
 }
 
+/// Whether a path goes through a name in a directory, following at most `links` symbolic links.
 fn passes(path: &Path, directory: &OwnedFd, name: &str, links: u8) -> bool {
     path.ancestors().any(|step| {
         let linked = || Some(step.parent()?.join(step.read_link().ok()?));
@@ -88,15 +90,15 @@ fn is_at(path: &Path, directory: &OwnedFd, name: &str) -> bool {
 
 /// A directory and all those above it.
 fn up_from(directory: &OwnedFd) -> rustix::io::Result<Vec<Stat>> {
-    let mut way = vec![rustix::fs::fstat(directory)?];
+    let mut ancestors = vec![rustix::fs::fstat(directory)?];
     let mut up = PathBuf::new();
-    while way.len() <= DEEPEST {
+    while ancestors.len() <= MAX_DEPTH {
         up.push("..");
         let above = rustix::fs::statat(directory, &up, AtFlags::empty())?;
-        if way.last().is_some_and(|below| same(below, &above)) {
-            return Ok(way);
+        if ancestors.last().is_some_and(|below| same(below, &above)) {
+            return Ok(ancestors);
         }
-        way.push(above);
+        ancestors.push(above);
     }
     Err(rustix::io::Errno::NAMETOOLONG)
 }

@@ -1,4 +1,4 @@
-//! Listing what is below a root, page by page: by path, each directory before what is in it.
+//! Lists the paths below a root, page by page. They are sorted, with each directory before its contents.
 
 use super::Root;
 use super::directory::{Directory, Entry, Kind};
@@ -7,8 +7,8 @@ use crate::fault::Fault;
 use formwork_plugin::OperationErrorCode;
 use std::cmp::Ordering;
 
-/// How many names are looked at for one page; a page may be empty and still not be the last.
-const MOST_VISITED: usize = 50_000;
+/// The most entries that are visited for one page; a page may be empty and still not be the last.
+const MAX_VISITED: usize = 50_000;
 
 /// Where to look.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,12 +19,12 @@ pub(crate) enum Scope {
     Everywhere,
 }
 
-/// What to look for.
+/// A request for one page.
 #[derive(Clone, Debug)]
 pub(crate) struct Query<'a> {
     pub(crate) kind: Kind,
     pub(crate) scope: Scope,
-    /// The path after which to begin: what [`Listing::next`] said.
+    /// The path after which to begin: the previous page's [`Listing::next`].
     pub(crate) after: Option<&'a str>,
     /// How many to find.
     pub(crate) limit: usize,
@@ -38,7 +38,7 @@ pub(crate) struct Listing {
     pub(crate) next: Option<String>,
 }
 
-/// A directory that is being walked, and what is left of its names, backwards.
+/// A directory that is being walked, and its remaining entries in reverse order.
 struct Frame {
     directory: Directory,
     left: Vec<Entry>,
@@ -70,7 +70,7 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
         if entry.kind == query.kind && is_after(path.as_str(), query.after) {
             found.paths.push(path.as_str().to_owned());
         }
-        if found.paths.len() >= query.limit.max(1) || visited >= MOST_VISITED {
+        if found.paths.len() >= query.limit.max(1) || visited >= MAX_VISITED {
             found.next = Some(path.as_str().to_owned());
             // The walk goes on within this directory, or after it.
             return Ok(found);
@@ -124,7 +124,7 @@ fn is_after(path: &str, after: Option<&str>) -> bool {
     after.is_none_or(|after| order(path, after) == Ordering::Greater)
 }
 
-/// The order of the walk: name by name, so that a directory stands right before what is in it.
+/// The order of the walk: name by name, so that a directory comes right before its contents.
 fn order(left: &str, right: &str) -> Ordering {
     left.split('/').cmp(right.split('/'))
 }

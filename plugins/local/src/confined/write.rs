@@ -1,4 +1,4 @@
-//! Making and changing: each shows whole or not at all, and is durable when it returns.
+//! Creates and replaces files, links and directories. Each change is atomic, and is durable when its call returns.
 
 use super::directory::{Attributes, Directory};
 use super::leftovers::temporary_name;
@@ -9,25 +9,25 @@ use rustix::io::Errno;
 use std::fs::File;
 use std::io::Write as _;
 
-/// A file or a link that has no name of its own yet; removed when it is dropped.
-struct Unfinished<'a> {
+/// A file or a link under a temporary name. It is removed when it is dropped, unless it has been renamed.
+struct TemporaryEntry<'a> {
     directory: &'a Directory,
     name: String,
     is_renamed: bool,
-    /// The open file, whose lock tells other processes that it is no leftover.
+    /// The open file, whose lock tells other processes that it is still in use.
     locked: Option<OwnedFd>,
 }
 
-impl Drop for Unfinished<'_> {
+impl Drop for TemporaryEntry<'_> {
     fn drop(&mut self) {
         if !self.is_renamed {
-            // What stays is removed by the next process.
+            // If this fails, the next process removes it.
             let _ = rustix::fs::unlinkat(&self.directory.descriptor, &self.name, AtFlags::empty());
         }
     }
 }
 
-impl<'a> Unfinished<'a> {
+impl<'a> TemporaryEntry<'a> {
     fn new(directory: &'a Directory) -> Self {
         Self { directory, name: temporary_name(), is_renamed: false, locked: None }
     }
@@ -40,11 +40,11 @@ impl<'a> Unfinished<'a> {
         shown: &str,
     ) -> Result<Self, Fault> {
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let mut unfinished = Self::new(directory);
+        let mut entry = Self::new(directory);
         let failed = |errno| directory.fault(errno, "write", shown);
         // Nobody else reads it before its mode is set.
         let private = Mode::from_raw_mode(0o600);
-        let descriptor = rustix::fs::openat(&directory.descriptor, &unfinished.name, flags, private);
+        let descriptor = rustix::fs::openat(&directory.descriptor, &entry.name, flags, private);
         let mut file = File::from(descriptor.map_err(failed)?);
         // On a file system without locks, its age protects it.
         let _ = rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive);
@@ -53,19 +53,19 @@ impl<'a> Unfinished<'a> {
         let descriptor = OwnedFd::from(file);
         attributes.apply(&descriptor).map_err(failed)?;
         super::flushes::to_medium(&descriptor).map_err(failed)?;
-        unfinished.locked = Some(descriptor);
-        Ok(unfinished)
+        entry.locked = Some(descriptor);
+        Ok(entry)
     }
 
     fn symlink(directory: &'a Directory, target: &str, shown: &str) -> Result<Self, Fault> {
-        let unfinished = Self::new(directory);
-        rustix::fs::symlinkat(target, &directory.descriptor, &unfinished.name)
+        let entry = Self::new(directory);
+        rustix::fs::symlinkat(target, &directory.descriptor, &entry.name)
             .map_err(|errno| directory.fault(errno, "make", shown))?;
-        Ok(unfinished)
+        Ok(entry)
     }
 
-    /// Gives it a name that nothing has.
-    fn appear(mut self, name: &str) -> Result<(), Fault> {
+    /// Gives it its final name, which must be free.
+    fn publish(mut self, name: &str) -> Result<(), Fault> {
         let descriptor = &self.directory.descriptor;
         if rustix::fs::renameat_with(descriptor, &self.name, descriptor, name, RenameFlags::NOREPLACE).is_ok()
         {
@@ -79,11 +79,11 @@ impl<'a> Unfinished<'a> {
                 drop(self);
                 directory.flush()
             }
-            Err(errno) => Err(self.directory.taken(errno, "make", name)),
+            Err(errno) => Err(self.directory.creation_fault(errno, "make", name)),
         }
     }
 
-    /// Gives it a name in place of what has it.
+    /// Gives it its final name, replacing the entry of that name.
     fn replace(mut self, name: &str) -> Result<(), Fault> {
         let descriptor = &self.directory.descriptor;
         rustix::fs::renameat(descriptor, &self.name, descriptor, name)
@@ -100,7 +100,7 @@ impl Directory {
     /// `ALREADY_EXISTS` if something has the name.
     pub(crate) fn make_file(&self, name: &str, content: &[u8], attributes: Attributes) -> Result<(), Fault> {
         self.ensure_free(name)?;
-        Unfinished::file(self, content, attributes, name)?.appear(name)
+        TemporaryEntry::file(self, content, attributes, name)?.publish(name)
     }
 
     /// Puts another file in the place of one.
@@ -110,7 +110,7 @@ impl Directory {
         content: &[u8],
         attributes: Attributes,
     ) -> Result<(), Fault> {
-        Unfinished::file(self, content, attributes, name)?.replace(name)
+        TemporaryEntry::file(self, content, attributes, name)?.replace(name)
     }
 
     /// Makes a symbolic link.
@@ -122,14 +122,14 @@ impl Directory {
         self.ensure_free(name)?;
         match rustix::fs::symlinkat(target, &self.descriptor, name) {
             Ok(()) => self.flush(),
-            Err(errno) => Err(self.taken(errno, "make", name)),
+            Err(errno) => Err(self.creation_fault(errno, "make", name)),
         }
     }
 
     /// Puts another symbolic link in the place of one.
     pub(crate) fn replace_symlink(&self, name: &str, target: &str) -> Result<(), Fault> {
         self.check_link(name)?;
-        Unfinished::symlink(self, target, name)?.replace(name)
+        TemporaryEntry::symlink(self, target, name)?.replace(name)
     }
 
     /// Makes a directory. It gets its name only once it has its attributes, so that a killed process leaves none that
@@ -156,7 +156,7 @@ impl Directory {
     fn make_directory_in_place(&self, name: &str, attributes: Attributes) -> Result<(), Fault> {
         match rustix::fs::mkdirat(&self.descriptor, name, Mode::from_raw_mode(0o700)) {
             Ok(()) => {}
-            Err(errno) => return Err(self.taken(errno, "make", name)),
+            Err(errno) => return Err(self.creation_fault(errno, "make", name)),
         }
         let made = self.enter(name).and_then(|made| made.set(attributes));
         if let Err(fault) = made {
@@ -167,16 +167,16 @@ impl Directory {
         Ok(())
     }
 
-    /// Whether a name is free, asked before anything is written: the answer that counts comes later.
+    /// Fails early if a name is taken. The atomic check comes later, when the entry is created.
     fn ensure_free(&self, name: &str) -> Result<(), Fault> {
         match self.status(name)? {
             None if self.private.is_reserved(&self.descriptor, name) => Err(self.refusal(name)),
             None => Ok(()),
-            Some(_) => Err(self.taken(Errno::EXIST, "make", name)),
+            Some(_) => Err(self.creation_fault(Errno::EXIST, "make", name)),
         }
     }
 
-    fn taken(&self, errno: Errno, attempt: &str, name: &str) -> Fault {
+    fn creation_fault(&self, errno: Errno, attempt: &str, name: &str) -> Fault {
         match errno {
             Errno::EXIST => {
                 Fault::exists(format!("something already exists at `{}`", self.path.within(name)))

@@ -1,9 +1,10 @@
-//! What is in a file, and in which of three ways it is declared.
+//! A file's content, which is declared as text, as Base64 or as a secret. The file does not show which, so the plugin
+//! stores a *note* where that matters.
 
-use crate::confined::{FILE_NOTES, FilePath, Found, Root};
+use crate::confined::{FILE_NOTES, FilePath, OpenFile, Root};
 use crate::fault::Fault;
 use crate::fields::{Fields, text};
-use crate::records::{Record, Shelf};
+use crate::records::{Record, RecordStore};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use formwork_model::{CHANGED_SECRETS, Json, Secret, sha256_hex};
@@ -12,30 +13,29 @@ use sha2::{Digest as _, Sha256};
 use std::fs::File;
 use std::io::Read as _;
 
-/// The largest content that is declared or shown, in bytes: it must fit into an answer, however it is
-/// spelled there.
-pub(super) const MOST: u64 = 2 << 20;
+/// The largest content that is declared or shown, in bytes: it must fit into a response in any encoding.
+pub(super) const MAX_CONTENT_BYTES: u64 = 2 << 20;
 /// The largest file of which a digest is made, in bytes: more takes longer than a call has.
-const MOST_DIGESTED: u64 = 256 << 20;
+const MAX_DIGESTED_BYTES: u64 = 256 << 20;
 
-/// How content is declared: the property it stands in.
+/// How content is declared. Each form has its own property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Spelling {
+pub(super) enum ContentForm {
     /// As text.
     Text,
     /// As bytes.
     Base64,
-    /// As text that nobody may see.
+    /// As text that is never shown.
     Secret,
 }
 
 /// Declared content.
 pub(super) struct Content {
-    pub(super) spelling: Spelling,
+    pub(super) form: ContentForm,
     pub(super) bytes: Secret<Vec<u8>>,
 }
 
-impl Spelling {
+impl ContentForm {
     pub(super) const ALL: [Self; 3] = [Self::Text, Self::Base64, Self::Secret];
 
     pub(super) fn property(self) -> &'static str {
@@ -46,26 +46,26 @@ impl Spelling {
         }
     }
 
-    /// Which one a caller knew.
+    /// The form in the prior properties.
     fn known_to(prior: Option<&Json>) -> Option<Self> {
         let prior = prior?.as_object()?;
-        Self::ALL.into_iter().find(|spelling| prior.contains_key(spelling.property()))
+        Self::ALL.into_iter().find(|form| prior.contains_key(form.property()))
     }
 }
 
 impl Content {
-    /// The one of the three that is declared.
+    /// Reads the content from whichever of the three properties is declared.
     pub(super) fn declared(fields: &mut Fields<'_>) -> Option<Self> {
-        let mut declared: Vec<(Spelling, Secret<Vec<u8>>)> = Vec::new();
+        let mut declared: Vec<(ContentForm, Secret<Vec<u8>>)> = Vec::new();
         let mut was_wrong = false;
-        for spelling in Spelling::ALL {
+        for form in ContentForm::ALL {
             let mut is_there = false;
-            let bytes = fields.optional(spelling.property(), |value| {
+            let bytes = fields.optional(form.property(), |value| {
                 is_there = true;
-                bytes_of(spelling, value)
+                bytes_of(form, value)
             });
             was_wrong |= is_there && bytes.is_none();
-            declared.extend(bytes.map(|bytes| (spelling, bytes)));
+            declared.extend(bytes.map(|bytes| (form, bytes)));
         }
         if declared.len() > 1 {
             fields.report(
@@ -75,78 +75,77 @@ impl Content {
         } else if declared.is_empty() && !was_wrong && fields.is_whole() {
             fields.report("content", "is required unless `contentBase64` or `secretContent` is set");
         }
-        declared.pop().map(|(spelling, bytes)| Self { spelling, bytes })
+        declared.pop().map(|(form, bytes)| Self { form, bytes })
     }
 
     /// Whether the file alone does not tell how it was declared.
     fn needs_note(&self) -> bool {
-        match self.spelling {
-            Spelling::Text => false,
-            Spelling::Base64 => std::str::from_utf8(self.bytes.expose()).is_ok(),
-            Spelling::Secret => true,
+        match self.form {
+            ContentForm::Text => false,
+            ContentForm::Base64 => std::str::from_utf8(self.bytes.expose()).is_ok(),
+            ContentForm::Secret => true,
         }
     }
 }
 
-fn bytes_of(spelling: Spelling, value: &Json) -> Result<Secret<Vec<u8>>, String> {
+fn bytes_of(form: ContentForm, value: &Json) -> Result<Secret<Vec<u8>>, String> {
     let text = text(value)?;
-    let bytes = match spelling {
-        Spelling::Text | Spelling::Secret => text.as_bytes().to_vec(),
-        Spelling::Base64 => STANDARD
+    let bytes = match form {
+        ContentForm::Text | ContentForm::Secret => text.as_bytes().to_vec(),
+        ContentForm::Base64 => STANDARD
             .decode(text)
             .map_err(|_| "must be padded Base64 (RFC 4648, section 4) on one line".to_owned())?,
     };
     let bytes = Secret::new(bytes);
-    if bytes.expose().len() as u64 > MOST {
-        return Err(format!("must have at most {MOST} bytes"));
+    if bytes.expose().len() as u64 > MAX_CONTENT_BYTES {
+        return Err(format!("must have at most {MAX_CONTENT_BYTES} bytes"));
     }
     Ok(bytes)
 }
 
 /// The record of one file.
 pub(super) struct Note {
-    spelling: Spelling,
+    form: ContentForm,
     /// The SHA-256 digests that a secret content may have. Null if they are not known.
     digests: Secret<Json>,
 }
 
 impl Note {
     /// Whether a secret file has another content than the one that was written.
-    fn is_changed(&self, found: Found) -> Result<bool, Fault> {
+    fn is_changed(&self, found: OpenFile) -> Result<bool, Fault> {
         let Some(digests) = self.digests.expose().as_array() else { return Ok(false) };
-        let Found { mut file, status } = found;
-        Ok(status.size > MOST || !digests.contains(&digest_of(&mut file)?.into()))
+        let OpenFile { mut file, status } = found;
+        Ok(status.size > MAX_CONTENT_BYTES || !digests.contains(&digest_of(&mut file)?.into()))
     }
 }
 
-/// What must be remembered of files: which are secret, and which texts were declared as bytes. Anything
-/// else is seen from the file.
-pub(super) struct Spellings<'a>(Shelf<'a>);
+/// The notes about files: which are secret, and which texts were declared as bytes. Everything else is read from the
+/// file itself.
+pub(super) struct FileNotes<'a>(RecordStore<'a>);
 
-impl<'a> Spellings<'a> {
+impl<'a> FileNotes<'a> {
     pub(super) fn new(root: &'a Root) -> Self {
-        Self(Shelf::new(root, FILE_NOTES))
+        Self(RecordStore::new(root, FILE_NOTES))
     }
 
-    /// What is remembered of a file.
+    /// The note about a file, if it has one.
     pub(super) fn get(&self, path: &FilePath) -> Result<Option<Note>, Fault> {
         let Some(record) = self.0.get(&id_of(path))? else { return Ok(None) };
-        Ok(Spelling::known_to(Some(&record.outputs))
-            .map(|spelling| Note { spelling, digests: record.secrets }))
+        Ok(ContentForm::known_to(Some(&record.outputs)).map(|form| Note { form, digests: record.secrets }))
     }
 
-    /// Writes a file, and remembers what is needed of it: before, so that a secret is never shown as
-    /// anything else, or after, if what was there before is a secret and what comes is none. What is
-    /// remembered of a file that never came harms nothing.
-    pub(super) fn around(
+    /// Calls `write`, and updates the file's note. The note is written first, so that a secret is never shown as
+    /// anything else. If plain content replaces a secret, the note changes only afterwards. A note about a file whose
+    /// write failed is harmless.
+    pub(super) fn write_with_note(
         &self,
         path: &FilePath,
         content: &Content,
         write: impl FnOnce() -> Result<(), Fault>,
     ) -> Result<(), Fault> {
         let before = self.get(path)?;
-        let is_secret = content.spelling == Spelling::Secret;
-        let discloses = !is_secret && before.as_ref().is_some_and(|note| note.spelling == Spelling::Secret);
+        let is_secret = content.form == ContentForm::Secret;
+        let discloses = !is_secret && before.as_ref().is_some_and(|note| note.form == ContentForm::Secret);
         let digest = if is_secret { json!([sha256_hex(content.bytes.expose())]) } else { Json::Null };
         // Until the write has succeeded, the file may have either content.
         let either = match before.as_ref().map(|note| note.digests.expose()) {
@@ -158,21 +157,21 @@ impl<'a> Spellings<'a> {
         };
         let is_final = !discloses && either == digest;
         if !discloses && content.needs_note() {
-            self.note(path, content.spelling, either)?;
+            self.note(path, content.form, either)?;
         }
         write()?;
         if !content.needs_note() {
             return self.forget(path).map_err(Fault::after_effect);
         }
-        if is_final { Ok(()) } else { self.note(path, content.spelling, digest).map_err(Fault::after_effect) }
+        if is_final { Ok(()) } else { self.note(path, content.form, digest).map_err(Fault::after_effect) }
     }
 
-    fn note(&self, path: &FilePath, spelling: Spelling, digests: Json) -> Result<(), Fault> {
+    fn note(&self, path: &FilePath, form: ContentForm, digests: Json) -> Result<(), Fault> {
         self.0.put(
             &id_of(path),
             &Record {
                 declared: json!({ "path": path.as_str() }),
-                outputs: json!({ spelling.property(): true }),
+                outputs: json!({ form.property(): true }),
                 secrets: Secret::new(digests),
             },
         )
@@ -188,43 +187,45 @@ fn id_of(path: &FilePath) -> String {
     sha256_hex(path.as_str().as_bytes())
 }
 
-/// Adds what is shown of a file's content. Of a secret nothing is, not even a digest or a length, which
-/// tell much of a short one: only whether it has changed.
+/// Adds a file's content, size and digest to its properties. For a secret file it adds only whether the content has
+/// changed, since a digest or a length reveals much about a short secret.
 pub(super) fn show(
-    found: Found,
+    found: OpenFile,
     note: Option<&Note>,
     prior: Option<&Json>,
     shown: &mut Map<String, Json>,
 ) -> Result<(), Fault> {
-    if let Some(note) = note.filter(|note| note.spelling == Spelling::Secret) {
+    if let Some(note) = note.filter(|note| note.form == ContentForm::Secret) {
         if note.is_changed(found)? {
-            shown.insert(CHANGED_SECRETS.to_owned(), json!({ Spelling::Secret.property(): true }));
+            shown.insert(CHANGED_SECRETS.to_owned(), json!({ ContentForm::Secret.property(): true }));
         }
         return Ok(());
     }
     if prior.is_some_and(was_secret) {
         return Ok(());
     }
-    let noted = note.map(|note| note.spelling);
-    let Found { mut file, status } = found;
+    let noted = note.map(|note| note.form);
+    let OpenFile { mut file, status } = found;
     let size = status.size;
     shown.insert("size".to_owned(), size.into());
-    if size > MOST {
-        if size <= MOST_DIGESTED {
+    if size > MAX_CONTENT_BYTES {
+        if size <= MAX_DIGESTED_BYTES {
             shown.insert("sha256".to_owned(), digest_of(&mut file)?.into());
         }
         return Ok(());
     }
     let mut bytes = Vec::new();
-    file.take(MOST + 1).read_to_end(&mut bytes).map_err(|error| Fault::io(&error, "read the file"))?;
+    file.take(MAX_CONTENT_BYTES + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|error| Fault::io(&error, "read the file"))?;
     shown.insert("sha256".to_owned(), sha256_hex(&bytes).into());
-    let wanted = noted.or_else(|| Spelling::known_to(prior)).unwrap_or(Spelling::Text);
-    let (spelling, value) = match (wanted, String::from_utf8(bytes)) {
-        (Spelling::Base64, Ok(text)) => (Spelling::Base64, STANDARD.encode(text)),
+    let wanted = noted.or_else(|| ContentForm::known_to(prior)).unwrap_or(ContentForm::Text);
+    let (form, value) = match (wanted, String::from_utf8(bytes)) {
+        (ContentForm::Base64, Ok(text)) => (ContentForm::Base64, STANDARD.encode(text)),
         (wanted, Ok(text)) => (wanted, text),
-        (_, Err(not_text)) => (Spelling::Base64, STANDARD.encode(not_text.as_bytes())),
+        (_, Err(not_text)) => (ContentForm::Base64, STANDARD.encode(not_text.as_bytes())),
     };
-    shown.insert(spelling.property().to_owned(), value.into());
+    shown.insert(form.property().to_owned(), value.into());
     Ok(())
 }
 
@@ -234,13 +235,13 @@ fn was_secret(prior: &Json) -> bool {
     let has = |name: &str| prior.get(name).is_some();
     ["mode", "owner", "group"].into_iter().all(has)
         && !has("size")
-        && Spelling::known_to(Some(prior)).is_none()
+        && ContentForm::known_to(Some(prior)).is_none()
 }
 
 fn digest_of(file: &mut File) -> Result<String, Fault> {
     let mut digest = Sha256::new();
     let mut chunk = vec![0; 64 << 10];
-    let mut file = file.take(MOST_DIGESTED);
+    let mut file = file.take(MAX_DIGESTED_BYTES);
     loop {
         match file.read(&mut chunk).map_err(|error| Fault::io(&error, "read the file"))? {
             0 => return Ok(formwork_secret::hex(&digest.finalize())),

@@ -1,10 +1,10 @@
-//! The contents of deleted directories. Only an empty directory is deleted, so they make the delete fail.
+//! Lists the contents of the directories that a plan deletes. Only an empty directory can be deleted, so they block it.
 
 use super::DirectoryType;
 use super::located::path_of;
 use crate::confined::FilePath;
 use crate::fault::Fault;
-use crate::local_type::Site;
+use crate::local_type::LocalContext;
 use formwork_plugin::{Contents, Fate, ManagedObject};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,16 +17,19 @@ pub(crate) fn is_deleted_directory(object: &ManagedObject) -> bool {
 }
 
 /// The contents of each deleted directory among `objects`.
-pub(crate) fn contents(site: &Site, objects: &[ManagedObject]) -> Vec<Contents> {
+pub(crate) fn contents(context: &LocalContext, objects: &[ManagedObject]) -> Vec<Contents> {
     let paths: Vec<Option<FilePath>> = objects.iter().map(path).collect();
     let managed: BTreeSet<&str> = paths.iter().flatten().map(FilePath::as_str).collect();
     let mut absent = Vec::new();
     let mut by_path = BTreeMap::new();
     for (index, (object, path)) in objects.iter().zip(&paths).enumerate() {
-        let Some(path) = path.as_ref().filter(|_| is_deleted_directory(object)) else { continue };
+        if !is_deleted_directory(object) {
+            continue;
+        }
+        let Some(path) = path else { continue };
         let mut contents = Contents::of(index);
         contents.blocks = true;
-        match entries(site, path) {
+        match entries(context, path) {
             Ok(None) => {
                 absent.push(contents);
                 continue;
@@ -41,7 +44,11 @@ pub(crate) fn contents(site: &Site, objects: &[ManagedObject]) -> Vec<Contents> 
         by_path.insert(path.as_str(), contents);
     }
     for (index, (object, path)) in objects.iter().zip(&paths).enumerate() {
-        let Some(mut path) = path.clone().filter(|_| object.fate == Fate::Remains) else { continue };
+        if object.fate != Fate::Remains {
+            continue;
+        }
+        // A remaining object blocks the delete of every directory above it.
+        let Some(mut path) = path.clone() else { continue };
         while !path.is_root() {
             path = path.parent();
             if let Some(contents) = by_path.get_mut(path.as_str()) {
@@ -64,7 +71,7 @@ fn path(object: &ManagedObject) -> Option<FilePath> {
 }
 
 /// The paths in a directory; `None` if it does not exist.
-fn entries(site: &Site, path: &FilePath) -> Result<Option<Vec<FilePath>>, Fault> {
-    let Some(directory) = DirectoryType::find(site, path.as_str())? else { return Ok(None) };
+fn entries(context: &LocalContext, path: &FilePath) -> Result<Option<Vec<FilePath>>, Fault> {
+    let Some(directory) = DirectoryType::find(context, path.as_str())? else { return Ok(None) };
     Ok(Some(directory.entries()?.iter().map(|entry| path.within(&entry.name)).collect()))
 }

@@ -1,37 +1,37 @@
-//! `LOCAL::FS::Directory`.
+//! The resource type `LOCAL::FS::Directory`: a directory with its mode and owner. Only an empty one is deleted.
 
 use super::located::{
-    Needed, attributes, capabilities, gone, into_directory, location, page_of, path_of, present,
-    show_attributes, show_location, unmoved,
+    OwnerAccess, attributes, capabilities, check_not_moved, gone, location, page_of, path_of, present,
+    show_attributes, show_location, with_parent_hint,
 };
 use crate::confined::{Attributes, Directory, FilePath, Kind};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields, text};
-use crate::local_type::{LocalType, Object, Page, Site, View};
+use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
 use formwork_model::{ClientToken, Json, NativeId, TypeCapabilities};
 use formwork_plugin::{ListResult, OperationErrorCode, PropertyProblem};
 use serde_json::Map;
 
 /// The permissions of a directory for which none are declared.
 const MODE: u32 = 0o755;
-/// How many names a refusal to delete tells.
-const TOLD: usize = 3;
+/// How many entries the error for a directory that is not empty names.
+const MAX_NAMED: usize = 3;
 
 pub(crate) struct DirectoryType;
 
-struct Declared {
+struct DeclaredDirectory {
     path: FilePath,
     attributes: Attributes,
 }
 
-fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
+fn declared(fields: &mut Fields<'_>) -> Option<DeclaredDirectory> {
     let path = location(fields);
-    let attributes = attributes(fields, Needed::Enter);
-    Some(Declared { path: path?, attributes })
+    let attributes = attributes(fields, OwnerAccess::Enter);
+    Some(DeclaredDirectory { path: path?, attributes })
 }
 
-/// As [`declared`], for what is there already: the root is a directory like any other.
-fn desired(fields: &mut Fields<'_>) -> Option<Declared> {
+/// As [`declared`], for an update, whose path may also be the root.
+fn desired(fields: &mut Fields<'_>) -> Option<DeclaredDirectory> {
     let path = fields.required("path", |value| FilePath::parse(text(value)?));
     let directory = fields.optional("directory", |value| FilePath::parse(text(value)?));
     if let (Some(path), Some(directory)) = (&path, directory)
@@ -39,21 +39,22 @@ fn desired(fields: &mut Fields<'_>) -> Option<Declared> {
     {
         fields.report("directory", "must be the parent directory of `path`");
     }
-    let attributes = attributes(fields, Needed::Enter);
-    Some(Declared { path: path?, attributes })
+    let attributes = attributes(fields, OwnerAccess::Enter);
+    Some(DeclaredDirectory { path: path?, attributes })
 }
 
 impl DirectoryType {
-    pub(super) fn find(site: &Site, id: &str) -> Result<Option<Directory>, Fault> {
+    pub(super) fn find(context: &LocalContext, id: &str) -> Result<Option<Directory>, Fault> {
         let Some(path) = path_of(id) else { return Ok(None) };
         if !path.is_root() {
             // A link in the place of the directory is something else; one on the way to it is refused.
-            let status = present(site.root.parent_of(&path).and_then(|parent| parent.status(path.name())))?;
+            let status =
+                present(context.root.parent_of(&path).and_then(|parent| parent.status(path.name())))?;
             if status.is_none_or(|status| status.kind != Kind::Directory) {
                 return Ok(None);
             }
         }
-        present(site.root.directory(&path).map(Some))
+        present(context.root.directory(&path).map(Some))
     }
 
     fn show(directory: &Directory) -> Result<Json, Fault> {
@@ -78,62 +79,68 @@ impl LocalType for DirectoryType {
         fields::problems(properties, extent, declared)
     }
 
-    fn create(&self, site: &Site, properties: &Json, _: Option<ClientToken>) -> Result<Object, Fault> {
-        let Declared { path, mut attributes } = fields::read("a directory", properties, declared)?;
+    fn create(
+        &self,
+        context: &LocalContext,
+        properties: &Json,
+        _: Option<ClientToken>,
+    ) -> Result<Object, Fault> {
+        let DeclaredDirectory { path, mut attributes } = fields::read("a directory", properties, declared)?;
         attributes.mode.get_or_insert(MODE);
-        let parent = into_directory(site.root.parent_of(&path))?;
+        let parent = with_parent_hint(context.root.parent_of(&path))?;
         parent.make_directory(path.name(), attributes)?;
         parent.enter(path.name()).and_then(|made| Self::object(&made)).map_err(Fault::after_effect)
     }
 
-    fn read(&self, site: &Site, id: &str, _: View<'_>) -> Result<Option<Json>, Fault> {
-        Self::find(site, id)?.map(|directory| Self::show(&directory)).transpose()
+    fn read(&self, context: &LocalContext, id: &str, _: ReadOptions<'_>) -> Result<Option<Json>, Fault> {
+        Self::find(context, id)?.map(|directory| Self::show(&directory)).transpose()
     }
 
-    fn update(&self, site: &Site, id: &str, properties: &Json) -> Result<Object, Fault> {
-        let directory = Self::find(site, id)?.ok_or_else(|| gone("directory", id))?;
-        let Declared { path, attributes } = fields::read("a directory", properties, desired)?;
-        unmoved(&path, id)?;
+    fn update(&self, context: &LocalContext, id: &str, properties: &Json) -> Result<Object, Fault> {
+        let directory = Self::find(context, id)?.ok_or_else(|| gone("directory", id))?;
+        let DeclaredDirectory { path, attributes } = fields::read("a directory", properties, desired)?;
+        check_not_moved(&path, id)?;
         directory.set(attributes)?;
         Self::object(&directory)
     }
 
-    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault> {
-        let Some(directory) = Self::find(site, id)? else { return Ok(false) };
+    fn delete(&self, context: &LocalContext, id: &str) -> Result<bool, Fault> {
+        let Some(directory) = Self::find(context, id)? else { return Ok(false) };
         let path = directory.path().clone();
         if path.is_root() {
             return Err(Fault::invalid("the target's root cannot be deleted"));
         }
         let entries = directory.entries()?;
         if !entries.is_empty() {
-            let mut told: Vec<_> = entries.iter().take(TOLD).map(|it| format!("`{}`", it.name)).collect();
-            if entries.len() > TOLD {
-                told.push(format!("{} more", entries.len() - TOLD));
+            let mut named: Vec<_> =
+                entries.iter().take(MAX_NAMED).map(|entry| format!("`{}`", entry.name)).collect();
+            if entries.len() > MAX_NAMED {
+                named.push(format!("{} more", entries.len() - MAX_NAMED));
             }
-            let message = format!("the directory `{path}` is not empty: it contains {}", told.join(", "));
+            let message = format!("the directory `{path}` is not empty: it contains {}", named.join(", "));
             return Err(Fault::invalid(message));
         }
         // Only the unfinished files of a process that was killed are left.
-        directory.sweep()?;
-        let removed = site.root.parent_of(&path).and_then(|parent| parent.remove_directory(path.name()));
+        directory.remove_temporaries()?;
+        let removed = context.root.parent_of(&path).and_then(|parent| parent.remove_directory(path.name()));
         match removed {
             Err(fault) if fault.code == OperationErrorCode::NotFound => Ok(false),
             removed => removed.map(|()| true),
         }
     }
 
-    /// The root is one of them: what is in it has a parent like everything else.
-    fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault> {
+    /// The root is listed too, so that its entries have a parent like all others.
+    fn list(&self, context: &LocalContext, page: Page<'_>) -> Result<ListResult, Fault> {
         let root = FilePath::root();
         if page.after.is_some() || !page.parameters.is_empty() {
             let after = page.after.filter(|after| *after != root.as_str());
-            return page_of(site, Kind::Directory, Page { after, ..page });
+            return page_of(context, Kind::Directory, Page { after, ..page });
         }
         if page.limit <= 1 {
             let native_ids = vec![NativeId::from(root.as_str())];
             return Ok(ListResult::page(native_ids, Some(root.as_str().to_owned())));
         }
-        let mut found = page_of(site, Kind::Directory, Page { limit: page.limit - 1, ..page })?;
+        let mut found = page_of(context, Kind::Directory, Page { limit: page.limit - 1, ..page })?;
         found.native_ids.insert(0, NativeId::from(root.as_str()));
         Ok(found)
     }

@@ -1,16 +1,16 @@
-//! `LOCAL::FS::File`.
+//! The resource type `LOCAL::FS::File`: a regular file with its content, mode and owner.
 
-use super::content::{Content, Spelling, Spellings, show};
+use super::content::{Content, ContentForm, FileNotes, show};
 use super::located::{
-    Needed, attributes, capabilities, gone, into_directory, location, page_of, path_of, present,
-    show_attributes, show_location, unmoved,
+    OwnerAccess, attributes, capabilities, check_not_moved, gone, location, page_of, path_of, present,
+    show_attributes, show_location, with_parent_hint,
 };
 use super::named_files::{self, NATIVE_IDS};
 use super::owner_only;
-use crate::confined::{Attributes, FilePath, Found, Kind, Status};
+use crate::confined::{Attributes, FilePath, Kind, OpenFile, Status};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields};
-use crate::local_type::{LocalType, Object, Page, Site, View};
+use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
 use formwork_model::{ClientToken, Json, Path, TypeAbilities, TypeCapabilities};
 use formwork_plugin::{ListResult, PropertyProblem};
 use serde_json::Map;
@@ -22,48 +22,48 @@ const SECRET_MODE: u32 = 0o600;
 
 pub(crate) struct FileType;
 
-struct Declared {
+struct DeclaredFile {
     path: FilePath,
     content: Content,
     attributes: Attributes,
 }
 
-fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
+fn declared(fields: &mut Fields<'_>) -> Option<DeclaredFile> {
     let path = location(fields);
     let content = Content::declared(fields);
-    let attributes = attributes(fields, Needed::Read);
-    Some(Declared { path: path?, content: content?, attributes })
+    let attributes = attributes(fields, OwnerAccess::Read);
+    Some(DeclaredFile { path: path?, content: content?, attributes })
 }
 
 impl FileType {
-    pub(super) fn find(site: &Site, id: &str) -> Result<Option<(FilePath, Found)>, Fault> {
+    pub(super) fn find(context: &LocalContext, id: &str) -> Result<Option<(FilePath, OpenFile)>, Fault> {
         let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(None) };
-        let found = present(site.root.parent_of(&path).and_then(|parent| parent.open_file(path.name())))?;
+        let found = present(context.root.parent_of(&path).and_then(|parent| parent.open_file(path.name())))?;
         Ok(found.map(|found| (path, found)))
     }
 
     pub(super) fn show(
-        site: &Site,
+        context: &LocalContext,
         path: &FilePath,
-        found: Found,
+        found: OpenFile,
         prior: Option<&Json>,
     ) -> Result<Json, Fault> {
         let mut shown = Map::new();
         show_location(path, &mut shown);
         show_attributes(found.status, &mut shown);
-        show(found, Spellings::new(&site.root).get(path)?.as_ref(), prior, &mut shown)?;
+        show(found, FileNotes::new(&context.root).get(path)?.as_ref(), prior, &mut shown)?;
         Ok(Json::Object(shown))
     }
 
-    /// The object as it is now, for an answer.
-    fn object(site: &Site, path: &FilePath, declared: &Json) -> Result<Object, Fault> {
+    /// Reads the file back for the response.
+    fn object(context: &LocalContext, path: &FilePath, declared: &Json) -> Result<Object, Fault> {
         let id = path.as_str().to_owned();
-        let Some((path, found)) = Self::find(site, &id)? else { return Err(gone("file", &id)) };
-        let properties = Self::show(site, &path, found, Some(declared))?;
+        let Some((path, found)) = Self::find(context, &id)? else { return Err(gone("file", &id)) };
+        let properties = Self::show(context, &path, found, Some(declared))?;
         Ok(Object { native_id: id, properties })
     }
 
-    /// What a file keeps of its attributes when it is written anew.
+    /// The attributes of a rewritten file: the declared ones, and otherwise its current ones.
     fn kept(current: Status, wanted: Attributes) -> Attributes {
         Attributes {
             mode: Some(wanted.mode.unwrap_or(current.mode)),
@@ -86,11 +86,16 @@ impl LocalType for FileType {
         fields::problems(properties, extent, declared)
     }
 
-    fn create(&self, site: &Site, properties: &Json, _: Option<ClientToken>) -> Result<Object, Fault> {
-        let Declared { path, content, mut attributes } = fields::read("a file", properties, declared)?;
-        let is_secret = content.spelling == Spelling::Secret;
+    fn create(
+        &self,
+        context: &LocalContext,
+        properties: &Json,
+        _: Option<ClientToken>,
+    ) -> Result<Object, Fault> {
+        let DeclaredFile { path, content, mut attributes } = fields::read("a file", properties, declared)?;
+        let is_secret = content.form == ContentForm::Secret;
         attributes.mode.get_or_insert(if is_secret { SECRET_MODE } else { MODE });
-        let parent = into_directory(site.root.parent_of(&path))?;
+        let parent = with_parent_hint(context.root.parent_of(&path))?;
         if let Some(status) = parent.status(path.name())? {
             let what = match status.kind {
                 Kind::File => "a file",
@@ -100,73 +105,79 @@ impl LocalType for FileType {
             };
             return Err(Fault::exists(format!("{what} already exists at `{path}`")));
         }
-        Spellings::new(&site.root)
-            .around(&path, &content, || parent.make_file(path.name(), content.bytes.expose(), attributes))?;
-        Self::object(site, &path, properties).map_err(Fault::after_effect)
+        FileNotes::new(&context.root).write_with_note(&path, &content, || {
+            parent.make_file(path.name(), content.bytes.expose(), attributes)
+        })?;
+        Self::object(context, &path, properties).map_err(Fault::after_effect)
     }
 
-    fn read(&self, site: &Site, id: &str, view: View<'_>) -> Result<Option<Json>, Fault> {
-        let found = Self::find(site, id)?;
-        found.map(|(path, found)| Self::show(site, &path, found, view.prior)).transpose()
+    fn read(
+        &self,
+        context: &LocalContext,
+        id: &str,
+        options: ReadOptions<'_>,
+    ) -> Result<Option<Json>, Fault> {
+        let found = Self::find(context, id)?;
+        found.map(|(path, found)| Self::show(context, &path, found, options.prior)).transpose()
     }
 
-    fn update(&self, site: &Site, id: &str, properties: &Json) -> Result<Object, Fault> {
-        let (_, found) = Self::find(site, id)?.ok_or_else(|| gone("file", id))?;
-        let Declared { path, content, attributes } = fields::read("a file", properties, declared)?;
-        unmoved(&path, id)?;
+    fn update(&self, context: &LocalContext, id: &str, properties: &Json) -> Result<Object, Fault> {
+        let (_, found) = Self::find(context, id)?.ok_or_else(|| gone("file", id))?;
+        let DeclaredFile { path, content, attributes } = fields::read("a file", properties, declared)?;
+        check_not_moved(&path, id)?;
         let attributes = Self::kept(found.status, attributes);
-        let parent = site.root.parent_of(&path)?;
-        Spellings::new(&site.root).around(&path, &content, || {
+        let parent = context.root.parent_of(&path)?;
+        FileNotes::new(&context.root).write_with_note(&path, &content, || {
             parent.replace_file(path.name(), content.bytes.expose(), attributes)
         })?;
-        Self::object(site, &path, properties)
+        Self::object(context, &path, properties)
     }
 
     fn update_keeping(
         &self,
-        site: &Site,
+        context: &LocalContext,
         id: &str,
         properties: &Json,
         kept: &[Path],
     ) -> Result<Object, Fault> {
         // An update lacks the content only if that is ignored and no longer has the declared form.
-        let mut names = Spelling::ALL.map(Spelling::property).into_iter();
+        let mut names = ContentForm::ALL.map(ContentForm::property).into_iter();
         if names.any(|name| properties.get(name).is_some() && !kept.contains(&Path::of([name]))) {
-            return self.update(site, id, properties);
+            return self.update(context, id, properties);
         }
-        let (_, found) = Self::find(site, id)?.ok_or_else(|| gone("file", id))?;
+        let (_, found) = Self::find(context, id)?.ok_or_else(|| gone("file", id))?;
         let mut others = properties.as_object().cloned().unwrap_or_default();
-        others.retain(|name, _| Spelling::ALL.iter().all(|spelling| spelling.property() != name));
+        others.retain(|name, _| ContentForm::ALL.iter().all(|form| form.property() != name));
         let (path, attributes) = fields::read("a file", &others.into(), |fields: &mut Fields<'_>| {
             let path = location(fields);
-            let attributes = attributes(fields, Needed::Read);
+            let attributes = attributes(fields, OwnerAccess::Read);
             Some((path?, attributes))
         })?;
-        unmoved(&path, id)?;
+        check_not_moved(&path, id)?;
         found.set(attributes, &path)?;
-        Self::object(site, &path, properties)
+        Self::object(context, &path, properties)
     }
 
-    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault> {
+    fn delete(&self, context: &LocalContext, id: &str) -> Result<bool, Fault> {
         let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(false) };
         let mut existed = false;
         // It need not be readable to be removed.
-        if let Some(parent) = present(site.root.parent_of(&path).map(Some))?
+        if let Some(parent) = present(context.root.parent_of(&path).map(Some))?
             && parent.status(path.name())?.is_some_and(|status| status.kind == Kind::File)
         {
             parent.unlink(path.name())?;
             existed = true;
         }
-        Spellings::new(&site.root).forget(&path)?;
+        FileNotes::new(&context.root).forget(&path)?;
         Ok(existed)
     }
 
-    fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault> {
+    fn list(&self, context: &LocalContext, page: Page<'_>) -> Result<ListResult, Fault> {
         if let Some(ids) = page.parameters.get(NATIVE_IDS) {
-            return named_files::page(site, ids, page);
+            return named_files::page(context, ids, page);
         }
-        let mut listed = page_of(site, Kind::File, page)?;
-        owner_only::describe(&site.root, &mut listed);
+        let mut listed = page_of(context, Kind::File, page)?;
+        owner_only::describe(&context.root, &mut listed);
         Ok(listed)
     }
 }

@@ -1,9 +1,9 @@
-//! What directories, files and links have in common: a path, and who may do what.
+//! The properties and checks that directories, files and links share: a path, permissions and an owner.
 
 use crate::confined::{Attributes, FilePath, Kind, Query, Scope, Status, list};
 use crate::fault::Fault;
 use crate::fields::{Fields, text, whole};
-use crate::local_type::{Page, Site};
+use crate::local_type::{LocalContext, Page};
 use formwork_model::{Json, LookupRule, NativeId, Path, TypeCapabilities};
 use formwork_plugin::{ListResult, OperationErrorCode};
 use serde_json::Map;
@@ -15,7 +15,7 @@ const DIRECTORY: &str = "directory";
 const OUTPUTS: [&str; 2] = ["path", DIRECTORY];
 
 /// How the engine may treat a type of the file system. The caller chooses the id, so that an object
-/// whose create was never answered is found under it.
+/// can be looked up after a create whose outcome is unknown.
 pub(super) fn capabilities(outputs: &[&str]) -> TypeCapabilities {
     TypeCapabilities {
         lookup: LookupRule::ByNativeId(Path::of(["path"])),
@@ -25,7 +25,7 @@ pub(super) fn capabilities(outputs: &[&str]) -> TypeCapabilities {
     }
 }
 
-/// Where something is; `directory`, if it is declared, says the same as `path`.
+/// Reads `path`. If `directory` is declared, it must be that path's parent.
 pub(super) fn location(fields: &mut Fields<'_>) -> Option<FilePath> {
     let path = fields.required("path", |value| FilePath::parse_below(text(value)?));
     let directory = fields.optional(DIRECTORY, |value| FilePath::parse(text(value)?));
@@ -38,33 +38,33 @@ pub(super) fn location(fields: &mut Fields<'_>) -> Option<FilePath> {
 }
 
 /// Permissions and owner, as far as they are declared. The permissions must leave the owner those `needed`, so that
-/// what is made can be looked at afterwards; a superuser needs none.
-pub(super) fn attributes(fields: &mut Fields<'_>, needed: Needed) -> Attributes {
+/// the plugin can read the object afterwards; a superuser needs none.
+pub(super) fn attributes(fields: &mut Fields<'_>, needed: OwnerAccess) -> Attributes {
     let is_superuser = rustix::process::geteuid().is_root();
     let id = |value| {
         let id = whole(value, 0, u64::from(u32::MAX - 1))?;
         u32::try_from(id).map_err(|_| "is too large".to_owned())
     };
     Attributes {
-        mode: fields.optional("mode", |value| kept_open(mode(value)?, needed, is_superuser)),
+        mode: fields.optional("mode", |value| check_owner_access(mode(value)?, needed, is_superuser)),
         owner: fields.optional("owner", id),
         group: fields.optional("group", id),
     }
 }
 
-/// What the owner of something must be allowed to do with it.
+/// The access that the owner of an object must keep.
 #[derive(Clone, Copy)]
-pub(super) enum Needed {
+pub(super) enum OwnerAccess {
     /// To read a file.
     Read,
     /// To enter a directory, and see what is in it.
     Enter,
 }
 
-fn kept_open(mode: u32, needed: Needed, is_superuser: bool) -> Result<u32, String> {
+fn check_owner_access(mode: u32, needed: OwnerAccess, is_superuser: bool) -> Result<u32, String> {
     let (bits, what) = match needed {
-        Needed::Read => (0o400, "read it (`0400`)"),
-        Needed::Enter => (0o500, "enter and read it (`0500`)"),
+        OwnerAccess::Read => (0o400, "read it (`0400`)"),
+        OwnerAccess::Enter => (0o500, "enter and read it (`0500`)"),
     };
     if is_superuser || mode & bits == bits {
         return Ok(mode);
@@ -81,7 +81,7 @@ fn mode(value: &Json) -> Result<u32, String> {
     }
 }
 
-/// What is shown of the path.
+/// Adds `path` and `directory` to an object's properties.
 pub(super) fn show_location(path: &FilePath, shown: &mut Map<String, Json>) {
     shown.insert("path".to_owned(), path.as_str().into());
     if !path.is_root() {
@@ -89,7 +89,7 @@ pub(super) fn show_location(path: &FilePath, shown: &mut Map<String, Json>) {
     }
 }
 
-/// What is shown of permissions and owner.
+/// Adds `mode`, `owner` and `group` to an object's properties.
 pub(super) fn show_attributes(status: Status, shown: &mut Map<String, Json>) {
     shown.insert("mode".to_owned(), format!("{:04o}", status.mode).into());
     shown.insert("owner".to_owned(), status.owner.into());
@@ -102,19 +102,19 @@ pub(super) fn path_of(id: &str) -> Option<FilePath> {
 }
 
 /// Refuses to move something: its path is its identity.
-pub(super) fn unmoved(path: &FilePath, id: &str) -> Result<(), Fault> {
+pub(super) fn check_not_moved(path: &FilePath, id: &str) -> Result<(), Fault> {
     if path.as_str() == id {
         return Ok(());
     }
     Err(Fault::invalid(format!("`path` cannot change: it is `{id}`, not `{path}`")))
 }
 
-/// The refusal to update what is gone.
+/// The error for an update of an object that does not exist.
 pub(super) fn gone(what: &str, id: &str) -> Fault {
     Fault::missing(format!("there is no {what} `{id}`"))
 }
 
-/// `None` for what is not there, or in a directory that is not there.
+/// Turns `NOT_FOUND`, as for a missing parent directory, into `None`.
 pub(super) fn present<T>(found: Result<Option<T>, Fault>) -> Result<Option<T>, Fault> {
     match found {
         Err(fault) if fault.code == OperationErrorCode::NotFound => Ok(None),
@@ -122,8 +122,8 @@ pub(super) fn present<T>(found: Result<Option<T>, Fault>) -> Result<Option<T>, F
     }
 }
 
-/// Says what can be done about a directory that is missing.
-pub(super) fn into_directory<T>(made: Result<T, Fault>) -> Result<T, Fault> {
+/// Adds advice to the error for a missing parent directory.
+pub(super) fn with_parent_hint<T>(made: Result<T, Fault>) -> Result<T, Fault> {
     made.map_err(|fault| match fault.code {
         OperationErrorCode::NotFound => Fault::missing(format!(
             "{}: declare it as `LOCAL::FS::Directory` and refer to it in `directory`",
@@ -134,7 +134,7 @@ pub(super) fn into_directory<T>(made: Result<T, Fault>) -> Result<T, Fault> {
 }
 
 /// A page of paths; those in one directory if the parameters name one.
-pub(super) fn page_of(site: &Site, kind: Kind, page: Page<'_>) -> Result<ListResult, Fault> {
+pub(super) fn page_of(context: &LocalContext, kind: Kind, page: Page<'_>) -> Result<ListResult, Fault> {
     let mut scope = Scope::Everywhere;
     for (name, value) in page.parameters {
         if name != DIRECTORY {
@@ -143,7 +143,7 @@ pub(super) fn page_of(site: &Site, kind: Kind, page: Page<'_>) -> Result<ListRes
         let path = text(value).and_then(FilePath::parse);
         scope = Scope::In(path.map_err(|message| Fault::invalid(format!("`{DIRECTORY}` {message}")))?);
     }
-    let listing = list(&site.root, &Query { kind, scope, after: page.after, limit: page.limit })?;
+    let listing = list(&context.root, &Query { kind, scope, after: page.after, limit: page.limit })?;
     Ok(ListResult::page(listing.paths.into_iter().map(NativeId::from).collect(), listing.next))
 }
 
@@ -154,15 +154,15 @@ mod tests {
     #[test]
     fn what_is_made_can_be_looked_at_afterwards() {
         for (mode, needed, kept) in [
-            (0o200, Needed::Read, false),
-            (0o000, Needed::Read, false),
-            (0o400, Needed::Read, true),
-            (0o400, Needed::Enter, false),
-            (0o300, Needed::Enter, false),
-            (0o500, Needed::Enter, true),
+            (0o200, OwnerAccess::Read, false),
+            (0o000, OwnerAccess::Read, false),
+            (0o400, OwnerAccess::Read, true),
+            (0o400, OwnerAccess::Enter, false),
+            (0o300, OwnerAccess::Enter, false),
+            (0o500, OwnerAccess::Enter, true),
         ] {
-            assert_eq!(kept_open(mode, needed, false).is_ok(), kept, "{mode:04o}");
-            assert_eq!(kept_open(mode, needed, true), Ok(mode), "a superuser may read anything");
+            assert_eq!(check_owner_access(mode, needed, false).is_ok(), kept, "{mode:04o}");
+            assert_eq!(check_owner_access(mode, needed, true), Ok(mode), "a superuser may read anything");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What stands in the file system: its native id is its path within the root.
+//! The resource types of the file system. An object's native id is its path within the target's root.
 
 mod content;
 mod contents;

@@ -2,7 +2,7 @@
 
 use super::FileType;
 use crate::fault::Fault;
-use crate::local_type::{Page, Site};
+use crate::local_type::{LocalContext, Page};
 use formwork_model::Json;
 use formwork_plugin::ListResult;
 
@@ -17,7 +17,7 @@ const PAGE_BYTES: u64 = 1 << 20;
 /// A page of the named files with their properties. Its token is the position of the next name.
 ///
 /// Files that are large, missing or unreadable are left out. The caller reads each of those, and so learns why.
-pub(super) fn page(site: &Site, ids: &Json, page: Page<'_>) -> Result<ListResult, Fault> {
+pub(super) fn page(context: &LocalContext, ids: &Json, page: Page<'_>) -> Result<ListResult, Fault> {
     let ids = ids.as_array().and_then(|ids| ids.iter().map(Json::as_str).collect::<Option<Vec<_>>>());
     let ids = ids.ok_or_else(|| Fault::invalid(format!("`{NATIVE_IDS}` must be an array of strings")))?;
     if page.parameters.len() > 1 {
@@ -31,9 +31,9 @@ pub(super) fn page(site: &Site, ids: &Json, page: Page<'_>) -> Result<ListResult
         if position - start == page.limit || bytes >= PAGE_BYTES {
             return Ok(ListResult::detailed_page(files, Some(position.to_string())));
         }
-        if let Ok(Some((path, found))) = FileType::find(site, id)
+        if let Ok(Some((path, found))) = FileType::find(context, id)
             && let size @ ..=LARGEST_FILE = found.status.size
-            && let Ok(properties) = FileType::show(site, &path, found, None)
+            && let Ok(properties) = FileType::show(context, &path, found, None)
         {
             bytes += size;
             files.push((id.into(), properties));

@@ -1,12 +1,12 @@
-//! `LOCAL::FS::Symlink`. Where it points is a text like any other: this plugin never goes there.
+//! The resource type `LOCAL::FS::Symlink`. Its destination is only a string: the plugin never follows it.
 
 use super::located::{
-    capabilities, gone, into_directory, location, page_of, path_of, present, show_location, unmoved,
+    capabilities, check_not_moved, gone, location, page_of, path_of, present, show_location, with_parent_hint,
 };
 use crate::confined::{FilePath, Kind};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields, text};
-use crate::local_type::{LocalType, Object, Page, Site, View};
+use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
 use formwork_model::{ClientToken, Json, TypeCapabilities};
 use formwork_plugin::{ListResult, PropertyProblem};
 use serde_json::Map;
@@ -16,15 +16,15 @@ const LONGEST: usize = 4_095;
 
 pub(crate) struct SymlinkType;
 
-struct Declared {
+struct DeclaredSymlink {
     path: FilePath,
     target: String,
 }
 
-fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
+fn declared(fields: &mut Fields<'_>) -> Option<DeclaredSymlink> {
     let path = location(fields);
     let target = fields.required("pointsTo", target);
-    Some(Declared { path: path?, target: target? })
+    Some(DeclaredSymlink { path: path?, target: target? })
 }
 
 fn target(value: &Json) -> Result<String, String> {
@@ -43,9 +43,9 @@ fn shown(path: &FilePath, target: String) -> Json {
     Json::Object(shown)
 }
 
-fn find(site: &Site, id: &str) -> Result<Option<(FilePath, String)>, Fault> {
+fn find(context: &LocalContext, id: &str) -> Result<Option<(FilePath, String)>, Fault> {
     let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(None) };
-    let target = present(site.root.parent_of(&path).and_then(|parent| parent.read_link(path.name())))?;
+    let target = present(context.root.parent_of(&path).and_then(|parent| parent.read_link(path.name())))?;
     Ok(target.map(|target| (path, target)))
 }
 
@@ -58,30 +58,35 @@ impl LocalType for SymlinkType {
         fields::problems(properties, extent, declared)
     }
 
-    fn create(&self, site: &Site, properties: &Json, _: Option<ClientToken>) -> Result<Object, Fault> {
-        let Declared { path, target } = fields::read("a symbolic link", properties, declared)?;
-        into_directory(site.root.parent_of(&path))?.make_symlink(path.name(), &target)?;
+    fn create(
+        &self,
+        context: &LocalContext,
+        properties: &Json,
+        _: Option<ClientToken>,
+    ) -> Result<Object, Fault> {
+        let DeclaredSymlink { path, target } = fields::read("a symbolic link", properties, declared)?;
+        with_parent_hint(context.root.parent_of(&path))?.make_symlink(path.name(), &target)?;
         Ok(Object { native_id: path.as_str().to_owned(), properties: shown(&path, target) })
     }
 
-    fn read(&self, site: &Site, id: &str, _: View<'_>) -> Result<Option<Json>, Fault> {
-        Ok(find(site, id)?.map(|(path, target)| shown(&path, target)))
+    fn read(&self, context: &LocalContext, id: &str, _: ReadOptions<'_>) -> Result<Option<Json>, Fault> {
+        Ok(find(context, id)?.map(|(path, target)| shown(&path, target)))
     }
 
-    fn update(&self, site: &Site, id: &str, properties: &Json) -> Result<Object, Fault> {
-        let (_, current) = find(site, id)?.ok_or_else(|| gone("symbolic link", id))?;
-        let Declared { path, target } = fields::read("a symbolic link", properties, declared)?;
-        unmoved(&path, id)?;
+    fn update(&self, context: &LocalContext, id: &str, properties: &Json) -> Result<Object, Fault> {
+        let (_, current) = find(context, id)?.ok_or_else(|| gone("symbolic link", id))?;
+        let DeclaredSymlink { path, target } = fields::read("a symbolic link", properties, declared)?;
+        check_not_moved(&path, id)?;
         if target != current {
-            site.root.parent_of(&path)?.replace_symlink(path.name(), &target)?;
+            context.root.parent_of(&path)?.replace_symlink(path.name(), &target)?;
         }
         Ok(Object { native_id: id.to_owned(), properties: shown(&path, target) })
     }
 
-    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault> {
-        match find(site, id)? {
+    fn delete(&self, context: &LocalContext, id: &str) -> Result<bool, Fault> {
+        match find(context, id)? {
             Some((path, _)) => {
-                let parent = site.root.parent_of(&path)?;
+                let parent = context.root.parent_of(&path)?;
                 parent.check_link(path.name())?;
                 parent.unlink(path.name())?;
                 Ok(true)
@@ -90,7 +95,7 @@ impl LocalType for SymlinkType {
         }
     }
 
-    fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault> {
-        page_of(site, Kind::Symlink, page)
+    fn list(&self, context: &LocalContext, page: Page<'_>) -> Result<ListResult, Fault> {
+        page_of(context, Kind::Symlink, page)
     }
 }

@@ -1,59 +1,60 @@
-//! Types whose objects are records: what makes a value differs from type to type, how it is kept does not.
+//! The shared implementation of the types whose objects are *records*: values that are generated once and stored in a
+//! file, such as passwords and keys. Each type supplies only a [`Generator`].
 
 use crate::fault::Fault;
 use crate::fields::Extent;
-use crate::local_type::{LocalType, Object, Page, Site, View};
-use crate::records::{Record, Shelf};
+use crate::local_type::{LocalContext, LocalType, Object, Page, ReadOptions};
+use crate::records::{Record, RecordStore};
 use formwork_model::{
     ClientToken, ImmutableRule, Json, LookupRule, NativeId, Secret, TypeCapabilities, same, sha256_hex,
 };
 use formwork_plugin::{ListResult, OperationErrorCode, PropertyProblem};
 use serde_json::{Map, json};
 
-/// What was made of a declaration.
-pub(crate) struct Made {
-    /// What may be shown, what was left to us among it.
+/// The values that were generated for a declaration.
+pub(crate) struct GeneratedValues {
+    /// The values that may be shown, including the defaults of undeclared properties.
     pub(crate) outputs: Map<String, Json>,
-    /// What is secret.
+    /// The secret values.
     pub(crate) secrets: Map<String, Json>,
 }
 
-/// Makes the values of one type.
-pub(crate) trait Maker: Send + Sync {
-    /// What an object is called in messages.
+/// Generates the values of one type.
+pub(crate) trait Generator: Send + Sync {
+    /// The name of an object in messages.
     const NOUN: &'static str;
     /// The directory of the records.
-    const SHELF: &'static str;
-    /// What ids begin with.
+    const DIRECTORY: &'static str;
+    /// The prefix of its ids.
     const PREFIX: &'static str;
     /// Whether an object can change in place; if not, every property is create-only.
     const CHANGES: bool;
-    /// What references may name.
+    /// The outputs that references may select.
     const OUTPUTS: &'static [&'static str];
-    /// What of these is secret.
+    /// The secret outputs.
     const SECRETS: &'static [&'static str];
 
-    /// What is wrong with declared properties.
+    /// The problems in declared properties.
     fn problems(&self, declared: &Json, extent: Extent) -> Vec<PropertyProblem>;
 
-    /// Makes the values.
-    fn make(&self, site: &Site, declared: &Json) -> Result<Made, Fault>;
+    /// Generates the values.
+    fn make(&self, context: &LocalContext, declared: &Json) -> Result<GeneratedValues, Fault>;
 
-    /// Adds what depends on the time.
-    fn observe(&self, site: &Site, shown: &mut Map<String, Json>) {
-        let _ = (site, shown);
+    /// Adds the properties that depend on the current time.
+    fn observe(&self, context: &LocalContext, shown: &mut Map<String, Json>) {
+        let _ = (context, shown);
     }
 }
 
 /// A type whose objects are records.
-pub(crate) struct Kept<M>(pub(crate) M);
+pub(crate) struct RecordType<M>(pub(crate) M);
 
-impl<M: Maker> Kept<M> {
-    fn shelf(site: &Site) -> Shelf<'_> {
-        Shelf::new(&site.root, M::SHELF)
+impl<M: Generator> RecordType<M> {
+    fn store(context: &LocalContext) -> RecordStore<'_> {
+        RecordStore::new(&context.root, M::DIRECTORY)
     }
 
-    fn shown(&self, site: &Site, id: &str, record: &Record, redact: bool) -> Json {
+    fn shown(&self, context: &LocalContext, id: &str, record: &Record, redact: bool) -> Json {
         let mut shown = Map::new();
         shown.insert("id".to_owned(), id.into());
         let secrets = (!redact).then(|| record.secrets.expose());
@@ -61,16 +62,16 @@ impl<M: Maker> Kept<M> {
             let members = part.as_object().into_iter().flatten();
             shown.extend(members.map(|(name, value)| (name.clone(), value.clone())));
         }
-        self.0.observe(site, &mut shown);
+        self.0.observe(context, &mut shown);
         Json::Object(shown)
     }
 
-    fn object(&self, site: &Site, id: String, record: &Record) -> Object {
-        Object { properties: self.shown(site, &id, record, true), native_id: id }
+    fn object(&self, context: &LocalContext, id: String, record: &Record) -> Object {
+        Object { properties: self.shown(context, &id, record, true), native_id: id }
     }
 
-    fn record(&self, site: &Site, declared: &Json) -> Result<Record, Fault> {
-        let Made { outputs, secrets } = self.0.make(site, declared)?;
+    fn record(&self, context: &LocalContext, declared: &Json) -> Result<Record, Fault> {
+        let GeneratedValues { outputs, secrets } = self.0.make(context, declared)?;
         let secrets = if secrets.is_empty() { Json::Null } else { Json::Object(secrets) };
         Ok(Record {
             declared: declared.clone(),
@@ -79,11 +80,11 @@ impl<M: Maker> Kept<M> {
         })
     }
 
-    /// The id of a new object. A call that is repeated under its token finds the object of the first:
-    /// the id follows from the token.
+    /// The id of a new object. It is derived from the call's token, so a repeated call finds the object of
+    /// the first.
     fn new_id(token: Option<ClientToken>) -> String {
         let digits = match token {
-            Some(ClientToken(bytes)) => sha256_hex(&[M::SHELF.as_bytes(), b"\0", &bytes].concat()),
+            Some(ClientToken(bytes)) => sha256_hex(&[M::DIRECTORY.as_bytes(), b"\0", &bytes].concat()),
             None => formwork_secret::hex(&formwork_secret::random_bytes::<16>()),
         };
         format!("{}-{}", M::PREFIX, &digits[..32])
@@ -94,11 +95,11 @@ impl<M: Maker> Kept<M> {
     }
 }
 
-impl<M: Maker + 'static> LocalType for Kept<M> {
+impl<M: Generator + 'static> LocalType for RecordType<M> {
     fn capabilities(&self) -> TypeCapabilities {
         TypeCapabilities {
             lookup: LookupRule::Token,
-            // Whoever uses the old value gets the new one before the old is gone.
+            // Dependants get the new value before the old one is deleted.
             on_immutable: ImmutableRule::Replace,
             validate: true,
             outputs: ["id"].iter().chain(M::OUTPUTS).map(|output| (*output).into()).collect(),
@@ -111,34 +112,44 @@ impl<M: Maker + 'static> LocalType for Kept<M> {
         self.0.problems(properties, extent)
     }
 
-    fn create(&self, site: &Site, declared: &Json, token: Option<ClientToken>) -> Result<Object, Fault> {
-        let shelf = Self::shelf(site);
+    fn create(
+        &self,
+        context: &LocalContext,
+        declared: &Json,
+        token: Option<ClientToken>,
+    ) -> Result<Object, Fault> {
+        let store = Self::store(context);
         let id = Self::new_id(token);
-        if let Some(record) = shelf.get(&id)? {
-            return self.repeated(site, id, &record, declared);
+        if let Some(record) = store.get(&id)? {
+            return self.repeated(context, id, &record, declared);
         }
-        let record = self.record(site, declared)?;
-        match shelf.insert(&id, &record) {
-            Ok(()) => Ok(self.object(site, id, &record)),
-            // The same call, a moment ago.
-            Err(fault) if fault.code == OperationErrorCode::AlreadyExists => match shelf.get(&id)? {
-                Some(record) => self.repeated(site, id, &record, declared),
+        let record = self.record(context, declared)?;
+        match store.insert(&id, &record) {
+            Ok(()) => Ok(self.object(context, id, &record)),
+            // A concurrent repetition of this call has just created it.
+            Err(fault) if fault.code == OperationErrorCode::AlreadyExists => match store.get(&id)? {
+                Some(record) => self.repeated(context, id, &record, declared),
                 None => Err(fault),
             },
             Err(fault) => Err(fault),
         }
     }
 
-    fn read(&self, site: &Site, id: &str, view: View<'_>) -> Result<Option<Json>, Fault> {
-        let record = Self::shelf(site).get(id)?;
-        Ok(record.map(|record| self.shown(site, id, &record, view.redact)))
+    fn read(
+        &self,
+        context: &LocalContext,
+        id: &str,
+        options: ReadOptions<'_>,
+    ) -> Result<Option<Json>, Fault> {
+        let record = Self::store(context).get(id)?;
+        Ok(record.map(|record| self.shown(context, id, &record, options.redact)))
     }
 
-    fn update(&self, site: &Site, id: &str, desired: &Json) -> Result<Object, Fault> {
-        let shelf = Self::shelf(site);
-        let current = shelf.get(id)?.ok_or_else(|| Self::gone(id))?;
-        let shown = self.shown(site, id, &current, true);
-        if is_shown(desired, &shown) {
+    fn update(&self, context: &LocalContext, id: &str, desired: &Json) -> Result<Object, Fault> {
+        let store = Self::store(context);
+        let current = store.get(id)?.ok_or_else(|| Self::gone(id))?;
+        let shown = self.shown(context, id, &current, true);
+        if is_up_to_date(desired, &shown) {
             return Ok(Object { native_id: id.to_owned(), properties: shown });
         }
         if !M::CHANGES {
@@ -148,29 +159,36 @@ impl<M: Maker + 'static> LocalType for Kept<M> {
             );
             return Err(Fault::invalid(message));
         }
-        let record = self.record(site, desired)?;
-        shelf.put(id, &record)?;
-        Ok(self.object(site, id.to_owned(), &record))
+        let record = self.record(context, desired)?;
+        store.put(id, &record)?;
+        Ok(self.object(context, id.to_owned(), &record))
     }
 
-    fn delete(&self, site: &Site, id: &str) -> Result<bool, Fault> {
-        Self::shelf(site).remove(id)
+    fn delete(&self, context: &LocalContext, id: &str) -> Result<bool, Fault> {
+        Self::store(context).remove(id)
     }
 
-    fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault> {
+    fn list(&self, context: &LocalContext, page: Page<'_>) -> Result<ListResult, Fault> {
         if let Some(name) = page.parameters.keys().next() {
-            return Err(Fault::invalid(format!("`{name}` is not a list parameter of {}", M::SHELF)));
+            return Err(Fault::invalid(format!("`{name}` is not a list parameter of {}", M::DIRECTORY)));
         }
-        let (ids, is_more) = Self::shelf(site).ids(page.after, page.limit)?;
-        let next_page_token = ids.last().filter(|_| is_more).cloned();
+        let (ids, is_more) = Self::store(context).ids(page.after, page.limit)?;
+        let next_page_token = if is_more { ids.last().cloned() } else { None };
         Ok(ListResult::page(ids.into_iter().map(NativeId::from).collect(), next_page_token))
     }
 }
 
-impl<M: Maker> Kept<M> {
-    fn repeated(&self, site: &Site, id: String, record: &Record, declared: &Json) -> Result<Object, Fault> {
+impl<M: Generator> RecordType<M> {
+    /// The result of a repeated create: the existing object, provided that it was declared in the same way.
+    fn repeated(
+        &self,
+        context: &LocalContext,
+        id: String,
+        record: &Record,
+        declared: &Json,
+    ) -> Result<Object, Fault> {
         if same(&record.declared, declared) {
-            return Ok(self.object(site, id, record));
+            return Ok(self.object(context, id, record));
         }
         Err(Fault::invalid(format!(
             "the call's token was already used to create the {} `{id}` with different properties",
@@ -179,13 +197,13 @@ impl<M: Maker> Kept<M> {
     }
 }
 
-/// Whether an object is as it is desired.
-fn is_shown(desired: &Json, shown: &Json) -> bool {
+/// Whether an object already has every desired property.
+fn is_up_to_date(desired: &Json, shown: &Json) -> bool {
     let Some(desired) = desired.as_object() else { return false };
     desired.iter().all(|(name, value)| shown.get(name).is_some_and(|found| same(found, value)))
 }
 
-/// `keepers`: a new value is made when one of them changes. What they are is up to who declares them.
+/// Checks `keepers`: arbitrary strings whose change makes the plugin generate a new value.
 pub(crate) fn keepers(value: &Json) -> Result<(), String> {
     match value.as_object() {
         Some(members) if members.values().all(|member| member.is_string() || member.is_null()) => Ok(()),

@@ -2,8 +2,8 @@
 
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields, short_text, whole};
-use crate::kept::{Made, Maker, keepers};
-use crate::local_type::Site;
+use crate::kept::{GeneratedValues, Generator, keepers};
+use crate::local_type::LocalContext;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use formwork_model::Json;
@@ -13,23 +13,23 @@ use serde_json::Map;
 /// The most bytes.
 const MOST: u64 = 1_024;
 
-pub(crate) struct IdMaker;
+pub(crate) struct IdGenerator;
 
-struct Declared {
+struct DeclaredId {
     length: usize,
     prefix: String,
 }
 
-fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
+fn declared(fields: &mut Fields<'_>) -> Option<DeclaredId> {
     let length = fields.required("byteLength", |value| whole(value, 1, MOST));
     let prefix = fields.optional("prefix", |value| short_text(value, 255)).unwrap_or_default();
     fields.optional("keepers", keepers);
-    Some(Declared { length: usize::try_from(length?).ok()?, prefix })
+    Some(DeclaredId { length: usize::try_from(length?).ok()?, prefix })
 }
 
-impl Maker for IdMaker {
+impl Generator for IdGenerator {
     const NOUN: &'static str = "random id";
-    const SHELF: &'static str = "random-ids";
+    const DIRECTORY: &'static str = "random-ids";
     const PREFIX: &'static str = "id";
     const CHANGES: bool = false;
     const OUTPUTS: &'static [&'static str] = &["hex", "base64Url"];
@@ -39,8 +39,8 @@ impl Maker for IdMaker {
         fields::problems(properties, extent, declared)
     }
 
-    fn make(&self, _: &Site, properties: &Json) -> Result<Made, Fault> {
-        let Declared { length, prefix } = fields::read("a random id", properties, declared)?;
+    fn make(&self, _: &LocalContext, properties: &Json) -> Result<GeneratedValues, Fault> {
+        let DeclaredId { length, prefix } = fields::read("a random id", properties, declared)?;
         let mut bytes = Vec::with_capacity(length);
         while bytes.len() < length {
             bytes.extend(formwork_secret::random_bytes::<32>());
@@ -49,6 +49,6 @@ impl Maker for IdMaker {
         let mut outputs = Map::new();
         outputs.insert("hex".to_owned(), format!("{prefix}{}", formwork_secret::hex(&bytes)).into());
         outputs.insert("base64Url".to_owned(), format!("{prefix}{}", URL_SAFE_NO_PAD.encode(&bytes)).into());
-        Ok(Made { outputs, secrets: Map::new() })
+        Ok(GeneratedValues { outputs, secrets: Map::new() })
     }
 }

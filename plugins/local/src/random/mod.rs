@@ -1,7 +1,7 @@
-//! Values by chance: drawn once by the system's generator, and kept.
+//! Random values, which are generated once by the system's generator and then stored.
 
 mod id;
 mod password;
 
-pub(crate) use id::IdMaker;
-pub(crate) use password::PasswordMaker;
+pub(crate) use id::IdGenerator;
+pub(crate) use password::PasswordGenerator;

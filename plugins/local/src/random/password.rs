@@ -1,53 +1,53 @@
-//! `LOCAL::Random::Password`.
+//! The resource type `LOCAL::Random::Password`: a random password with a minimum count for each class of characters.
 
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields, flag, text, whole};
-use crate::kept::{Made, Maker, keepers};
-use crate::local_type::Site;
+use crate::kept::{GeneratedValues, Generator, keepers};
+use crate::local_type::LocalContext;
 use formwork_model::{Json, Secret};
 use formwork_plugin::PropertyProblem;
 use formwork_secret::{Draw, SystemDraw};
 use serde_json::Map;
 
-/// The most letters.
+/// The longest password, in characters.
 const MOST: u64 = 1_024;
 /// The special characters if none are declared: without quotes, backslashes and spaces, which get lost on
 /// the way through a shell.
 const SPECIAL: &str = "!#%&()*+,-./:;<=>?@[]^_{|}~";
-/// How often a password is drawn anew that lacks a letter.
-const DRAWS: usize = 1_000;
+/// How many random candidates are tried before the minimums are enforced directly.
+const MAX_ATTEMPTS: usize = 1_000;
 
-pub(crate) struct PasswordMaker;
+pub(crate) struct PasswordGenerator;
 
-/// Letters of one kind.
-struct Kind {
+/// A class of characters, such as digits.
+struct CharacterClass {
     letters: Vec<char>,
     /// How many of them there are at least.
     least: usize,
 }
 
-struct Declared {
+struct DeclaredPassword {
     length: usize,
-    kinds: Vec<Kind>,
-    /// What was left to us.
+    classes: Vec<CharacterClass>,
+    /// The defaults of the properties that were not declared.
     defaults: Map<String, Json>,
 }
 
-const KINDS: [(&str, &str, &str); 4] = [
+const CLASSES: [(&str, &str, &str); 4] = [
     ("lower", "minLower", "abcdefghijklmnopqrstuvwxyz"),
     ("upper", "minUpper", "ABCDEFGHIJKLMNOPQRSTUVWXYZ"),
     ("digits", "minDigits", "0123456789"),
     ("special", "minSpecial", SPECIAL),
 ];
 
-fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
+fn declared(fields: &mut Fields<'_>) -> Option<DeclaredPassword> {
     let mut defaults = Map::new();
     let length = fields.required("length", |value| whole(value, 8, MOST));
     let special = fields.optional("specialCharacters", special_characters);
     let excluded = fields.optional("exclude", |value| text(value).map(str::to_owned)).unwrap_or_default();
     fields.optional("keepers", keepers);
-    let mut kinds = Vec::new();
-    for (name, least_name, letters) in KINDS {
+    let mut classes = Vec::new();
+    for (name, least_name, letters) in CLASSES {
         let is_wanted = fields.optional(name, flag).unwrap_or_else(|| {
             defaults.insert(name.to_owned(), true.into());
             true
@@ -57,24 +57,24 @@ fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
             defaults.insert(least_name.to_owned(), least.into());
             least
         });
-        let letters = special.as_deref().filter(|_| name == "special").unwrap_or(letters);
+        let letters = if name == "special" { special.as_deref().unwrap_or(letters) } else { letters };
         let letters: Vec<char> = letters.chars().filter(|letter| !excluded.contains(*letter)).collect();
         if !is_wanted && least > 0 {
             fields.report(least_name, format!("must be 0, since `{name}` is false"));
         } else if is_wanted && letters.is_empty() {
             fields.report(name, "must be false, since all its characters are excluded");
         } else if is_wanted {
-            kinds.push(Kind { letters, least: usize::try_from(least).ok()? });
+            classes.push(CharacterClass { letters, least: usize::try_from(least).ok()? });
         }
     }
     let length = usize::try_from(length?).ok()?;
-    if kinds.is_empty() {
+    if classes.is_empty() {
         fields.report("length", "needs at least one kind of character");
     }
-    if kinds.iter().map(|kind| kind.least).sum::<usize>() > length {
+    if classes.iter().map(|class| class.least).sum::<usize>() > length {
         fields.report("length", "must be at least the sum of the minimums");
     }
-    Some(Declared { length, kinds, defaults })
+    Some(DeclaredPassword { length, classes, defaults })
 }
 
 fn special_characters(value: &Json) -> Result<String, String> {
@@ -89,23 +89,23 @@ fn special_characters(value: &Json) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Draws a password. All that keep the minimums are as likely: what does not is thrown away. Where that
-/// would go on for long, letters of each kind are drawn first, then the rest, then their order.
-fn draw(declared: &Declared, source: &mut impl Draw) -> Secret<String> {
-    let all: Vec<char> = declared.kinds.iter().flat_map(|kind| &kind.letters).copied().collect();
-    for _ in 0..DRAWS {
+/// Generates a password. Candidates that miss a minimum are discarded, so all valid passwords are equally likely. If
+/// that takes too long, the required characters are chosen first, then the rest, and all are shuffled.
+fn generate(declared: &DeclaredPassword, source: &mut impl Draw) -> Secret<String> {
+    let all: Vec<char> = declared.classes.iter().flat_map(|class| &class.letters).copied().collect();
+    for _ in 0..MAX_ATTEMPTS {
         let drawn =
             Secret::new((0..declared.length).map(|_| all[source.place(all.len())]).collect::<String>());
-        let keeps = |kind: &Kind| {
-            drawn.expose().chars().filter(|letter| kind.letters.contains(letter)).count() >= kind.least
+        let has_minimum = |class: &CharacterClass| {
+            drawn.expose().chars().filter(|letter| class.letters.contains(letter)).count() >= class.least
         };
-        if declared.kinds.iter().all(keeps) {
+        if declared.classes.iter().all(has_minimum) {
             return drawn;
         }
     }
     let mut letters = Vec::with_capacity(declared.length);
-    for kind in &declared.kinds {
-        letters.extend((0..kind.least).map(|_| kind.letters[source.place(kind.letters.len())]));
+    for class in &declared.classes {
+        letters.extend((0..class.least).map(|_| class.letters[source.place(class.letters.len())]));
     }
     while letters.len() < declared.length {
         letters.push(all[source.place(all.len())]);
@@ -116,9 +116,9 @@ fn draw(declared: &Declared, source: &mut impl Draw) -> Secret<String> {
     drawn
 }
 
-impl Maker for PasswordMaker {
+impl Generator for PasswordGenerator {
     const NOUN: &'static str = "password";
-    const SHELF: &'static str = "passwords";
+    const DIRECTORY: &'static str = "passwords";
     const PREFIX: &'static str = "pw";
     const CHANGES: bool = false;
     const OUTPUTS: &'static [&'static str] = &[];
@@ -128,12 +128,12 @@ impl Maker for PasswordMaker {
         fields::problems(properties, extent, declared)
     }
 
-    fn make(&self, _: &Site, properties: &Json) -> Result<Made, Fault> {
+    fn make(&self, _: &LocalContext, properties: &Json) -> Result<GeneratedValues, Fault> {
         let declared = fields::read("a password", properties, declared)?;
-        let value = draw(&declared, &mut SystemDraw);
+        let value = generate(&declared, &mut SystemDraw);
         let mut secrets = Map::new();
         secrets.insert("value".to_owned(), value.expose().as_str().into());
-        Ok(Made { outputs: declared.defaults, secrets })
+        Ok(GeneratedValues { outputs: declared.defaults, secrets })
     }
 }
 
@@ -145,7 +145,7 @@ mod tests {
 
     fn drawn(properties: &Json) -> String {
         let declared = fields::read("a password", properties, declared).unwrap();
-        draw(&declared, &mut SystemDraw).into_exposed()
+        generate(&declared, &mut SystemDraw).into_exposed()
     }
 
     fn refused(properties: &Json) -> String {

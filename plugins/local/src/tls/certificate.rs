@@ -4,8 +4,8 @@ use super::names::{self, Names};
 use super::{failed, private_key};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields, flag, text, texts, whole};
-use crate::kept::{Made, Maker};
-use crate::local_type::Site;
+use crate::kept::{GeneratedValues, Generator};
+use crate::local_type::LocalContext;
 use formwork_model::{Json, sha256_hex};
 use formwork_plugin::{OperationErrorCode, PropertyProblem};
 use jiff::Timestamp;
@@ -19,15 +19,15 @@ use std::time::{Duration, SystemTime};
 const LONGEST: u64 = 876_600;
 const HOUR: u64 = 3_600;
 
-pub(crate) struct CertificateMaker;
+pub(crate) struct CertificateGenerator;
 
-struct Declared<'a> {
+struct DeclaredCertificate<'a> {
     key: &'a str,
     names: Names,
     valid_hours: u64,
     is_ca: bool,
     usages: Vec<Usage>,
-    /// What was left to us.
+    /// The defaults of the properties that were not declared.
     defaults: Map<String, Json>,
 }
 
@@ -37,7 +37,7 @@ enum Usage {
     Extended(fn() -> ExtendedKeyUsagePurpose),
 }
 
-/// What a certificate is for, by name.
+/// The usages of a certificate, by name.
 const USAGES: [(&str, Usage); 11] = [
     ("digitalSignature", Usage::Key(KeyUsagePurpose::DigitalSignature)),
     ("contentCommitment", Usage::Key(KeyUsagePurpose::ContentCommitment)),
@@ -52,7 +52,7 @@ const USAGES: [(&str, Usage); 11] = [
     ("timeStamping", Usage::Extended(|| ExtendedKeyUsagePurpose::TimeStamping)),
 ];
 
-fn declared<'a>(fields: &mut Fields<'a>) -> Option<Declared<'a>> {
+fn declared<'a>(fields: &mut Fields<'a>) -> Option<DeclaredCertificate<'a>> {
     let mut defaults = Map::new();
     let key = fields.required("keyId", text);
     let names = names::declared(fields);
@@ -61,7 +61,9 @@ fn declared<'a>(fields: &mut Fields<'a>) -> Option<Declared<'a>> {
     if renew_hours.unwrap_or(0) >= valid_hours.unwrap_or(LONGEST + 1) {
         fields.report("renewBeforeHours", "must be less than `validityHours`");
     }
-    defaults.extend(renew_hours.is_none().then(|| ("renewBeforeHours".to_owned(), 0.into())));
+    if renew_hours.is_none() {
+        defaults.insert("renewBeforeHours".to_owned(), 0.into());
+    }
     let is_ca = fields.optional("isCa", flag).unwrap_or_else(|| {
         defaults.insert("isCa".to_owned(), false.into());
         false
@@ -78,7 +80,7 @@ fn declared<'a>(fields: &mut Fields<'a>) -> Option<Declared<'a>> {
         }
         Ok(())
     });
-    Some(Declared { key: key?, names, valid_hours: valid_hours?, is_ca, usages, defaults })
+    Some(DeclaredCertificate { key: key?, names, valid_hours: valid_hours?, is_ca, usages, defaults })
 }
 
 fn usages(value: &Json) -> Result<Vec<Usage>, String> {
@@ -112,9 +114,9 @@ fn serial() -> [u8; 16] {
     bytes
 }
 
-impl Maker for CertificateMaker {
+impl Generator for CertificateGenerator {
     const NOUN: &'static str = "certificate";
-    const SHELF: &'static str = "certificates";
+    const DIRECTORY: &'static str = "certificates";
     const PREFIX: &'static str = "cert";
     const CHANGES: bool = true;
     const OUTPUTS: &'static [&'static str] =
@@ -125,10 +127,10 @@ impl Maker for CertificateMaker {
         fields::problems(properties, extent, declared)
     }
 
-    fn make(&self, site: &Site, properties: &Json) -> Result<Made, Fault> {
+    fn make(&self, context: &LocalContext, properties: &Json) -> Result<GeneratedValues, Fault> {
         let declared = fields::read("a certificate", properties, declared)?;
-        let key = private_key::find(site, declared.key)?;
-        let (begin, end) = period(site.now, declared.valid_hours)?;
+        let key = private_key::find(context, declared.key)?;
+        let (begin, end) = period(context.now, declared.valid_hours)?;
         let serial = serial();
         let mut params = CertificateParams::default();
         params.not_before = begin.into();
@@ -151,16 +153,16 @@ impl Maker for CertificateMaker {
         outputs.insert("notAfter".to_owned(), shown(end)?);
         outputs.insert("serialNumber".to_owned(), formwork_secret::hex(&serial).into());
         outputs.insert("fingerprintSha256".to_owned(), sha256_hex(certificate.der()).into());
-        Ok(Made { outputs, secrets: Map::new() })
+        Ok(GeneratedValues { outputs, secrets: Map::new() })
     }
 
-    /// A certificate is due some time before it ends: declared is that it isn't, so that a plan sees the
-    /// difference and the update makes another.
-    fn observe(&self, site: &Site, shown: &mut Map<String, Json>) {
+    /// Sets `readyForRenewal` once the certificate is due. The declaration says `false`, so a plan then sees a
+    /// difference, and the update issues a new certificate.
+    fn observe(&self, context: &LocalContext, shown: &mut Map<String, Json>) {
         let end =
             shown.get("notAfter").and_then(Json::as_str).and_then(|text| text.parse::<Timestamp>().ok());
         let hours = shown.get("renewBeforeHours").and_then(Json::as_u64).unwrap_or(0);
-        let then = site.now.checked_add(Duration::from_secs(hours * HOUR));
+        let then = context.now.checked_add(Duration::from_secs(hours * HOUR));
         let then = then.and_then(|then| Timestamp::try_from(then).ok());
         let is_due = end.zip(then).is_none_or(|(end, then)| then >= end);
         shown.insert("readyForRenewal".to_owned(), is_due.into());

@@ -1,4 +1,4 @@
-//! Whom a certificate is for.
+//! Parses and checks a certificate's subject and its alternative names.
 
 use crate::fields::{Fields, short_text, texts};
 use formwork_model::Json;

@@ -1,11 +1,11 @@
-//! `LOCAL::TLS::PrivateKey`.
+//! The resource type `LOCAL::TLS::PrivateKey`: an ECDSA, RSA or Ed25519 key, which is generated once and stored.
 
 use super::failed;
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields, one_of, whole};
-use crate::kept::{Made, Maker, keepers};
-use crate::local_type::Site;
-use crate::records::Shelf;
+use crate::kept::{GeneratedValues, Generator, keepers};
+use crate::local_type::LocalContext;
+use crate::records::RecordStore;
 use formwork_model::{Json, Secret, sha256_hex};
 use formwork_plugin::PropertyProblem;
 use rand_chacha::ChaCha20Rng;
@@ -17,11 +17,11 @@ use serde_json::Map;
 /// The sizes of RSA keys.
 const SIZES: [u64; 3] = [2_048, 3_072, 4_096];
 
-/// What stands before the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410, section 7).
+/// The header before the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410, section 7).
 const ED25519_BEGIN: [u8; 16] =
     [0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20];
 
-pub(crate) struct PrivateKeyMaker;
+pub(crate) struct PrivateKeyGenerator;
 
 #[derive(Clone, Copy)]
 enum Algorithm {
@@ -31,13 +31,13 @@ enum Algorithm {
     Ed25519,
 }
 
-struct Declared {
+struct DeclaredKey {
     algorithm: Algorithm,
-    /// What was left to us.
+    /// The defaults of the properties that were not declared.
     defaults: Map<String, Json>,
 }
 
-fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
+fn declared(fields: &mut Fields<'_>) -> Option<DeclaredKey> {
     let mut defaults = Map::new();
     let name = fields.optional("algorithm", |value| one_of(value, &["ECDSA", "RSA", "ED25519"]));
     let curve = fields.optional("curve", |value| one_of(value, &["P-256", "P-384"]));
@@ -55,16 +55,20 @@ fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
     }
     let algorithm = match name {
         "RSA" => {
-            defaults.extend(size.is_none().then(|| ("rsaBits".to_owned(), SIZES[1].into())));
+            if size.is_none() {
+                defaults.insert("rsaBits".to_owned(), SIZES[1].into());
+            }
             Algorithm::Rsa(usize::try_from(size.unwrap_or(SIZES[1])).ok()?)
         }
         "ED25519" => Algorithm::Ed25519,
         _ => {
-            defaults.extend(curve.is_none().then(|| ("curve".to_owned(), "P-256".into())));
+            if curve.is_none() {
+                defaults.insert("curve".to_owned(), "P-256".into());
+            }
             if curve == Some("P-384") { Algorithm::P384 } else { Algorithm::P256 }
         }
     };
-    Some(Declared { algorithm, defaults })
+    Some(DeclaredKey { algorithm, defaults })
 }
 
 fn rsa_size(value: &Json) -> Result<u64, String> {
@@ -90,8 +94,8 @@ fn rsa(bits: usize) -> Result<KeyPair, Fault> {
     read(&pem)
 }
 
-/// In the form that all readers know. The library for certificates writes such a key together with its
-/// public one (RFC 5958), which OpenSSL and others refuse.
+/// Generates an Ed25519 key in the form that all readers accept. `rcgen` would write it together with its public key
+/// (RFC 5958), which OpenSSL and others reject.
 fn ed25519() -> Result<KeyPair, Fault> {
     let der = Secret::new([&ED25519_BEGIN[..], &formwork_secret::random_bytes::<32>()].concat());
     KeyPair::try_from(der.expose().as_slice()).map_err(|error| failed("generate a key", &error))
@@ -101,9 +105,9 @@ fn read(pem: &str) -> Result<KeyPair, Fault> {
     KeyPair::from_pem(pem).map_err(|error| failed("read a key", &error))
 }
 
-impl Maker for PrivateKeyMaker {
+impl Generator for PrivateKeyGenerator {
     const NOUN: &'static str = "private key";
-    const SHELF: &'static str = "private-keys";
+    const DIRECTORY: &'static str = "private-keys";
     const PREFIX: &'static str = "key";
     const CHANGES: bool = false;
     const OUTPUTS: &'static [&'static str] = &["publicKeyPem", "publicKeySha256"];
@@ -113,8 +117,8 @@ impl Maker for PrivateKeyMaker {
         fields::problems(properties, extent, declared)
     }
 
-    fn make(&self, _: &Site, properties: &Json) -> Result<Made, Fault> {
-        let Declared { algorithm, defaults: mut outputs } =
+    fn make(&self, _: &LocalContext, properties: &Json) -> Result<GeneratedValues, Fault> {
+        let DeclaredKey { algorithm, defaults: mut outputs } =
             fields::read("a private key", properties, declared)?;
         let pair = generate(algorithm)?;
         outputs.insert("publicKeyPem".to_owned(), pair.public_key_pem().into());
@@ -122,7 +126,7 @@ impl Maker for PrivateKeyMaker {
         outputs.insert("publicKeySha256".to_owned(), digest.into());
         let mut secrets = Map::new();
         secrets.insert("privateKeyPem".to_owned(), pair.serialize_pem().into());
-        Ok(Made { outputs, secrets })
+        Ok(GeneratedValues { outputs, secrets })
     }
 }
 
@@ -130,8 +134,8 @@ impl Maker for PrivateKeyMaker {
 ///
 /// # Errors
 /// `INVALID_REQUEST` if there is none.
-pub(super) fn find(site: &Site, id: &str) -> Result<KeyPair, Fault> {
-    let record = Shelf::new(&site.root, PrivateKeyMaker::SHELF).get(id)?;
+pub(super) fn find(context: &LocalContext, id: &str) -> Result<KeyPair, Fault> {
+    let record = RecordStore::new(&context.root, PrivateKeyGenerator::DIRECTORY).get(id)?;
     let pem = record.and_then(|record| {
         record.secrets.expose().get("privateKeyPem")?.as_str().map(|pem| Secret::new(pem.to_owned()))
     });

@@ -102,7 +102,8 @@ async fn a_link_that_is_swapped_in_during_calls_leads_nowhere() {
     }
     stop.store(true, Ordering::Relaxed);
     swapping.join().unwrap();
-    let left: Vec<_> = fs::read_dir(outside.path()).unwrap().map(|it| it.unwrap().file_name()).collect();
+    let left: Vec<_> =
+        fs::read_dir(outside.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(left, ["theirs"], "{outcomes:?}");
 }
 

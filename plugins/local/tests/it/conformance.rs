@@ -60,7 +60,7 @@ async fn every_type_keeps_every_contract_and_leaves_nothing() {
         assert!(report.verdicts(contract).any(|verdict| *verdict == Verdict::Kept), "{contract:?}");
     }
     let mut left: Vec<_> =
-        std::fs::read_dir(site.path("")).unwrap().map(|it| it.unwrap().file_name()).collect();
+        std::fs::read_dir(site.path("")).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     left.sort();
     assert_eq!(left, [".formwork"]);
     assert!(std::fs::read_dir(site.path(".formwork/files")).unwrap().next().is_none());

@@ -90,6 +90,8 @@ async fn a_list_has_no_private_content_and_nothing_of_a_nested_root_with_secrets
     assert_eq!(json!(page.native_ids), json!(["closed/file", "open", "own"]));
     assert_eq!(json!(page.resource_properties.keys().collect::<Vec<_>>()), json!(["closed/file", "own"]));
     assert!(
-        page.resource_properties.values().all(|it| it.get("content").is_none() && it.get("sha256").is_none())
+        page.resource_properties
+            .values()
+            .all(|properties| properties.get("content").is_none() && properties.get("sha256").is_none())
     );
 }

@@ -37,7 +37,8 @@ async fn a_secret_is_in_no_answer_but_a_read_that_asks_for_it() {
         assert!(value.len() >= 20 && !made.to_string().contains(value));
         let again = shown(site.read_as(type_name, id.as_str(), false, None).await);
         assert_eq!(again[secret], value, "it is drawn once");
-        let capabilities = site.plugin.types().into_iter().find(|it| it.name.as_str() == type_name).unwrap();
+        let capabilities =
+            site.plugin.types().into_iter().find(|described| described.name.as_str() == type_name).unwrap();
         assert_eq!(capabilities.capabilities.credential_outputs, [secret.into()]);
     }
 }
@@ -67,7 +68,7 @@ async fn what_cannot_change_says_so() {
     refused(site.update(PASSWORD, &"pw-0".into(), json!({ "length": 20 })).await, Code::NotFound);
 }
 
-/// What OpenSSL says of a text; `None` where there is none.
+/// OpenSSL's output for a text; `None` where there is none.
 fn openssl(arguments: &[&str], input: &str) -> Option<String> {
     use std::io::Write as _;
     let mut command = Command::new("openssl");

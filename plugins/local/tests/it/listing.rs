@@ -1,4 +1,4 @@
-//! What discovery finds.
+//! Listing objects for discovery.
 
 use crate::support::{CERTIFICATE, DIRECTORY, FILE, ID, KEY, PASSWORD, SYMLINK, Site, shown};
 use formwork_plugin::{OperationErrorCode, ResourcePlugin as _};

@@ -1,4 +1,4 @@
-//! What a process without privileges is told, and a disk that is full or can't be written. Each is a process
+//! Errors of a process without privileges, and of a disk that is full or can't be written. Each is a process
 //! of its own: this one may be root, whom nothing is denied.
 
 use crate::support::{DIRECTORY, FILE, PASSWORD, SYMLINK, Site, refused, shown};
@@ -121,7 +121,8 @@ async fn on_a_full_disk() {
     let change = json!({ "path": "a", "content": large });
     refused(site.update(FILE, &id, change).await, Code::ServiceUnavailable);
     assert_eq!(shown(site.read(FILE, "a").await)["content"], "small");
-    let names: Vec<_> = fs::read_dir(site.path("")).unwrap().map(|it| it.unwrap().file_name()).collect();
+    let names: Vec<_> =
+        fs::read_dir(site.path("")).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(names, ["a"], "nothing half made is left");
     site.made(FILE, json!({ "path": "b", "content": "small" })).await;
 }

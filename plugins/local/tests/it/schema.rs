@@ -1,4 +1,4 @@
-//! What the plugin's Pkl says is what the plugin does.
+//! The plugin's Pkl schema agrees with its behaviour.
 
 use crate::support::Site;
 use formwork_forma::extract::{self, PackageDescriptor, SchemaPackage};
@@ -119,7 +119,7 @@ fn both_evaluators_say_the_same_of_the_schema_the_manifest_and_a_forma() {
     }
 }
 
-/// What a forma with one file says that is declared so, in a package that was copied.
+/// Evaluates a forma with one file that is declared like this, in a copy of the package.
 fn of_file(copied: &Copied, properties: &str) -> Result<(), String> {
     let text = format!(
         "amends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\nimport \"schema/target.pkl\"\n\
@@ -165,8 +165,10 @@ fn what_is_refused_in_any_case_is_refused_where_it_is_written() {
 #[test]
 fn the_schema_has_the_types_that_the_plugin_serves() {
     let described = Copied::new().described();
-    let declared: BTreeSet<String> = described.resources.iter().map(|it| it.type_name.clone()).collect();
-    let served: BTreeSet<String> = Site::new().plugin.types().iter().map(|it| it.name.to_string()).collect();
+    let declared: BTreeSet<String> =
+        described.resources.iter().map(|resource| resource.type_name.clone()).collect();
+    let served: BTreeSet<String> =
+        Site::new().plugin.types().iter().map(|served| served.name.to_string()).collect();
     assert_eq!(declared, served);
     assert!(served.iter().all(|name| name.starts_with(&format!("{NAMESPACE}::"))));
     assert_eq!(described.configs.len(), 1);
@@ -205,7 +207,7 @@ async fn the_plugin_knows_every_property_of_the_schema_and_no_other() {
 fn what_cannot_change_and_what_is_secret_is_marked() {
     let described = Copied::new().described();
     let hint = |type_name: &str, name: &str| {
-        let resource = described.resources.iter().find(|it| it.type_name == type_name).unwrap();
+        let resource = described.resources.iter().find(|resource| resource.type_name == type_name).unwrap();
         resource.schema.hints[name].clone()
     };
     assert!(hint("LOCAL::FS::File", "path").create_only && hint("LOCAL::FS::File", "path").required);
@@ -216,7 +218,7 @@ fn what_cannot_change_and_what_is_secret_is_marked() {
     );
     assert!(hint("LOCAL::Random::Password", "length").create_only);
     assert!(!hint("LOCAL::TLS::SelfSignedCert", "dnsNames").create_only);
-    let file = described.resources.iter().find(|it| it.type_name == "LOCAL::FS::File").unwrap();
+    let file = described.resources.iter().find(|resource| resource.type_name == "LOCAL::FS::File").unwrap();
     assert_eq!(file.schema.parent, "LOCAL::FS::Directory");
     assert_eq!(file.schema.parent_mappings[0].child_property, "directory");
 }
@@ -240,6 +242,8 @@ async fn a_forma_declares_what_the_plugin_accepts() {
         };
         assert_eq!(plugin.validate(request).await.unwrap(), [], "{resource}");
     }
-    let password = resources.iter().find(|it| it["Type"] == "LOCAL::FS::File" && it["Label"] == "password");
+    let password = resources
+        .iter()
+        .find(|resource| resource["Type"] == "LOCAL::FS::File" && resource["Label"] == "password");
     assert_eq!(password.unwrap()["Properties"]["secretContent"]["$visibility"], "Opaque");
 }

@@ -7,7 +7,7 @@ use formwork_plugin::ManagedObject;
 
 /// An object in a database, spelled as in the id of a grant on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Named {
+pub(super) struct ObjectName {
     /// Its keyword in SQL, such as `TABLE`.
     pub(super) keyword: String,
     /// Empty if its name is not qualified.
@@ -25,7 +25,7 @@ pub(super) struct Address {
     /// The database that it is in.
     pub(super) database: String,
     /// The object itself, or the one that it grants privileges on.
-    pub(super) object: Named,
+    pub(super) object: ObjectName,
     /// The roles that its privileges concern.
     pub(super) roles: Vec<String>,
 }
@@ -61,7 +61,7 @@ impl Address {
         Some(Self {
             kind: short.to_owned(),
             database: part("database"),
-            object: Named { keyword, schema: part("schema"), name, arguments: part("arguments") },
+            object: ObjectName { keyword, schema: part("schema"), name, arguments: part("arguments") },
             roles: [part("role"), part("owner")].into_iter().filter(|role| !role.is_empty()).collect(),
         })
     }
@@ -72,7 +72,7 @@ pub(super) fn text(value: &Json) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-impl std::fmt::Display for Named {
+impl std::fmt::Display for ObjectName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let dot = if self.schema.is_empty() { "" } else { "." };
         write!(f, "{} `{}{dot}{}`", self.keyword.to_lowercase(), self.schema, self.name)

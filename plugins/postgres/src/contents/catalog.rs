@@ -1,7 +1,7 @@
-//! The catalog's knowledge of what belongs to an object, and of what names it.
+//! Queries the catalog for the objects that belong to an object, and for those that refer to it.
 
-use super::address::{Address, Named};
-use crate::call::{Call, if_there};
+use super::address::{Address, ObjectName};
+use crate::call::{Call, if_database_exists};
 use crate::failure::Failure;
 
 /// The objects of a database that users made, with the extension and the table that each belongs to.
@@ -32,20 +32,20 @@ const MAX_OBJECTS: usize = 100_000;
 
 /// The objects that are in a database or a schema, or that belong to a table or an extension. Tables come first.
 /// `None` if the database does not exist.
-pub(super) async fn members(call: &Call, of: &Address) -> Result<Option<Vec<Named>>, Failure> {
+pub(super) async fn members(call: &Call, of: &Address) -> Result<Option<Vec<ObjectName>>, Failure> {
     let (database, condition) = match of.kind.as_str() {
         "Database" => (&of.object.name, "extension IS NULL AND owning_table IS NULL"),
         "Schema" => (&of.database, "extension IS NULL AND owning_table IS NULL AND home = $2"),
         "Table" => (&of.database, "schema = $1 AND owning_table = $2"),
         _ => (&of.database, "extension = $2"),
     };
-    let Some(session) = if_there(call.begin_read(database).await)? else { return Ok(None) };
+    let Some(session) = if_database_exists(call.begin_read(database).await)? else { return Ok(None) };
     let sql = format!("{OBJECTS}{condition} ORDER BY keyword <> 'TABLE', 1, 2, 3, 4 LIMIT {MAX_OBJECTS}");
     let mut members = Vec::new();
     for row in session.rows(&sql, &[&of.object.schema.as_str(), &of.object.name.as_str()]).await? {
         let keyword = row.try_get(0)?;
         let schema = row.try_get(1)?;
-        members.push(Named { keyword, schema, name: row.try_get(2)?, arguments: row.try_get(3)? });
+        members.push(ObjectName { keyword, schema, name: row.try_get(2)?, arguments: row.try_get(3)? });
     }
     if of.kind == "Database" {
         // Any connection would keep the database from being dropped.
@@ -78,7 +78,7 @@ pub(super) async fn users(call: &Call, of: &Address) -> Result<Vec<String>, Fail
              WHERE n.nspname = $1 AND c.relname = $2",
         ),
     };
-    let Some(session) = if_there(call.begin_read(database).await)? else { return Ok(Vec::new()) };
+    let Some(session) = if_database_exists(call.begin_read(database).await)? else { return Ok(Vec::new()) };
     let names = session.column(sql, &[&of.object.schema.as_str(), &of.object.name.as_str()]).await?;
     session.roll_back().await?;
     Ok(names)

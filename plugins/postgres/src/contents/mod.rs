@@ -1,4 +1,4 @@
-//! The objects that go with a delete.
+//! Finds the objects that a planned delete would remove too, or that would block it. These are called its *contents*.
 //!
 //! The plugin never drops with `CASCADE`. But a database takes everything in it along, an extension its objects, a table
 //! its sequences, and every object its grants and its place in publications and roles. Other dependents make a drop fail.
@@ -8,7 +8,7 @@ mod catalog;
 
 use crate::call::Call;
 use crate::failure::Failure;
-use address::{Address, Named, text};
+use address::{Address, ObjectName, text};
 use formwork_model::Json;
 use formwork_plugin::{Contents, ContentsRequest, Fate};
 use std::collections::BTreeSet;
@@ -43,15 +43,16 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
     for (index, whole) in &deleted {
         let mut contents = Contents::of(*index);
         let database = if whole.kind == "Database" { &whole.object.name } else { &whole.database };
-        let is_near = |it: &&Remaining<'_>| whole.kind == "Role" || it.address.database == *database;
+        let is_near = |other: &&Remaining<'_>| whole.kind == "Role" || other.address.database == *database;
         let near: Vec<&Remaining<'_>> = remaining.iter().filter(is_near).collect();
-        let Some(facts) = Facts::read(call, whole, &near, &mut contents).await? else {
+        let Some(facts) = CatalogFacts::read(call, whole, &near, &mut contents).await? else {
             all.push(contents);
             continue;
         };
-        contents.managed = near.iter().filter(|it| goes_with(whole, &facts, it)).map(|it| it.index).collect();
+        contents.managed =
+            near.iter().filter(|other| is_affected(whole, &facts, other)).map(|other| other.index).collect();
         // An extension's functions and types are its code, but its tables may hold data.
-        let is_listed = |member: &&Named| match whole.kind.as_str() {
+        let is_listed = |member: &&ObjectName| match whole.kind.as_str() {
             "Database" | "Schema" => true,
             _ => member.keyword == "TABLE",
         };
@@ -71,13 +72,13 @@ pub(crate) async fn contents(call: &Call, request: &ContentsRequest) -> Result<V
 
 /// The catalog's knowledge of a deleted object, as far as it is needed.
 #[derive(Default)]
-struct Facts {
-    members: Vec<Named>,
+struct CatalogFacts {
+    members: Vec<ObjectName>,
     /// The roles or the publications that name it.
     users: Vec<String>,
 }
 
-impl Facts {
+impl CatalogFacts {
     /// `None` if the object's database is gone.
     async fn read(
         call: &Call,
@@ -85,7 +86,7 @@ impl Facts {
         near: &[&Remaining<'_>],
         contents: &mut Contents,
     ) -> Result<Option<Self>, Failure> {
-        let any = |keyword: &str| near.iter().any(|it| it.address.object.keyword == keyword);
+        let any = |keyword: &str| near.iter().any(|other| other.address.object.keyword == keyword);
         // Whether members are wanted, whether a remaining object may be among them, and whether users are needed.
         let (lists, depends, has_users) = match whole.kind.as_str() {
             "Database" => (true, false, false),
@@ -118,9 +119,9 @@ impl Facts {
 }
 
 /// Whether dropping `whole` would delete or change an object of its database, or fail because of it.
-fn goes_with(whole: &Address, facts: &Facts, remaining: &Remaining<'_>) -> bool {
+fn is_affected(whole: &Address, facts: &CatalogFacts, remaining: &Remaining<'_>) -> bool {
     let Remaining { address, desired, .. } = remaining;
-    let Named { schema, name, .. } = &whole.object;
+    let ObjectName { schema, name, .. } = &whole.object;
     let is_granted_on = address.kind == "Grant" && address.object == whole.object;
     let is_member = || facts.members.contains(&address.object);
     // A planned object names it in a list; an existing one according to the catalog.

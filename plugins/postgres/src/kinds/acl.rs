@@ -1,4 +1,4 @@
-//! Privileges: what one role may do with one object.
+//! The privileges of one role on one object, and the statements that change them. All types of grant share this.
 
 use crate::failure::Failure;
 use crate::session::{Param, Session};
@@ -8,8 +8,8 @@ use formwork_plugin::OperationErrorCode;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
-/// What everybody is called where a role is named, by PostgreSQL too: no role can have this name.
-pub(super) const EVERYBODY: &str = "public";
+/// The name that stands for all roles, as in PostgreSQL. No role can have it.
+pub(super) const PUBLIC: &str = "public";
 
 /// Every privilege that the server has for a type of object.
 const ALL: &str = "ALL";
@@ -47,9 +47,9 @@ impl TryFrom<String> for Privilege {
     }
 }
 
-/// What a role may do, and what of it the role may grant to others.
+/// A role's privileges, and those of them that it may grant to others.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Held {
+pub(super) struct PrivilegeSet {
     all: BTreeSet<Privilege>,
     grantable: BTreeSet<Privilege>,
 }
@@ -66,7 +66,7 @@ fn applicable(letter: char) -> &'static [&'static str] {
     }
 }
 
-impl Held {
+impl PrivilegeSet {
     /// The declared privileges on a type of object, with `ALL` not yet expanded.
     pub(super) fn declared(
         letter: char,
@@ -139,7 +139,7 @@ impl Held {
         self.all.is_subset(&other.all) && self.grantable.is_subset(&other.grantable)
     }
 
-    /// What an owner that holds `self` should hold under a grant of `wanted`: a grant never takes anything from it.
+    /// The privileges of an owner that holds `self` after a grant of `wanted`. A grant never takes any from an owner.
     pub(super) fn of_owner(&self, wanted: &Self) -> Self {
         Self { all: &self.all | &wanted.all, grantable: self.grantable.clone() }
     }
@@ -149,7 +149,8 @@ impl Held {
     pub(super) async fn describe(
         mut self,
         session: &Session,
-        (letter, is_owner): (char, bool),
+        letter: char,
+        is_owner: bool,
         model: Option<&Json>,
         into: &mut Json,
     ) -> Result<(), Failure> {
@@ -191,21 +192,26 @@ pub(super) fn owner_keeps_privileges(role: &str) -> Failure {
     ))
 }
 
-/// Where privileges are granted, to whom.
-pub(super) struct Granting {
-    /// What comes before GRANT and REVOKE.
+/// The object and the grantee of GRANT and REVOKE statements.
+pub(super) struct GrantTarget {
+    /// The SQL before GRANT and REVOKE.
     pub(super) before: String,
-    /// What follows ON: `TABLE "a"."b"`.
+    /// The SQL after ON: `TABLE "a"."b"`.
     pub(super) object: String,
     /// Who has the privileges.
     pub(super) grantee: Name,
 }
 
-impl Granting {
-    /// Grants and revokes what makes the difference.
-    pub(super) async fn change(&self, session: &Session, from: &Held, to: &Held) -> Result<(), Failure> {
+impl GrantTarget {
+    /// Grants and revokes the difference between two sets of privileges.
+    pub(super) async fn change(
+        &self,
+        session: &Session,
+        from: &PrivilegeSet,
+        to: &PrivilegeSet,
+    ) -> Result<(), Failure> {
         let Self { before, object, grantee } = self;
-        let grantee = if grantee.as_str() == EVERYBODY { "PUBLIC".to_owned() } else { grantee.quoted() };
+        let grantee = if grantee.as_str() == PUBLIC { "PUBLIC".to_owned() } else { grantee.quoted() };
         let kept = &from.grantable & &to.all;
         let steps = [
             ("REVOKE", &from.all - &to.all, "FROM", ""),
@@ -226,9 +232,9 @@ impl Granting {
         Ok(())
     }
 
-    /// Whether what was to be is: who may not grant gets a warning from PostgreSQL and no error, and
-    /// what another role granted only that role can revoke.
-    pub(super) fn check(&self, now: &Held, wanted: &Held) -> Result<(), Failure> {
+    /// Checks that a change took effect. PostgreSQL only warns a user who may not grant, and a privilege can be
+    /// revoked only by the role that granted it.
+    pub(super) fn check(&self, now: &PrivilegeSet, wanted: &PrivilegeSet) -> Result<(), Failure> {
         if now == wanted {
             return Ok(());
         }
@@ -248,9 +254,9 @@ impl Granting {
     }
 }
 
-/// The oid by which an access list names a role, which for everybody is 0; `None` if there is no such role.
+/// The oid by which an access list names a role, which is 0 for `public`; `None` if there is no such role.
 pub(super) async fn grantee_oid(session: &Session, role: &str) -> Result<Option<u32>, Failure> {
-    if role == EVERYBODY {
+    if role == PUBLIC {
         return Ok(Some(0));
     }
     let rows = session.rows("SELECT oid FROM pg_roles WHERE rolname = $1", &[&role]).await?;

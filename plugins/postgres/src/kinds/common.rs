@@ -1,4 +1,4 @@
-//! What many types have.
+//! Sets the owner and the comment, which most resource types have.
 
 use crate::failure::Failure;
 use crate::properties::Change;
@@ -6,7 +6,7 @@ use crate::session::Session;
 use crate::sql::{Name, Text, literal_or_null};
 use formwork_model::Json;
 
-/// Gives an object its owner, if it has another.
+/// Sets an object's owner, if that differs.
 pub(super) async fn set_owner(
     session: &Session,
     object: &str,
@@ -21,7 +21,7 @@ pub(super) async fn set_owner(
     }
 }
 
-/// Gives an object its comment, if it has another.
+/// Sets an object's comment, if that differs.
 pub(super) async fn set_comment(
     session: &Session,
     object: &str,
@@ -38,7 +38,7 @@ pub(super) async fn set_comment(
     session.run(&format!("COMMENT ON {object} IS {}", literal_or_null(comment))).await
 }
 
-/// A text among current properties.
+/// A string property.
 pub(super) fn text_of<'a>(current: Option<&'a Json>, name: &str) -> Option<&'a str> {
     current?.get(name)?.as_str()
 }

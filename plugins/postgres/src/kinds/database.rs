@@ -1,8 +1,9 @@
-//! `POSTGRES::Server::Database`.
+//! The resource type `POSTGRES::Server::Database`. PostgreSQL creates, moves and drops a database only outside a
+//! transaction, so this type has its own care for interrupted calls.
 
 use super::common::{set_comment, set_owner, text_of};
 use super::settings::{self, Settings};
-use super::{Kind, precious};
+use super::{Kind, irreplaceable};
 use crate::borrow;
 use crate::failure::Failure;
 use crate::id::Id;
@@ -84,7 +85,9 @@ impl Properties {
         let nanos = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
         let staged = format!("{}{nanos:x}", staging_prefix(self.name.as_str()));
         let staged = Name::try_from(staged).map_err(Failure::invalid)?;
-        session.run_alone(&format!("{} ALLOW_CONNECTIONS false", self.create_as(&staged))).await?;
+        session
+            .run_outside_transaction(&format!("{} ALLOW_CONNECTIONS false", self.create_as(&staged)))
+            .await?;
         let finish = async {
             let object = self.object();
             borrow::roles(session, &self.owner_oid(session).await?).await?;
@@ -99,12 +102,12 @@ impl Properties {
         let outcome = finish.await;
         if outcome.is_err() && session.restart().await.is_ok() {
             // If this fails too, the next create or delete of the database drops it.
-            let _ = session.run_alone(&drop_statement(&staged)).await;
+            let _ = session.run_outside_transaction(&drop_statement(&staged)).await;
         }
         outcome
     }
 
-    /// The options that CREATE and ALTER DATABASE have in common, but for those that are so already.
+    /// The options that CREATE and ALTER DATABASE have in common, except those in `same`, which are unchanged.
     fn options(&self, same: &[&str]) -> String {
         let options = [
             ("connectionLimit", "CONNECTION LIMIT", self.connection_limit.map(|limit| limit.to_string())),
@@ -115,7 +118,7 @@ impl Properties {
         new.filter_map(|(_, keyword, value)| Some(format!(" {keyword} {}", value?))).collect()
     }
 
-    /// What is done in a transaction.
+    /// Sets the settings and the comment, which needs separate statements.
     async fn complete(
         &self,
         session: &Session,
@@ -142,12 +145,14 @@ fn staging_prefix(name: &str) -> String {
     format!("formwork_new_{}_", &sha256_hex(name.as_bytes())[..16])
 }
 
-/// Drops what interrupted creates of a database left. These never accepted connections, so they hold no data.
+/// Drops the temporary databases that interrupted creates left. These never accepted connections, so they hold no data.
 async fn drop_staged(session: &Session, name: &str) -> Result<(), Failure> {
     let left = "SELECT datname::text FROM pg_database \
         WHERE starts_with(datname::text, $1) AND NOT datallowconn AND pg_has_role(datdba, 'USAGE')";
     for staged in session.column::<String>(left, &[&staging_prefix(name).as_str()]).await? {
-        session.run_alone(&drop_statement(&Name::try_from(staged).map_err(Failure::invalid)?)).await?;
+        session
+            .run_outside_transaction(&drop_statement(&Name::try_from(staged).map_err(Failure::invalid)?))
+            .await?;
     }
     Ok(())
 }
@@ -170,7 +175,7 @@ impl Kind for Database {
         let lookup = LookupRule::ByNativeId(Path::of(["name"]));
         // Copying a template may take its time.
         let by_name = TypeCapabilities { lookup, timeout_millis: 300_000, ..TypeCapabilities::of_plugin() };
-        precious(by_name, "a database")
+        irreplaceable(by_name, "a database")
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
@@ -199,7 +204,9 @@ impl Kind for Database {
             let owner = declared.owner.as_ref().map(|owner| format!(" OWNER {}", owner.quoted()));
             let create = declared.create_as(&declared.name);
             let options = declared.options(&[]);
-            session.create_alone(&format!("{create}{}{options}", owner.unwrap_or_default())).await?;
+            session
+                .create_outside_transaction(&format!("{create}{}{options}", owner.unwrap_or_default()))
+                .await?;
         } else {
             declared.create_staged(session, change).await?;
         }
@@ -262,7 +269,7 @@ impl Kind for Database {
             Some(tablespace) if text_of(Some(current), "tablespace") != Some(tablespace.as_str()) => {
                 session.pool().close_idle(id.part(0));
                 let sql = format!("ALTER {} SET TABLESPACE {}", declared.object(), tablespace.quoted());
-                session.run_alone(&sql).await
+                session.run_outside_transaction(&sql).await
             }
             _ => Ok(()),
         }
@@ -306,7 +313,7 @@ impl Kind for Database {
         if exists(session, id.part(0)).await? {
             let name = Name::try_from(id.part(0).to_owned()).map_err(Failure::invalid)?;
             session.pool().close_idle(id.part(0));
-            session.run_alone(&drop_statement(&name)).await?;
+            session.run_outside_transaction(&drop_statement(&name)).await?;
         }
         drop_staged(session, id.part(0)).await
     }

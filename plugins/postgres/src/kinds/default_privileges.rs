@@ -1,7 +1,7 @@
-//! `POSTGRES::Database::DefaultPrivileges`: what a role may do with the objects that another will make.
+//! `POSTGRES::Database::DefaultPrivileges`: a role's privileges on the objects that another role creates later.
 
 use super::acl::{
-    EVERYBODY, Granting, Held, Privilege, expects_nothing, grantee_oid, owner_keeps_privileges,
+    GrantTarget, PUBLIC, Privilege, PrivilegeSet, expects_nothing, grantee_oid, owner_keeps_privileges,
 };
 use super::{Kind, found_by};
 use crate::failure::Failure;
@@ -69,25 +69,25 @@ impl ObjectType {
     }
 }
 
-/// The roles and the schema, found.
-struct Found {
+/// The roles and the schema of an id, as oids.
+struct ResolvedDefaults {
     kind: ObjectType,
     owner: u32,
     /// 0 for all schemas.
     schema: u32,
     grantee: u32,
-    granting: Granting,
+    granting: GrantTarget,
 }
 
-impl Found {
-    /// Finds what an id names.
+impl ResolvedDefaults {
+    /// Looks up the parts of an id. The inner error names the part that does not exist.
     async fn find(session: &Session, id: &Id) -> Result<Result<Self, String>, Failure> {
         let owner_name = id.part(1);
         let schema_name = id.part(2);
         let role = id.part(4);
         let kind = ObjectType::of(id.part(3))?;
         let name = |text: &str| Name::try_from(text.to_owned()).map_err(Failure::invalid);
-        if owner_name == EVERYBODY {
+        if owner_name == PUBLIC {
             return Err(Failure::invalid("`owner` must be a role"));
         }
         let Some(owner) = grantee_oid(session, owner_name).await? else {
@@ -105,11 +105,11 @@ impl Found {
             schema = row.try_get(0)?;
             add(&mut before, format_args!("IN SCHEMA {} ", name(schema_name)?.quoted()));
         }
-        let granting = Granting { before, object: kind.keyword().to_owned(), grantee: name(role)? };
+        let granting = GrantTarget { before, object: kind.keyword().to_owned(), grantee: name(role)? };
         Ok(Ok(Self { kind, owner, schema, grantee, granting }))
     }
 
-    async fn held(&self, session: &Session) -> Result<Held, Failure> {
+    async fn held(&self, session: &Session) -> Result<PrivilegeSet, Failure> {
         let (letter, of_default) = self.kind.letters();
         let sql = format!(
             "SELECT a.privilege_type, bool_or(a.is_grantable) FROM aclexplode(coalesce( \
@@ -118,20 +118,20 @@ impl Found {
                CASE WHEN $2 = 0 THEN acldefault('{of_default}', $1) END)) AS a \
              WHERE a.grantee = $3 GROUP BY 1"
         );
-        Held::query(session, &sql, &[&self.owner, &self.schema, &self.grantee]).await
+        PrivilegeSet::query(session, &sql, &[&self.owner, &self.schema, &self.grantee]).await
     }
 
-    /// What the role has where nothing was ever altered. In a single schema that is nothing, since
-    /// there privileges only come on top.
-    async fn held_by_default(&self, session: &Session) -> Result<Held, Failure> {
+    /// The role's privileges if the defaults were never altered. For a single schema there are none, since its defaults
+    /// only add to the global ones.
+    async fn held_by_default(&self, session: &Session) -> Result<PrivilegeSet, Failure> {
         if self.schema != 0 {
-            return Ok(Held::default());
+            return Ok(PrivilegeSet::default());
         }
         let sql = format!(
             "SELECT privilege_type, is_grantable FROM aclexplode(acldefault('{}', $1)) WHERE grantee = $2",
             self.kind.letters().1
         );
-        Held::query(session, &sql, &[&self.owner, &self.grantee]).await
+        PrivilegeSet::query(session, &sql, &[&self.owner, &self.grantee]).await
     }
 
     /// Whether these are the privileges that the owner will have on its own objects.
@@ -139,7 +139,7 @@ impl Found {
         self.schema == 0 && self.grantee == self.owner
     }
 
-    async fn change(&self, session: &Session, wanted: Held) -> Result<(), Failure> {
+    async fn change(&self, session: &Session, wanted: PrivilegeSet) -> Result<(), Failure> {
         let held = self.held(session).await?;
         let wanted = wanted.expanded(session, self.kind.letters().1).await?;
         if self.is_of_owner() && wanted.is_empty() {
@@ -151,8 +151,8 @@ impl Found {
     }
 
     /// Waits until no other call of ours changes the same access list.
-    async fn alone(&self, session: &Session) -> Result<(), Failure> {
-        session.alone_with(&format!("{}{}", self.granting.before, self.granting.object)).await
+    async fn lock(&self, session: &Session) -> Result<(), Failure> {
+        session.advisory_lock(&format!("{}{}", self.granting.before, self.granting.object)).await
     }
 }
 
@@ -163,8 +163,8 @@ impl Properties {
         Id::of([database.as_str(), owner.as_str(), schema, object_type.keyword(), role.as_str()])
     }
 
-    fn held(&self) -> Result<Held, Failure> {
-        Held::declared(self.object_type.letters().1, &self.privileges, self.grantable.as_deref())
+    fn held(&self) -> Result<PrivilegeSet, Failure> {
+        PrivilegeSet::declared(self.object_type.letters().1, &self.privileges, self.grantable.as_deref())
     }
 }
 
@@ -195,8 +195,8 @@ impl Kind for DefaultPrivileges {
         let id = declared.id();
         let wanted = declared.held()?;
         let missing = |what| Failure::new(OperationErrorCode::NotFound, format!("{what} does not exist"));
-        let found = Found::find(session, &id).await?.map_err(missing)?;
-        found.alone(session).await?;
+        let found = ResolvedDefaults::find(session, &id).await?.map_err(missing)?;
+        found.lock(session).await?;
         let held = found.held(session).await?;
         if !held.is_empty() && !found.is_of_owner() && held != found.held_by_default(session).await? {
             let message = format!("`{}` already has such default privileges", declared.role.as_str());
@@ -207,7 +207,7 @@ impl Kind for DefaultPrivileges {
     }
 
     async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
-        let Ok(found) = Found::find(session, id).await? else { return Ok(None) };
+        let Ok(found) = ResolvedDefaults::find(session, id).await? else { return Ok(None) };
         let held = found.held(session).await?;
         if held.is_empty() {
             let is_revoked =
@@ -225,8 +225,8 @@ impl Kind for DefaultPrivileges {
         if !id.part(2).is_empty() {
             properties["schema"] = id.part(2).into();
         }
-        let of = (found.kind.letters().1, found.is_of_owner());
-        held.describe(session, of, known.first().copied(), &mut properties).await?;
+        let letter = found.kind.letters().1;
+        held.describe(session, letter, found.is_of_owner(), known.first().copied(), &mut properties).await?;
         Ok(Some(properties))
     }
 
@@ -239,18 +239,18 @@ impl Kind for DefaultPrivileges {
     ) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
         let wanted = declared.held()?;
-        let found = Found::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
-        found.alone(session).await?;
+        let found = ResolvedDefaults::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
+        found.lock(session).await?;
         found.change(session, wanted).await
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
-        let Ok(found) = Found::find(session, id).await? else { return Ok(()) };
+        let Ok(found) = ResolvedDefaults::find(session, id).await? else { return Ok(()) };
         if found.is_of_owner() {
             return Ok(());
         }
-        found.alone(session).await?;
-        found.change(session, Held::default()).await
+        found.lock(session).await?;
+        found.change(session, PrivilegeSet::default()).await
     }
 
     fn list(&self) -> &'static str {

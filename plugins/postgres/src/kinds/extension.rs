@@ -1,4 +1,4 @@
-//! `POSTGRES::Database::Extension`.
+//! The resource type `POSTGRES::Database::Extension`: an installed extension, with its version and schema.
 
 use super::common::text_of;
 use super::{Kind, found_by};
@@ -48,8 +48,7 @@ impl Kind for Extension {
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let mut sql = format!("CREATE EXTENSION {}", declared.name.quoted());
-        // Where nothing is declared, it goes where PostgreSQL's own default is, and that is not `pg_catalog`,
-        // where names are looked up here.
+        // The default schema is `public`, as usual. It must be named, since this session searches only `pg_catalog`.
         let schema = declared.schema.as_ref().map_or_else(|| "public".to_owned(), Name::quoted);
         let fixed = "SELECT FROM pg_available_extension_versions WHERE name = $1 AND schema IS NOT NULL";
         if declared.schema.is_some() || !session.any(fixed, &[&declared.name.as_str()]).await? {

@@ -1,4 +1,4 @@
-//! `POSTGRES::Database::Function`.
+//! The resource type `POSTGRES::Database::Function`. The types of its input arguments are part of its id.
 
 use super::common::{set_comment, set_owner};
 use super::settings::{self, Settings};
@@ -114,10 +114,10 @@ impl Definition {
         if !is_finite(properties.cost) || !is_finite(properties.rows) {
             return Err(Failure::invalid("`cost` and `rows` must not be negative"));
         }
-        session.names_in(&properties.schema).await?;
+        session.set_search_path(&properties.schema).await?;
         let all = properties.arguments.iter().map(|argument| &argument.kind).chain(&properties.returns);
         let mut types = type_names::without_limits(session, &all.collect::<Vec<_>>()).await?;
-        session.names_in_full().await?;
+        session.reset_search_path().await?;
         let returns = properties.returns.as_ref().and_then(|_| types.pop());
         Ok(Self { properties, types, returns })
     }
@@ -126,7 +126,7 @@ impl Definition {
         qualified(&self.properties.schema, &self.properties.name)
     }
 
-    /// The types of what it takes, as an id has them.
+    /// The types of its input arguments, as an id has them.
     fn signature(&self) -> String {
         let arguments = self.properties.arguments.iter().zip(&self.types);
         let inputs = arguments.filter(|(argument, _)| argument.is_input()).map(|(_, kind)| kind.as_str());
@@ -139,7 +139,7 @@ impl Definition {
         wanted.map(|(argument, kind)| argument.sql(kind)).collect::<Vec<_>>().join(", ")
     }
 
-    /// The statement behind CREATE, for the function or its double of another name.
+    /// The SQL after CREATE, for the function itself or for a temporary copy under another name.
     fn create(&self, name: &str) -> Result<String, Failure> {
         let of = &self.properties;
         let mut sql = format!("FUNCTION {name}({})", self.arguments(false));
@@ -179,9 +179,9 @@ impl Definition {
 
     /// Runs a statement that checks the body, whose names are looked up in the function's schema.
     async fn run(&self, session: &Session, sql: &str) -> Result<(), Failure> {
-        session.names_in(&self.properties.schema).await?;
+        session.set_search_path(&self.properties.schema).await?;
         session.run(sql).await?;
-        session.names_in_full().await
+        session.reset_search_path().await
     }
 
     async fn complete(
@@ -289,6 +289,8 @@ impl Kind for Function {
         if spelled.iter().all(|name| declared.get(name).is_none_or(|text| found.get(name) == Some(text))) {
             return Ok(());
         }
+        // Create a temporary copy from the declaration. Where it reads back like the real function, the declared
+        // spelling means the same.
         let declared = &completed(declared, found);
         let definition = Definition::read(session, declared).await?;
         session.run("SET LOCAL check_function_bodies TO off").await?;

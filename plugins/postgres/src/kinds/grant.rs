@@ -1,6 +1,8 @@
-//! `POSTGRES::Database::Grant`: what a role may do with an object.
+//! `POSTGRES::Database::Grant`: a role's privileges on one object.
 
-use super::acl::{Granting, Held, Privilege, expects_nothing, grantee_oid, owner_keeps_privileges};
+use super::acl::{
+    GrantTarget, Privilege, PrivilegeSet, expects_nothing, grantee_oid, owner_keeps_privileges,
+};
 use super::securable::ObjectType;
 use super::{Kind, found_by};
 use crate::borrow;
@@ -30,8 +32,8 @@ struct Properties {
     grantable: Option<Vec<Privilege>>,
 }
 
-/// An object and a role, found.
-struct Found {
+/// The object and the role of a grant, as found in the catalog.
+struct ResolvedGrant {
     kind: ObjectType,
     oid: u32,
     owner: u32,
@@ -40,10 +42,10 @@ struct Found {
     grantee: u32,
     /// A function's arguments in PostgreSQL's spelling.
     arguments: String,
-    granting: Granting,
+    granting: GrantTarget,
 }
 
-/// What is looked for.
+/// The names that identify a grant.
 struct Key<'a> {
     kind: ObjectType,
     schema: &'a str,
@@ -58,17 +60,18 @@ impl<'a> Key<'a> {
         Ok(Self { kind, schema: id.part(2), object: id.part(3), arguments: id.part(4), role: id.part(5) })
     }
 
-    fn words(&self) -> String {
+    fn description(&self) -> String {
         let dot = if self.schema.is_empty() { "" } else { "." };
         format!("the {} `{}{dot}{}`", self.kind.keyword().to_lowercase(), self.schema, self.object)
     }
 
-    /// Finds object and role.
-    async fn find(&self, session: &Session) -> Result<Result<Found, String>, Failure> {
+    /// Looks up the object and the role. The inner error names the one that does not exist.
+    async fn find(&self, session: &Session) -> Result<Result<ResolvedGrant, String>, Failure> {
         let Key { kind, schema, object, arguments, role } = *self;
         let rows = session.rows(kind.lookup(), &[&schema, &object, &arguments]).await?;
-        let Some(row) = rows.first() else { return Ok(Err(self.words())) };
-        let (oid, arguments): (u32, String) = (row.try_get(0)?, row.try_get(1)?);
+        let Some(row) = rows.first() else { return Ok(Err(self.description())) };
+        let oid: u32 = row.try_get(0)?;
+        let arguments: String = row.try_get(1)?;
         let Some(grantee) = grantee_oid(session, role).await? else {
             return Ok(Err(format!("the role `{role}`")));
         };
@@ -81,27 +84,28 @@ impl<'a> Key<'a> {
         } else {
             name(object)?.quoted()
         };
-        let granting = Granting {
+        let granting = GrantTarget {
             before: String::new(),
             object: format!("{} {place}", kind.keyword()),
             grantee: name(role)?,
         };
         let (table, _, owner, _) = kind.catalog();
         let owners = session.column(&format!("SELECT {owner} FROM {table} WHERE oid = $1"), &[&oid]).await?;
-        let Some(&owner) = owners.first() else { return Ok(Err(self.words())) };
-        Ok(Ok(Found { kind, oid, owner, name: name(object)?, grantee, arguments, granting }))
+        let Some(&owner) = owners.first() else { return Ok(Err(self.description())) };
+        Ok(Ok(ResolvedGrant { kind, oid, owner, name: name(object)?, grantee, arguments, granting }))
     }
 }
 
-impl Found {
-    async fn held(&self, session: &Session) -> Result<Held, Failure> {
-        let ((table, acl, owner, _), letter) = (self.kind.catalog(), self.kind.letter());
+impl ResolvedGrant {
+    async fn held(&self, session: &Session) -> Result<PrivilegeSet, Failure> {
+        let (table, acl, owner, _) = self.kind.catalog();
+        let letter = self.kind.letter();
         let sql = format!(
             "SELECT a.privilege_type, bool_or(a.is_grantable) \
              FROM {table} AS o, aclexplode(coalesce(o.{acl}, acldefault('{letter}', o.{owner}))) AS a \
              WHERE o.oid = $1 AND a.grantee = $2 GROUP BY 1"
         );
-        Held::query(session, &sql, &[&self.oid, &self.grantee]).await
+        PrivilegeSet::query(session, &sql, &[&self.oid, &self.grantee]).await
     }
 
     fn is_of_owner(&self) -> bool {
@@ -114,8 +118,8 @@ impl Found {
         if held.is_empty() || self.is_of_owner() {
             return Ok(true);
         }
-        // What `borrow::keep_access` leaves.
-        let is_kept_access = held == Held::of_model(&json!({ "privileges": ["CONNECT"] }))
+        // `borrow::keep_access` leaves this grant.
+        let is_kept_access = held == PrivilegeSet::of_model(&json!({ "privileges": ["CONNECT"] }))
             && session.pool().target.user == self.granting.grantee.as_str();
         let defaults = self.kind.defaults(session, self.oid, self.grantee).await?;
         Ok(is_kept_access || defaults.values().any(|default| *default == held))
@@ -124,11 +128,11 @@ impl Found {
     /// Gets the right to change the object's access list, and waits until no other call of ours changes it.
     async fn prepare(&self, session: &Session) -> Result<(), Failure> {
         borrow::roles(session, &[self.owner]).await?;
-        session.alone_with(&self.granting.object).await
+        session.advisory_lock(&self.granting.object).await
     }
 
-    /// Makes what is held what is wanted.
-    async fn change(&self, session: &Session, wanted: Held) -> Result<(), Failure> {
+    /// Grants and revokes until the role has the wanted privileges.
+    async fn change(&self, session: &Session, wanted: PrivilegeSet) -> Result<(), Failure> {
         let held = self.held(session).await?;
         let wanted = wanted.expanded(session, self.kind.letter()).await?;
         if self.is_of_owner() && wanted.is_empty() {
@@ -162,8 +166,8 @@ impl Properties {
         Ok(Key { kind, schema, object: self.object.as_str(), arguments, role: self.role.as_str() })
     }
 
-    fn held(&self) -> Result<Held, Failure> {
-        Held::declared(self.object_type.letter(), &self.privileges, self.grantable.as_deref())
+    fn held(&self) -> Result<PrivilegeSet, Failure> {
+        PrivilegeSet::declared(self.object_type.letter(), &self.privileges, self.grantable.as_deref())
     }
 }
 
@@ -199,7 +203,7 @@ impl Kind for Grant {
         let found = key.find(session).await?.map_err(missing)?;
         found.prepare(session).await?;
         if !found.may_take_over(session).await? {
-            let message = format!("`{}` already has privileges on {}", key.role, key.words());
+            let message = format!("`{}` already has privileges on {}", key.role, key.description());
             return Err(Failure::new(OperationErrorCode::AlreadyExists, message));
         }
         found.change(session, wanted).await?;
@@ -232,8 +236,8 @@ impl Kind for Grant {
         if key.kind == ObjectType::Function {
             properties["arguments"] = found.arguments.as_str().into();
         }
-        let of = (key.kind.letter(), found.is_of_owner());
-        held.describe(session, of, known.first().copied(), &mut properties).await?;
+        let letter = key.kind.letter();
+        held.describe(session, letter, found.is_of_owner(), known.first().copied(), &mut properties).await?;
         Ok(Some(properties))
     }
 
@@ -272,7 +276,7 @@ impl Kind for Grant {
             return Ok(());
         }
         found.prepare(session).await?;
-        found.change(session, Held::default()).await
+        found.change(session, PrivilegeSet::default()).await
     }
 
     fn list(&self) -> &'static str {

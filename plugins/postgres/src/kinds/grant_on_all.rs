@@ -1,7 +1,7 @@
 //! `POSTGRES::Database::GrantOnAll`: a role's privileges on all tables, sequences or functions of a schema.
 
 use super::Kind;
-use super::acl::{Granting, Held, Privilege, expects_nothing, grantee_oid};
+use super::acl::{GrantTarget, Privilege, PrivilegeSet, expects_nothing, grantee_oid};
 use super::securable::ObjectType;
 use crate::borrow;
 use crate::failure::Failure;
@@ -30,8 +30,12 @@ struct Properties {
 }
 
 impl Properties {
-    fn held(&self) -> Result<Held, Failure> {
-        Held::declared(object_type(&self.object_type)?.letter(), &self.privileges, self.grantable.as_deref())
+    fn held(&self) -> Result<PrivilegeSet, Failure> {
+        PrivilegeSet::declared(
+            object_type(&self.object_type)?.letter(),
+            &self.privileges,
+            self.grantable.as_deref(),
+        )
     }
 }
 
@@ -44,8 +48,8 @@ fn object_type(plural: &str) -> Result<ObjectType, Failure> {
     }
 }
 
-/// The schema and the role, found.
-struct Found {
+/// The schema and the role of a grant, as found in the catalog.
+struct ResolvedSchemaGrant {
     kind: ObjectType,
     schema: u32,
     grantee: u32,
@@ -62,10 +66,10 @@ struct Object {
     owner: u32,
     /// Whether nothing was ever granted or revoked on it.
     is_untouched: bool,
-    held: Held,
+    held: PrivilegeSet,
 }
 
-impl Found {
+impl ResolvedSchemaGrant {
     async fn find(session: &Session, id: &Id) -> Result<Result<Self, String>, Failure> {
         let schema = id.part(1);
         let kind = object_type(id.part(2))?;
@@ -81,7 +85,8 @@ impl Found {
 
     /// The objects of the schema, except those of extensions and those that the role owns.
     async fn objects(&self, session: &Session) -> Result<Vec<Object>, Failure> {
-        let ((table, acl, owner, schema), letter) = (self.kind.catalog(), self.kind.letter());
+        let (table, acl, owner, schema) = self.kind.catalog();
+        let letter = self.kind.letter();
         let (alias, name, filter) = match self.kind {
             ObjectType::Function => ("regprocedure", "proname", "prokind <> 'p'"),
             ObjectType::Sequence => ("regclass", "relname", "relkind = 'S'"),
@@ -96,14 +101,16 @@ impl Found {
         );
         let mut objects = BTreeMap::new();
         for row in session.rows(&sql, &[&self.schema, &self.grantee]).await? {
-            let (oid, name, owner): (u32, _, _) = (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
+            let oid: u32 = row.try_get(0)?;
+            let name = row.try_get(1)?;
+            let owner = row.try_get(2)?;
             let object = objects.entry(oid).or_insert(Object {
                 oid,
                 name,
                 short_name: row.try_get(5)?,
                 owner,
                 is_untouched: row.try_get(6)?,
-                held: Held::default(),
+                held: PrivilegeSet::default(),
             });
             if let Some(privilege) = row.try_get::<_, Option<String>>(3)? {
                 object.held.add(privilege, row.try_get(4)?);
@@ -112,13 +119,13 @@ impl Found {
         Ok(objects.into_values().collect())
     }
 
-    fn granting(&self, names: &str) -> Granting {
+    fn granting(&self, names: &str) -> GrantTarget {
         let object = format!("{} {names}", self.kind.keyword());
-        Granting { before: String::new(), object, grantee: self.role.clone() }
+        GrantTarget { before: String::new(), object, grantee: self.role.clone() }
     }
 
     /// Fails if the change would revoke what somebody granted on a single object.
-    async fn check_free(&self, session: &Session, wanted: &Held) -> Result<(), Failure> {
+    async fn check_free(&self, session: &Session, wanted: &PrivilegeSet) -> Result<(), Failure> {
         for object in self.objects(session).await?.iter().filter(|object| !object.held.is_within(wanted)) {
             let defaults = self.kind.defaults(session, object.oid, self.grantee).await?;
             if !defaults.values().any(|default| *default == object.held) {
@@ -135,12 +142,12 @@ impl Found {
     }
 
     /// Names each object: `ON ALL TABLES IN SCHEMA` would also revoke from the role what it owns.
-    async fn change(&self, session: &Session, wanted: &Held) -> Result<(), Failure> {
+    async fn change(&self, session: &Session, wanted: &PrivilegeSet) -> Result<(), Failure> {
         let mut objects = self.objects(session).await?;
         objects.retain(|object| object.held != *wanted);
         borrow::roles(session, &objects.iter().map(|object| object.owner).collect::<Vec<_>>()).await?;
-        session.alone_with(&format!("ALL {} IN {}", self.kind.keyword(), self.schema)).await?;
-        let mut alike = BTreeMap::<&Held, Vec<&str>>::new();
+        session.advisory_lock(&format!("ALL {} IN {}", self.kind.keyword(), self.schema)).await?;
+        let mut alike = BTreeMap::<&PrivilegeSet, Vec<&str>>::new();
         for object in &objects {
             alike.entry(&object.held).or_default().push(&object.name);
         }
@@ -179,7 +186,7 @@ impl Kind for GrantOnAll {
         let declared: Properties = read(change.desired)?;
         let Properties { database, schema, object_type, role, .. } = &declared;
         let id = Id::of([database.as_str(), schema.as_str(), object_type, role.as_str()]);
-        let found = Found::find(session, &id).await?.map_err(|what| Failure::gone(&what))?;
+        let found = ResolvedSchemaGrant::find(session, &id).await?.map_err(|what| Failure::gone(&what))?;
         let wanted = declared.held()?.expanded(session, found.kind.letter()).await?;
         found.check_free(session, &wanted).await?;
         found.change(session, &wanted).await?;
@@ -188,7 +195,7 @@ impl Kind for GrantOnAll {
 
     /// Shows the privileges on the first object that differs from the caller's model, so that any difference is drift.
     async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
-        let Ok(found) = Found::find(session, id).await? else { return Ok(None) };
+        let Ok(found) = ResolvedSchemaGrant::find(session, id).await? else { return Ok(None) };
         let model = known.first().copied();
         let letter = found.kind.letter();
         let objects = found.objects(session).await?;
@@ -198,18 +205,19 @@ impl Kind for GrantOnAll {
         {
             return Ok(None);
         }
-        let expected = model.map(Held::of_model).unwrap_or_default().expanded(session, letter).await?;
+        let expected =
+            model.map(PrivilegeSet::of_model).unwrap_or_default().expanded(session, letter).await?;
         let mut differing = objects;
         differing.retain(|object| object.held != expected);
         let mut properties = json!({ "database": id.part(0), "schema": id.part(1), "objectType": id.part(2), "role": id.part(3) });
-        // Formwork tells by these ids whether it has created the tables itself, which is no drift.
+        // Formwork tells by these ids whether it has created the tables itself, which is not drift.
         if matches!(found.kind, ObjectType::Table) && model.is_some() && !differing.is_empty() {
             let id_of =
                 |object: &Object| Id::of([id.part(0), id.part(1), &object.short_name]).native().to_string();
             properties["$uncovered"] = differing.iter().map(id_of).collect();
         }
         let shown = differing.into_iter().next().map_or(expected, |object| object.held);
-        shown.describe(session, (letter, false), model, &mut properties).await?;
+        shown.describe(session, letter, false, model, &mut properties).await?;
         Ok(Some(properties))
     }
 
@@ -226,14 +234,14 @@ impl Kind for GrantOnAll {
         change: &Change<'_>,
     ) -> Result<(), Failure> {
         let declared: Properties = read(change.desired)?;
-        let found = Found::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
+        let found = ResolvedSchemaGrant::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
         let wanted = declared.held()?.expanded(session, found.kind.letter()).await?;
         found.change(session, &wanted).await
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
-        let Ok(found) = Found::find(session, id).await? else { return Ok(()) };
-        found.change(session, &Held::default()).await
+        let Ok(found) = ResolvedSchemaGrant::find(session, id).await? else { return Ok(()) };
+        found.change(session, &PrivilegeSet::default()).await
     }
 
     fn list(&self) -> &'static str {

@@ -41,22 +41,27 @@ async fn of(session: &Session, member: &Name) -> Result<Vec<Membership>, Failure
 /// Makes a role a member of exactly these roles, whoever granted the others.
 pub(super) async fn set(session: &Session, member: &Name, wanted: &[Name]) -> Result<(), Failure> {
     let current = of(session, member).await?;
-    for Membership { group, grantor, granted_by } in current.iter().filter(|it| !wanted.contains(&it.group)) {
+    for Membership { group, grantor, granted_by } in
+        current.iter().filter(|membership| !wanted.contains(&membership.group))
+    {
         let revoke = format!("REVOKE {} FROM {}", group.quoted(), member.quoted());
         if session.server.has_membership_options {
             borrow::roles(session, &[*grantor]).await?;
             session.run(&format!("{revoke} GRANTED BY {granted_by}")).await?;
-            session.repay().await?;
+            session.return_borrowed_roles().await?;
         } else {
             session.run(&revoke).await?;
         }
     }
-    let new: Vec<_> = wanted.iter().filter(|group| !current.iter().any(|it| it.group == **group)).collect();
+    let new: Vec<_> =
+        wanted.iter().filter(|group| !current.iter().any(|membership| membership.group == **group)).collect();
     if !new.is_empty() {
         session.run(&format!("GRANT {} TO {}", list(new), member.quoted())).await?;
     }
     // A REVOKE that removes nothing only warns.
-    let Some(left) = of(session, member).await?.into_iter().find(|it| !wanted.contains(&it.group)) else {
+    let Some(left) =
+        of(session, member).await?.into_iter().find(|membership| !wanted.contains(&membership.group))
+    else {
         return Ok(());
     };
     let message = format!(

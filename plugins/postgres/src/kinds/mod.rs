@@ -1,4 +1,4 @@
-//! The types, a file each.
+//! The [`Kind`] trait, which each resource type of the plugin implements, and the list of those types.
 
 mod acl;
 mod common;
@@ -25,7 +25,7 @@ use async_trait::async_trait;
 use formwork_model::{ImmutableRule, Json, LookupRule, Path, TypeCapabilities};
 use formwork_plugin::{Review, ReviewRequest};
 
-/// What can be done with the objects of a type. All of one call happens in one transaction.
+/// The operations of one resource type. All of one call happens in one transaction.
 #[async_trait]
 pub(crate) trait Kind: Send + Sync {
     /// The type's name.
@@ -63,7 +63,7 @@ pub(crate) trait Kind: Send + Sync {
         Ok(None)
     }
 
-    /// Makes an object. [`OperationErrorCode::AlreadyExists`](formwork_plugin::OperationErrorCode) if it
+    /// Creates an object. [`OperationErrorCode::AlreadyExists`](formwork_plugin::OperationErrorCode) if it
     /// is there.
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure>;
 
@@ -71,7 +71,7 @@ pub(crate) trait Kind: Send + Sync {
     /// the catalog alone does not say whether a grant of nothing exists.
     async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure>;
 
-    /// Takes the declared spelling wherever it means what was found.
+    /// Gives `found` the declared spelling wherever the two mean the same, so that PostgreSQL's own is not drift.
     async fn respell(
         &self,
         session: &Session,
@@ -153,8 +153,8 @@ fn found_by(properties: &[&str]) -> TypeCapabilities {
     TypeCapabilities { lookup, ..TypeCapabilities::of_plugin() }
 }
 
-/// A type that holds what nobody else has: it is never replaced.
-fn precious(capabilities: TypeCapabilities, what: &str) -> TypeCapabilities {
+/// Makes a type that holds data reject a change that would need a replacement.
+fn irreplaceable(capabilities: TypeCapabilities, what: &str) -> TypeCapabilities {
     let message = format!(
         "`{{field}}` of {what} cannot change from `{{current}}` to `{{declared}}`: replacing it would lose its contents"
     );

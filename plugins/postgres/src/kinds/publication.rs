@@ -1,4 +1,4 @@
-//! `POSTGRES::Database::Publication`.
+//! The resource type `POSTGRES::Database::Publication`: the tables and operations that logical replication publishes.
 
 use super::common::{set_comment, set_owner, text_of};
 use super::{Kind, found_by};
@@ -92,8 +92,11 @@ impl Properties {
         let tables: Vec<_> = self.tables.iter().flatten().map(Table::sql).collect();
         let schemas: Vec<_> = self.schemas.iter().flatten().map(Name::quoted).collect();
         let parts = [("TABLE", tables), ("TABLES IN SCHEMA", schemas)];
-        let said = parts.into_iter().filter(|(_, names)| !names.is_empty());
-        said.map(|(keyword, names)| format!("{keyword} {}", names.join(", "))).collect::<Vec<_>>().join(", ")
+        let clauses = parts.into_iter().filter(|(_, names)| !names.is_empty());
+        clauses
+            .map(|(keyword, names)| format!("{keyword} {}", names.join(", ")))
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 
     fn create(&self, name: &str) -> String {
@@ -187,7 +190,8 @@ impl Kind for Publication {
                 let columns = of.get("columns").and_then(Json::as_array);
                 columns.map(|columns| columns.iter().filter_map(Json::as_str).map(str::to_owned).collect())
             };
-            let (one, other): (Option<BTreeSet<String>>, _) = (names(table), names(wanted));
+            let one: Option<BTreeSet<String>> = names(table);
+            let other = names(wanted);
             if one.is_some() && one == other {
                 table["columns"] = wanted["columns"].clone();
             }

@@ -1,4 +1,4 @@
-//! `POSTGRES::Server::Role`.
+//! The resource type `POSTGRES::Server::Role`: a user or a group, with its password, memberships and settings.
 
 use super::Kind;
 use super::common::set_comment;
@@ -36,13 +36,13 @@ struct Properties {
     comment: Option<Text>,
 }
 
-/// A role as it is declared, its password apart.
-struct Declared {
+/// A declared role. Its password is kept apart, so that no error can quote it.
+struct DeclaredRole {
     properties: Properties,
     password: Option<Secret<String>>,
 }
 
-impl Declared {
+impl DeclaredRole {
     fn read(desired: &Json) -> Result<Self, Failure> {
         let mut desired = desired.clone();
         let password = take_password(&mut desired, "password")
@@ -50,8 +50,8 @@ impl Declared {
         Ok(Self { properties: read(&desired)?, password })
     }
 
-    /// The options of CREATE ROLE or ALTER ROLE that make the difference to what is there. PostgreSQL
-    /// asks for more rights to say some of them, even if they say what is.
+    /// The options of CREATE ROLE or ALTER ROLE that differ from the current ones. PostgreSQL requires more
+    /// privileges for some options, even if their values are unchanged.
     fn options(&self, session: &Session, change: &Change<'_>, current: Option<&Json>) -> String {
         let of = &self.properties;
         let flags = [
@@ -87,7 +87,10 @@ impl Declared {
             add(&mut options, format_args!(" VALID UNTIL {}", literal(&until)));
         }
         let is_plain = session.pool().target.plaintext_passwords;
-        let sent = self.password.as_ref().map(|it| if is_plain { it.expose().clone() } else { verifier(it) });
+        let sent = self
+            .password
+            .as_ref()
+            .map(|password| if is_plain { password.expose().clone() } else { verifier(password) });
         if let Some(sent) = change.wanted("password", sent, String::new()) {
             let password = if sent.is_empty() { "NULL".to_owned() } else { literal(&sent) };
             add(&mut options, format_args!(" PASSWORD {password}"));
@@ -113,9 +116,8 @@ impl Declared {
     }
 }
 
-/// What PostgreSQL stores instead of a password. It is worked out here, so that the password itself is
-/// in no statement, and so in no log of the server. What already is such a verifier is taken as it is,
-/// as PostgreSQL does.
+/// The hash that PostgreSQL stores for a password. It is computed here, so that the password is in no statement, and so
+/// in no log of the server. A value that is already such a hash is used as it is, as PostgreSQL does.
 fn verifier(password: &Secret<String>) -> String {
     let text = password.expose();
     if is_md5(text) || is_scram(text) {
@@ -130,8 +132,8 @@ fn is_md5(text: &str) -> bool {
     text.strip_prefix("md5").is_some_and(|hex| hex.len() == 32 && hex.bytes().all(is_digit))
 }
 
-/// Whether a text is `SCRAM-SHA-256$<iterations>:<salt>$<stored key>:<server key>`. What only begins like it is a
-/// password to PostgreSQL.
+/// Whether a text is `SCRAM-SHA-256$<iterations>:<salt>$<stored key>:<server key>`. PostgreSQL treats anything
+/// else as a password, even with that prefix.
 fn is_scram(text: &str) -> bool {
     let decoded = |part: &str| BASE64_STANDARD.decode(part).ok();
     let is_key = |part: &str| decoded(part).is_some_and(|key| key.len() == 32);
@@ -167,11 +169,11 @@ impl Kind for Role {
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
-        Declared::read(desired).map(drop)
+        DeclaredRole::read(desired).map(drop)
     }
 
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
-        let declared = Declared::read(change.desired)?;
+        let declared = DeclaredRole::read(change.desired)?;
         let name = &declared.properties.name;
         let options = declared.options(session, change, None);
         session.run(&format!("CREATE ROLE {}{options}", name.quoted())).await?;
@@ -232,7 +234,7 @@ impl Kind for Role {
         current: &Json,
         change: &Change<'_>,
     ) -> Result<(), Failure> {
-        let declared = Declared::read(change.desired)?;
+        let declared = DeclaredRole::read(change.desired)?;
         let options = declared.options(session, change, Some(current));
         if !options.is_empty() {
             session.run(&format!("ALTER ROLE {}{options}", declared.properties.name.quoted())).await?;

@@ -1,7 +1,7 @@
-//! `POSTGRES::Database::Schema`.
+//! The resource type `POSTGRES::Database::Schema`: a schema with its owner and comment.
 
 use super::common::{set_comment, set_owner};
-use super::{Kind, found_by, precious};
+use super::{Kind, found_by, irreplaceable};
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
@@ -43,7 +43,7 @@ impl Kind for Schema {
     }
 
     fn capabilities(&self) -> TypeCapabilities {
-        precious(found_by(&["database", "name"]), "a schema")
+        irreplaceable(found_by(&["database", "name"]), "a schema")
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {

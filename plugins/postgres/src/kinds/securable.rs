@@ -1,6 +1,6 @@
 //! The types of object that privileges are granted on, and where the catalog has them.
 
-use super::acl::Held;
+use super::acl::PrivilegeSet;
 use crate::failure::Failure;
 use crate::session::Session;
 use serde::Deserialize;
@@ -64,15 +64,16 @@ impl ObjectType {
         }
     }
 
-    /// What a role may hold on an object without anybody having granted it there. The key is 0 for PostgreSQL's own
+    /// The privileges that a role may hold on an object without an explicit grant. The key is 0 for PostgreSQL's own
     /// default, and otherwise the role whose default privileges would give it.
     pub(super) async fn defaults(
         self,
         session: &Session,
         object: u32,
         grantee: u32,
-    ) -> Result<BTreeMap<u32, Held>, Failure> {
-        let ((table, _, owner, schema), letter) = (self.catalog(), self.letter());
+    ) -> Result<BTreeMap<u32, PrivilegeSet>, Failure> {
+        let (table, _, owner, schema) = self.catalog();
+        let letter = self.letter();
         let stored = if self == Self::Sequence { 'S' } else { letter };
         let sql = format!(
             "WITH o(owner, schema) AS (SELECT {owner}, {schema}::oid FROM {table} WHERE oid = $1), \
@@ -85,7 +86,7 @@ impl ObjectType {
                UNION ALL SELECT defaclrole, defaclacl FROM d, o WHERE defaclnamespace = o.schema) \
              SELECT maker, privilege_type, is_grantable FROM sources, aclexplode(acl) WHERE grantee = $2"
         );
-        let mut defaults = BTreeMap::<u32, Held>::new();
+        let mut defaults = BTreeMap::<u32, PrivilegeSet>::new();
         for row in session.rows(&sql, &[&object, &grantee]).await? {
             defaults.entry(row.try_get(0)?).or_default().add(row.try_get(1)?, row.try_get(2)?);
         }

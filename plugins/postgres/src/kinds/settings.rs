@@ -19,7 +19,7 @@ const LISTS: [&str; 6] = [
     "unix_socket_directories",
 ];
 
-/// Reads them as JSON; `$role` and `$database` are SQL for the two oids.
+/// The subquery that reads the settings as JSON; `role` and `database` are SQL for the two oids.
 pub(super) fn query(role: &str, database: &str) -> String {
     format!(
         "(SELECT json_object_agg(split_part(s, '=', 1), substr(s, strpos(s, '=') + 1) ORDER BY s) \
@@ -28,7 +28,7 @@ pub(super) fn query(role: &str, database: &str) -> String {
     )
 }
 
-/// Makes the settings of an object (`ROLE "x"`) what they should be.
+/// Sets and resets the settings of an object (`ROLE "x"`) to match the wanted ones.
 pub(super) async fn set(
     session: &Session,
     object: &str,

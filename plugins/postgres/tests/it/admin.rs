@@ -20,7 +20,7 @@ async fn memberships(fixture: &Fixture, role: &str) -> String {
     fixture.ask(&format!("{rows} WHERE member = '{role}'::regrole")).await
 }
 
-/// What is in the database `shop`, each with a change.
+/// The objects in the database `shop`, each with a change.
 fn contents() -> Vec<(&'static str, Json, Json)> {
     let table = |name: &str| {
         json!({
@@ -89,7 +89,7 @@ async fn it_manages_the_objects_of_other_roles_and_keeps_no_membership() {
     let database = json!({ "name": "shop", "owner": "shop_owner", "template": "template0" });
     let inside = contents()
         .into_iter()
-        .map(|(kind, it, change)| (kind, with(it, json!({ "database": "shop" })), change));
+        .map(|(kind, declared, change)| (kind, with(declared, json!({ "database": "shop" })), change));
     for (kind, declared, change) in
         [(DATABASE, database, json!({ "comment": "x" }))].into_iter().chain(inside)
     {

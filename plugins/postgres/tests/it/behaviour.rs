@@ -1,4 +1,4 @@
-//! What each type does beyond its plain life: spelling, drift, takeovers, refusals.
+//! Each type's behaviour beyond create, update and delete: spelling, drift, takeovers, refusals.
 
 use crate::support::{FUNCTION, Fixture, GRANT, ROLE, TABLE, failure};
 use formwork_model::Json;
@@ -348,7 +348,8 @@ async fn many_calls_at_once_do_not_get_in_each_others_way() {
     let both = [0; 4].map(|_| Box::pin(fixture.create("POSTGRES::Database::Schema", twice.clone())));
     let results = join_all(both.into_iter().collect()).await;
     let made = results.iter().filter(|result| result.operation_status == OperationStatus::Success).count();
-    let exist = results.iter().filter(|it| it.error_code == Some(OperationErrorCode::AlreadyExists)).count();
+    let exist =
+        results.iter().filter(|result| result.error_code == Some(OperationErrorCode::AlreadyExists)).count();
     assert_eq!((made, exist), (1, 3), "{results:?}");
 }
 

@@ -290,7 +290,7 @@ async fn a_server_that_starts_again_is_found_again() {
 async fn the_types_say_how_they_are_found_again() {
     let types = PostgresPlugin::new().types();
     assert_eq!(types.len(), 10);
-    assert!(types.iter().all(|it| it.capabilities.lookup != formwork_model::LookupRule::None));
+    assert!(types.iter().all(|described| described.capabilities.lookup != formwork_model::LookupRule::None));
 }
 
 #[test]
@@ -310,7 +310,7 @@ async fn a_server_has_one_scope_under_every_address_and_user() {
             .plugin
             .scope(&context(30_000), ScopeRequest::new(Secret::new(target)))
             .await
-            .map(|it| it.to_string())
+            .map(|scope| scope.to_string())
     };
     let socket = fixture.server.socket();
     let own = scope(socket.clone()).await.unwrap();

@@ -15,7 +15,8 @@ pub(crate) async fn contents(
     remaining: &[ManagedObject],
 ) -> (Contents, Vec<String>) {
     let mut objects = vec![ManagedObject::new(deleted.0.into(), Some(deleted.1.into()), Fate::Deleted)];
-    let is_other = |it: &&ManagedObject| it.native_id.as_ref().is_none_or(|id| id.as_str() != deleted.1);
+    let is_other =
+        |object: &&ManagedObject| object.native_id.as_ref().is_none_or(|id| id.as_str() != deleted.1);
     objects.extend(remaining.iter().filter(is_other).cloned());
     let request = ContentsRequest::new(Secret::new(fixture.target.clone()), objects.clone());
     let found = fixture.plugin.list_contents(&context(30_000), request).await.unwrap().remove(0);

@@ -23,9 +23,12 @@ fn neon(socket: PathBuf) -> u16 {
             std::thread::spawn(move || {
                 let mut buffer = [0; 16_000];
                 while let Ok(length @ 1..) = client.read(&mut buffer) {
-                    let find =
-                        |words: &[u8]| buffer[..length].windows(words.len()).position(|it| it == words);
-                    if let Some(start) = find(b"CREATE ROLE").filter(|_| find(b"SCRAM-SHA-256$").is_some()) {
+                    let find = |words: &[u8]| {
+                        buffer[..length].windows(words.len()).position(|window| window == words)
+                    };
+                    if let Some(start) = find(b"CREATE ROLE")
+                        && find(b"SCRAM-SHA-256$").is_some()
+                    {
                         let statement = buffer[start..].split_mut(|byte| *byte == 0).next().unwrap();
                         statement.fill(b' ');
                         statement[..REFUSAL.len()].copy_from_slice(REFUSAL);

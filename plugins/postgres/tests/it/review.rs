@@ -1,4 +1,4 @@
-//! What a plan is told about a change before it is applied.
+//! The review of a planned change: its warnings and rejections.
 
 use crate::support::{
     DATABASE, FUNCTION, Fixture, GRANT, ROLE, SCHEMA, TABLE, context, failure, succeeded, with,

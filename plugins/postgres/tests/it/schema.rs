@@ -52,9 +52,10 @@ fn evaluator() -> Evaluator {
 #[test]
 fn the_schema_has_the_types_of_the_plugin() {
     let described = Package::new().describe();
-    let declared: BTreeSet<_> = described.resources.iter().map(|it| it.type_name.clone()).collect();
+    let declared: BTreeSet<_> =
+        described.resources.iter().map(|resource| resource.type_name.clone()).collect();
     let plugin = PostgresPlugin::new();
-    assert_eq!(declared, plugin.types().iter().map(|it| it.name.to_string()).collect());
+    assert_eq!(declared, plugin.types().iter().map(|served| served.name.to_string()).collect());
     assert_eq!(declared.len(), 10);
     assert!(declared.iter().all(|name| name.split("::").next() == Some(plugin.namespace())));
 }
@@ -62,8 +63,9 @@ fn the_schema_has_the_types_of_the_plugin() {
 #[test]
 fn parents_exist_and_their_children_carry_their_identity() {
     let described = Package::new().describe();
-    for child in described.resources.iter().filter(|it| !it.schema.parent.is_empty()) {
-        let parent = described.resources.iter().find(|it| it.type_name == child.schema.parent).unwrap();
+    for child in described.resources.iter().filter(|resource| !resource.schema.parent.is_empty()) {
+        let parent =
+            described.resources.iter().find(|resource| resource.type_name == child.schema.parent).unwrap();
         for mapping in &child.schema.parent_mappings {
             assert!(parent.schema.fields.contains(&mapping.parent_property), "{}", child.type_name);
             assert!(child.schema.fields.contains(&mapping.child_property), "{}", child.type_name);

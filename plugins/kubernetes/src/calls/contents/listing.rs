@@ -65,7 +65,8 @@ fn is_extension(api_version: &str) -> bool {
 }
 
 impl Kinds {
-    /// As [`discover`](Self::discover), but a transient failure is an error: an incomplete list must not allow a delete.
+    /// As [`discover`](Self::discover), but a transient failure is an error: an incomplete list must not allow a
+    /// delete.
     pub(super) async fn try_discover(session: &Session) -> Result<Self, Failure> {
         let mut kinds = Self::discover(session).await;
         match kinds.failure.take() {

@@ -64,8 +64,8 @@ impl Record {
     }
 }
 
-/// Whether a write is not an upgrade. Rollback hooks do not count, since a release may have been installed without them. A value that
-/// a dry run does not know yet is null, and so counts as a change.
+/// Whether a write is not an upgrade. Rollback hooks do not count, since a release may have been installed without
+/// them. A value that a dry run does not know yet is null, and so counts as a change.
 fn is_same_revision(new: &Spec, old: &Spec) -> bool {
     let events = new.stage.events();
     let is_applied = |hook: &&Json| runs_at(hook, &events);

@@ -203,8 +203,8 @@ async fn relabel(session: &Session, revisions: &[Revision], owner: &str) -> Resu
     Ok(())
 }
 
-/// Makes Helm 4 continue from a revision as Helm 3 does, if it gets the release back. Its server-side apply would conflict with
-/// each field that Formwork has written, and could not remove any.
+/// Makes Helm 4 continue from a revision as Helm 3 does, if it gets the release back. Its server-side apply would
+/// conflict with each field that Formwork has written, and could not remove any.
 async fn prefer_client_side_apply(session: &Session, identity: &Identity) -> Result<(), Failure> {
     let Some(mut record) = load(session, identity).await? else { return Ok(()) };
     if record["apply_method"] != "ssa" {

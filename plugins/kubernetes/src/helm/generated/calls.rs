@@ -162,7 +162,8 @@ impl Rewriter {
     }
 }
 
-/// The length of the first token in an action. A field or a variable includes its `.` or `$`, so it is not a function's name.
+/// The length of the first token in an action. A field or a variable includes its `.` or `$`, so it is not a
+/// function's name.
 pub(crate) fn token_length(text: &str) -> usize {
     let through =
         |start: usize, end: &str| text[start..].find(end).map_or(text.len(), |at| start + at + end.len());

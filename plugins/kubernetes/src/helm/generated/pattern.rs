@@ -1,8 +1,8 @@
 //! The fixed text and the generated parts of a field, as two renderings with different stand-ins show them.
 //!
 //! A *stand-in* is a fixed value that replaces the result of a random or time-dependent template function. A pattern
-//! therefore depends on everything that the field depends on, but not on randomness or the clock. Patterns hold secrets,
-//! and so have no `Debug`.
+//! therefore depends on everything that the field depends on, but not on randomness or the clock. Patterns hold
+//! secrets, and so have no `Debug`.
 
 use super::pem::CertificateSubject;
 use base64::Engine as _;

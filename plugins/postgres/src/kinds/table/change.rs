@@ -1,4 +1,4 @@
-//! Changes of a table in place. What would lose data is refused.
+//! Alters a table to match its declaration. A change that would lose data is rejected unless `allowDataLoss` is set.
 
 use super::declared::{Column, Part, Properties};
 use super::found::{elements, named};
@@ -9,7 +9,7 @@ use crate::session::Session;
 use crate::sql::{Name, literal_or_null, qualified};
 use formwork_model::{Json, same};
 
-/// Makes a table what it should be, but for its owner and comment. `current` has the declared
+/// Alters a table, except for its owner and comment. `current` has the declared
 /// spelling wherever it means the same.
 pub(super) async fn change(
     session: &Session,
@@ -22,7 +22,7 @@ pub(super) async fn change(
     for sql in parts.drops(&table, &declared.schema)? {
         session.run(&sql).await?;
     }
-    session.names_in(&declared.schema).await?;
+    session.set_search_path(&declared.schema).await?;
     let types = declared.types(session).await?;
     let (columns, losses) = column_actions(declared, &types, current, change.desired)?;
     if let Some(message) = refusal(declared, &losses) {
@@ -34,7 +34,7 @@ pub(super) async fn change(
     for sql in parts.adds(&table) {
         session.run(&sql).await?;
     }
-    session.names_in_full().await?;
+    session.reset_search_path().await?;
     for sql in options(declared, &table, current, change) {
         session.run(&sql).await?;
     }
@@ -44,7 +44,7 @@ pub(super) async fn change(
     Ok(())
 }
 
-/// What follows a table that was just made: its keys, indexes and options.
+/// Adds the keys, indexes, options and column comments of a table that was just created.
 pub(super) async fn complete(
     session: &Session,
     declared: &Properties,
@@ -52,14 +52,14 @@ pub(super) async fn complete(
 ) -> Result<(), Failure> {
     let nothing = Json::Null;
     let table = declared.table();
-    session.names_in(&declared.schema).await?;
+    session.set_search_path(&declared.schema).await?;
     for (list, sql) in Parts::of(declared, &nothing, change).additions(&table) {
         // The checks are in the statement that makes the table.
         if list != "checks" {
             session.run(&sql).await?;
         }
     }
-    session.names_in_full().await?;
+    session.reset_search_path().await?;
     for sql in options(declared, &table, &nothing, change) {
         session.run(&sql).await?;
     }
@@ -69,7 +69,7 @@ pub(super) async fn complete(
     Ok(())
 }
 
-/// The named parts of a table: what is there and what should be.
+/// The current and the declared constraints and indexes of a table.
 pub(super) struct Parts<'a> {
     declared: &'a Properties,
     current: &'a Json,
@@ -97,8 +97,8 @@ impl<'a> Parts<'a> {
         Some(wanted.into_iter().zip(elements(self.change.desired, list)).collect())
     }
 
-    /// The statements that drop what is not wanted, or not as it is. Foreign keys come first, since
-    /// they hold on to keys.
+    /// The statements that drop the parts that are removed or changed. Foreign keys come first, since they depend on
+    /// keys.
     pub(super) fn drops(&self, table: &str, schema: &Name) -> Result<Vec<String>, Failure> {
         let mut sql = Vec::new();
         for list in ["foreignKeys", "checks", "uniqueKeys", "indexes"] {
@@ -133,7 +133,7 @@ impl<'a> Parts<'a> {
         Ok(sql)
     }
 
-    /// The primary key that should be, null for none; `None` where it is not to be touched.
+    /// The wanted primary key, null for none; `None` where it is not to be touched.
     fn primary_key(&self) -> Option<&'a Json> {
         let declared = self.change.desired.get("primaryKey").filter(|key| !key.is_null());
         self.change.wanted("primaryKey", declared, &Json::Null)
@@ -143,7 +143,7 @@ impl<'a> Parts<'a> {
         self.additions(table).into_iter().map(|(_, sql)| sql).collect()
     }
 
-    /// The statements that add what is wanted and not there, or not as it should be.
+    /// The statements that add the parts that are new or changed, each with the name of its property.
     fn additions(&self, table: &str) -> Vec<(&'static str, String)> {
         let mut sql = Vec::new();
         let add = |part: &dyn Part| {
@@ -204,7 +204,7 @@ pub(super) fn refusal(declared: &Properties, losses: &[Loss]) -> Option<String> 
     ))
 }
 
-/// The actions of ALTER TABLE that make the columns what they should be, and the data that they may lose.
+/// The actions of ALTER TABLE that change the columns to the declared ones, and the data that they may lose.
 pub(super) fn column_actions(
     declared: &Properties,
     types: &[String],
@@ -229,7 +229,7 @@ pub(super) fn column_actions(
     Ok((actions, lost))
 }
 
-/// A column that is there, and what should become of it.
+/// An existing column and its declaration.
 struct ColumnChange<'a> {
     column: &'a Column,
     /// Its type as PostgreSQL will call it.
@@ -260,7 +260,7 @@ impl ColumnChange<'_> {
             alter("DROP EXPRESSION".to_owned());
         }
         let default = self.differs("default");
-        // The old default may be none of the new type.
+        // The old default may not be valid for the new type.
         if default && self.now.get("default").is_some() {
             alter("DROP DEFAULT".to_owned());
         }
@@ -272,7 +272,7 @@ impl ColumnChange<'_> {
             }
             alter(format!("TYPE {}", self.kind));
         }
-        if let (true, Some(default)) = (default, &self.column.default) {
+        if default && let Some(default) = &self.column.default {
             alter(format!("SET DEFAULT {}", default.sql()));
         }
         let is = self.now.get("nullable");

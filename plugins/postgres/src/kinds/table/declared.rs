@@ -135,7 +135,7 @@ impl Properties {
         qualified(&self.schema, &self.name)
     }
 
-    /// What the schema of the request can't say.
+    /// Checks the rules that deserialisation cannot express.
     pub(super) fn check(&self) -> Result<(), Failure> {
         for column in &self.columns {
             let ways = [column.default.is_some(), column.identity.is_some(), column.generated.is_some()];

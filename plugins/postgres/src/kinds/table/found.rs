@@ -1,4 +1,4 @@
-//! A table as it is, and how a declaration spells it.
+//! Reads a table from the catalog, and gives its types and expressions the declared spelling where they mean the same.
 
 use super::declared::Properties;
 use crate::align::align;
@@ -66,7 +66,7 @@ const KEYS: &str = "WITH keys AS (SELECT con.*, \
 /// The temporary table in which a declaration is tried out. A transaction that has it never commits it.
 const SHADOW: &str = "pg_temp.formwork_shadow";
 
-/// What there is of the table with this oid.
+/// The properties of the table with this oid.
 pub(super) async fn by_oid(session: &Session, oid: u32) -> Result<Option<Json>, Failure> {
     session.json(&format!("{KEYS}{TABLE}"), &[&oid]).await
 }
@@ -79,8 +79,8 @@ pub(super) async fn oid_of(session: &Session, schema: &str, name: &str) -> Resul
     rows.first().map(|row| Ok(row.try_get(0)?)).transpose()
 }
 
-/// Takes the declared spelling of types and expressions wherever PostgreSQL makes the same of it as
-/// what was found: a table is made as declared, and looked at, in a transaction that does not last.
+/// Takes the declared spelling of types and expressions wherever it means the same as the live one. To find out, it
+/// creates a temporary table from the declaration and reads that back. The caller rolls it back.
 pub(super) async fn respell(session: &Session, found: &mut Json, declared: &Json) -> Result<(), Failure> {
     without_chosen_names(found, declared);
     nullable_as_declared(found, declared);
@@ -90,13 +90,13 @@ pub(super) async fn respell(session: &Session, found: &mut Json, declared: &Json
     }
     let declared = &completed(declared, found);
     let properties: Properties = read(declared)?;
-    session.names_in(&properties.schema).await?;
+    session.set_search_path(&properties.schema).await?;
     let types = properties.types(session).await?;
     session.run(&format!("CREATE TEMPORARY {}", properties.create(SHADOW, &types))).await?;
     for index in properties.indexes.iter().flatten() {
         session.run(&index.create(SHADOW)).await?;
     }
-    session.names_in_full().await?;
+    session.reset_search_path().await?;
     let oid = "SELECT to_regclass($1)::oid";
     let rows = session.rows(oid, &[&SHADOW]).await?;
     let Some(row) = rows.first() else { return Ok(()) };
@@ -133,14 +133,14 @@ fn completed(declared: &Json, found: &Json) -> Json {
     completed
 }
 
-/// Where texts are that PostgreSQL spells in its own way.
+/// The lists, and their members, whose text PostgreSQL normalises.
 const SPELLED: [(&str, &[&str]); 3] = [
     ("columns", &["type", "default", "generated"]),
     ("checks", &["expression"]),
     ("indexes", &["where", "keys"]),
 ];
 
-/// Whether a spelled text of an element of both is another.
+/// Whether any of the [`SPELLED`] members differs between an element and its declaration.
 fn differs(found: &Json, declared: &Json) -> bool {
     SPELLED.iter().any(|(list, fields)| {
         elements(declared, list).any(|wanted| {
@@ -166,7 +166,7 @@ fn spell(found: &mut Json, declared: &Json, shadow: &Json, list: &str, fields: &
 /// A primary key's name that was not declared is PostgreSQL's choice.
 fn without_chosen_names(found: &mut Json, declared: &Json) {
     let chosen = declared.get("primaryKey").is_some_and(|key| key.get("name").is_none_or(Json::is_null));
-    if let (true, Some(key)) = (chosen, found.get_mut("primaryKey").and_then(Json::as_object_mut)) {
+    if chosen && let Some(key) = found.get_mut("primaryKey").and_then(Json::as_object_mut) {
         key.shift_remove("name");
     }
 }
@@ -177,9 +177,9 @@ fn nullable_as_declared(found: &mut Json, declared: &Json) {
         found.pointer("/primaryKey/columns").and_then(Json::as_array).cloned().unwrap_or_default();
     for wanted in elements(declared, "columns") {
         let Some(column) = named_mut(found, "columns", wanted) else { continue };
-        let never =
+        let is_never_null =
             column.get("identity").is_some() || column.get("name").is_some_and(|name| key.contains(name));
-        if let (true, Some(column)) = (never, column.as_object_mut()) {
+        if is_never_null && let Some(column) = column.as_object_mut() {
             match wanted.get("nullable") {
                 Some(nullable) => column.insert("nullable".to_owned(), nullable.clone()),
                 None => column.shift_remove("nullable"),

@@ -1,4 +1,4 @@
-//! `POSTGRES::Database::Table`.
+//! The resource type `POSTGRES::Database::Table`: an ordinary table with its columns, constraints and indexes.
 
 mod change;
 mod declared;
@@ -7,7 +7,7 @@ mod review;
 mod widening;
 
 use super::common::{set_comment, set_owner};
-use super::{Kind, found_by, precious};
+use super::{Kind, found_by, irreplaceable};
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::id::Id;
@@ -43,7 +43,7 @@ impl Kind for Table {
             replacement: Replacement::Discovered,
             ..found_by(&["database", "schema", "name"])
         };
-        precious(capabilities, "a table")
+        irreplaceable(capabilities, "a table")
     }
 
     fn check(&self, desired: &Json) -> Result<(), Failure> {
@@ -68,11 +68,11 @@ impl Kind for Table {
         let declared: Properties = read(change.desired)?;
         declared.check()?;
         let table = declared.table();
-        session.names_in(&declared.schema).await?;
+        session.set_search_path(&declared.schema).await?;
         let types = declared.types(session).await?;
         let unlogged = if declared.unlogged == Some(true) { "UNLOGGED " } else { "" };
         session.run(&format!("CREATE {unlogged}{}", declared.create(&table, &types))).await?;
-        session.names_in_full().await?;
+        session.reset_search_path().await?;
         change::complete(session, &declared, change).await?;
         let object = format!("TABLE {table}");
         set_owner(session, &object, declared.owner.as_ref(), None).await?;

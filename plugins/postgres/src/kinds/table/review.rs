@@ -3,7 +3,7 @@
 use super::change::{Loss, Parts, column_actions, refusal};
 use super::declared::Properties;
 use super::found::{self, elements, named};
-use crate::call::{Call, if_there, respell};
+use crate::call::{Call, if_database_exists, respell};
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
@@ -20,11 +20,13 @@ pub(super) async fn update(call: &Call, id: &Id, request: &ReviewRequest) -> Res
             Review::default().warn("may drop or convert columns: they are known only during the apply")
         );
     };
-    let Some(session) = if_there(call.begin_read(id.part(0)).await)? else { return Ok(Review::default()) };
+    let Some(session) = if_database_exists(call.begin_read(id.part(0)).await)? else {
+        return Ok(Review::default());
+    };
     let review = match found::oid_of(&session, id.part(1), id.part(2)).await? {
         Some(oid) => match taken_name(&session, id, request).await? {
             Some(message) => Review::default().reject(Path::of(["name"]), message),
-            None => judge(&session, (id, oid), &request.prior_properties, &desired).await?,
+            None => review_table(&session, id, oid, &request.prior_properties, &desired).await?,
         },
         None => Review::default(),
     };
@@ -61,9 +63,11 @@ fn known_part(id: &Id, request: &ReviewRequest) -> Option<Json> {
     desired.contains_key("columns").then_some(Json::Object(desired))
 }
 
-async fn judge(
+/// Compares a table with its declaration, and reports the data that would be lost and the steps that would fail.
+async fn review_table(
     session: &Session,
-    (id, oid): (&Id, u32),
+    id: &Id,
+    oid: u32,
     prior: &Json,
     desired: &Json,
 ) -> Result<Review, Failure> {
@@ -72,17 +76,19 @@ async fn judge(
     if !respell(&super::Table, session, id, &mut current, desired).await? {
         spell_as_before(&mut current, prior, desired);
     }
-    let change = Change::anew(desired);
+    let change = Change::for_create(desired);
     let drops = Parts::of(&declared, &current, &change).drops(&declared.table(), &declared.schema);
     let mut review = rejecting(Review::default(), drops.map(drop))?;
 
-    session.names_in(&declared.schema).await?;
+    session.set_search_path(&declared.schema).await?;
     let mut types = Vec::new();
     let mut missing = Vec::new();
     for column in &declared.columns {
         // A type that does not exist yet may come with an extension of the same plan.
         let found = session.try_out(canonical_types(session, &[&column.kind])).await?;
-        missing.extend(found.is_err().then_some(column.kind.as_str()));
+        if found.is_err() {
+            missing.push(column.kind.as_str());
+        }
         types.push(
             found.ok().and_then(|mut found| found.pop()).unwrap_or_else(|| column.kind.as_str().to_owned()),
         );

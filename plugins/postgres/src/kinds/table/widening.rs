@@ -1,4 +1,4 @@
-//! Which types take every value of another as it is.
+//! Decides whether a change of a column's type keeps every value as it is.
 
 /// Whether a column can change its type without any value losing something. Types are as PostgreSQL
 /// spells them.
