@@ -25,7 +25,7 @@ pub(super) struct Rig {
     options: Options,
 }
 
-/// What Formwork stores of an object.
+/// The parts of an object that Formwork stores.
 #[derive(Clone)]
 pub(super) struct Row {
     pub(super) type_name: TypeName,
