@@ -135,8 +135,8 @@ impl Neighbour {
         })
     }
 
-    /// Whether the stack's declarations stay the same with the edits. `None` if that cannot be determined, or the edited
-    /// source is invalid for this stack.
+    /// Whether the stack's declarations stay the same with the edits. `None` if that cannot be determined, or the
+    /// edited source is invalid for this stack.
     fn is_unchanged(&self, edited: &[SourceFile]) -> Option<bool> {
         let Replay { host, before } = self.replay.as_ref()?;
         let drafts = self.modules.as_ref()?.iter().filter_map(|(uri, real)| {

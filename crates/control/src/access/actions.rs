@@ -275,11 +275,11 @@ impl<'a> PlannedProperties<'a> {
 /// caller's policies has a tag condition.
 pub(crate) fn retagging<'a>(
     p: &Principal,
-    request_for: &AccessRequest<'a>,
+    request: &AccessRequest<'a>,
     context: Context,
 ) -> Option<AccessRequest<'a>> {
-    let matters = p.subject.asks_for_tags() && context != request_for.context;
-    matters.then(|| AccessRequest { context, ..request_for.clone() })
+    let matters = p.subject.asks_for_tags() && context != request.context;
+    matters.then(|| AccessRequest { context, ..request.clone() })
 }
 
 /// The access request for deleting an object; `None` if its type has no delete route.

@@ -297,7 +297,7 @@ pub(crate) fn sees(p: &Principal, project: &ProjectId) -> bool {
     p.scope.as_ref().is_none_or(|scope| scope == project)
 }
 
-/// The decision of the caller's policies, narrowed by the credential's project, the admin role and the limits of CI jobs.
+/// The decision of the caller's policies, narrowed by its project, the admin role and the limits on CI jobs.
 fn decision(p: &Principal, request: &AccessRequest<'_>) -> Decision {
     let mut decision = decide(&p.subject, &request.action, &request.srn, &request.context);
     let in_reach = request.project.is_none_or(|project| sees(p, project));

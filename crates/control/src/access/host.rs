@@ -273,7 +273,7 @@ impl TargetChange<'_> {
         self.unless_kept(&kept, HostDecision::Refused(Refusal { reason, setting: None }))
     }
 
-    /// Allows settings that are unchanged, and defers the decision if one is not known yet. Otherwise returns `refused`.
+    /// Allows unchanged settings, and defers the decision if one is not known yet. Otherwise returns `refused`.
     fn unless_kept(&self, settings: &[&String], refused: HostDecision) -> HostDecision {
         if self.keeps(settings) {
             HostDecision::Allowed

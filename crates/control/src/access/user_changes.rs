@@ -10,7 +10,7 @@ use crate::input::check_text;
 use crate::{ControlError, Principal, Role, UserKind, UserView};
 use formwork_core_model::{ActorId, Json, Secret, WireCode};
 use formwork_iam::Srn;
-use formwork_identity::sign_on::{CiAccount, ProviderDoc};
+use formwork_identity::sign_on::{CiAccount, Provider, ProviderDoc};
 use formwork_identity::users::{PasswordHash, TYPE, UserRecord};
 use formwork_identity::{IdentityError, logins};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, Record as _};
@@ -174,11 +174,12 @@ impl Users {
             check_text("ci_accounts", text, 512)?;
             let (name, account) = text.rsplit_once(':').unwrap_or_default();
             let mut of_jobs = providers.iter().filter(|provider| provider.doc.client().is_none());
-            let provider = of_jobs.find(|provider| provider.doc.name == name || provider.id == name);
             // An account that no token can name would make its user count as someone else.
             let is_account =
                 !account.is_empty() && !account.contains(char::is_whitespace) && !account.contains('@');
-            let (Some(provider), true) = (provider, is_account) else {
+            let is_named = |provider: &&Provider| provider.doc.name == name || provider.id == name;
+            let provider = if is_account { of_jobs.find(is_named) } else { None };
+            let Some(provider) = provider else {
                 return Err(ControlError::validation(format!(
                     "`{text}` is not a CI account. Write the name of an identity provider for CI jobs, a colon, and the \
                      login or the numeric id there, as in `github:octocat`. See `formwork list-identity-providers`."
