@@ -1,4 +1,6 @@
-//! The desired state: where both front ends end and the planner begins.
+//! The desired state: the output of both front ends (Pkl formas and templates), and the planner's input.
+//!
+//! A *stack* is a group of resources that are applied together. A *row* is the state's record of one resource.
 
 use crate::{
     DeletionPolicy, EdgeKind, Expr, GainedSafeguard, Label, Matching, Metadata, Mode, NativeId, OnFailure,
@@ -26,7 +28,7 @@ pub struct StackDesired {
     pub id: StackId,
     /// Its name.
     pub key: StackKey,
-    /// Whether undeclared resources go.
+    /// Whether undeclared resources are deleted.
     pub mode: Mode,
     /// Which fields the declaration owns.
     pub ownership: Ownership,
@@ -45,7 +47,7 @@ pub struct StackDesired {
 }
 
 impl StackDesired {
-    /// A stack that nothing should be in any more.
+    /// An empty stack: planning it removes all of its resources.
     pub fn nothing(id: StackId, key: StackKey, ownership: Ownership, matching: Matching) -> Self {
         Self {
             id,
@@ -71,7 +73,7 @@ pub struct ResourceDesired {
     pub alias: Option<Label>,
     /// Its type.
     pub type_name: TypeName,
-    /// Where it lives; `None` is the type's only place.
+    /// Its target; `None` for a type that needs none.
     pub target: Option<TargetName>,
     /// Its properties.
     pub properties: Expr,
@@ -127,7 +129,7 @@ impl PlanOverrides {
 /// An explicit dependency.
 #[derive(Clone, Debug)]
 pub struct Dependency {
-    /// On what.
+    /// The label of the resource that must exist first.
     pub on: Label,
     /// Its effect on the order of steps.
     pub kind: EdgeKind,

@@ -1,4 +1,6 @@
-//! Errors as data: what, where, and what to do.
+//! Errors and warnings with their source location and a suggested fix.
+//!
+//! The *released* form is `formwork_model::Diagnostic`, which is public API and cannot gain fields.
 
 use crate::{DiagnosticCode, DiagnosticDetail, ErrorCode, Path, Place, Related, Severity};
 use serde::{Deserialize, Serialize};
@@ -6,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// The beginning of the note in which the released form holds a precise code.
 const PRECISE_CODE_NOTE: &str = formwork_model::Diagnostic::PRECISE_CODE_NOTE;
 
-/// One thing that is wrong, with its place. It is stored as the released type is.
+/// One error or warning. It is stored in the released form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "formwork_model::Diagnostic", into = "formwork_model::Diagnostic")]
 pub struct Diagnostic {
@@ -48,7 +50,7 @@ impl Diagnostic {
             severity,
             code,
             precise_code: None,
-            message: cut(message),
+            message: truncate_message(message),
             path,
             place: None,
             hint: None,
@@ -58,28 +60,28 @@ impl Diagnostic {
         }
     }
 
-    /// With the place it has in the source.
+    /// Sets the source location.
     #[must_use]
     pub fn at(mut self, place: Option<Place>) -> Self {
         self.place = place;
         self
     }
 
-    /// With what would fix it.
+    /// Sets the suggested fix.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
-    /// With a further fact.
+    /// Adds a note.
     #[must_use]
     pub fn note(mut self, note: impl Into<String>) -> Self {
         self.notes.push(note.into());
         self
     }
 
-    /// With the facts that other code acts on.
+    /// Sets the facts that other code acts on.
     #[must_use]
     pub fn detail(mut self, detail: DiagnosticDetail) -> Self {
         self.detail = Some(detail);
@@ -123,7 +125,7 @@ impl Diagnostic {
         self.clone().into()
     }
 
-    /// With another place.
+    /// Adds a related location. Does nothing if `place` is `None`.
     #[must_use]
     pub fn related(mut self, message: impl Into<String>, place: Option<Place>) -> Self {
         self.related.extend(place.map(|place| Related { message: message.into(), place }));
@@ -161,11 +163,11 @@ impl From<formwork_model::Diagnostic> for Diagnostic {
     }
 }
 
-/// The most characters of a message. One that quotes what it was given ends before it repeats it all.
-const LONGEST_MESSAGE: usize = 1000;
+/// The maximum length of a message in characters, so that quoting a huge input does not repeat all of it.
+const MAX_MESSAGE_CHARS: usize = 1000;
 
-fn cut(mut message: String) -> String {
-    if let Some((end, _)) = message.char_indices().nth(LONGEST_MESSAGE) {
+fn truncate_message(mut message: String) -> String {
+    if let Some((end, _)) = message.char_indices().nth(MAX_MESSAGE_CHARS) {
         message.truncate(end);
         message.push('…');
     }
@@ -287,7 +289,7 @@ mod tests {
     fn a_message_that_repeats_a_long_value_is_cut() {
         let message = format!("unknown node '{}'", "é".repeat(5000));
         let found = Diagnostic::error(DiagnosticCode::UnknownReference, Path::root(), message);
-        assert_eq!(found.message.chars().count(), LONGEST_MESSAGE + 1);
+        assert_eq!(found.message.chars().count(), MAX_MESSAGE_CHARS + 1);
         assert!(found.message.ends_with("é…"));
     }
 }

@@ -89,7 +89,7 @@ impl Formula {
     /// new operands are appended to `operands`.
     #[must_use]
     pub fn with_secret_literals(&self, other: Option<&Self>, operands: &mut Vec<Part>) -> Self {
-        let term = concealed(self.term(), other.map(Self::term), operands);
+        let term = hide_differing_literals(self.term(), other.map(Self::term), operands);
         let Some(formula) = Self::new(term) else {
             unreachable!("an operand is nested no deeper than a literal")
         };
@@ -97,7 +97,8 @@ impl Formula {
     }
 }
 
-fn concealed(term: &Term, other: Option<&Term>, operands: &mut Vec<Part>) -> Term {
+/// Copies `term`, turning each literal that differs from its counterpart in `other` into a new secret operand.
+fn hide_differing_literals(term: &Term, other: Option<&Term>, operands: &mut Vec<Part>) -> Term {
     match term {
         Term::Literal(value) if other != Some(term) => {
             operands.push(Part::Secret(Secret::new(value.clone())));
@@ -111,7 +112,7 @@ fn concealed(term: &Term, other: Option<&Term>, operands: &mut Vec<Part>) -> Ter
             let arguments = arguments
                 .iter()
                 .enumerate()
-                .map(|(at, argument)| concealed(argument, others.get(at), operands));
+                .map(|(at, argument)| hide_differing_literals(argument, others.get(at), operands));
             Term::Call(*function, arguments.collect())
         }
         _ => term.clone(),

@@ -1,4 +1,4 @@
-//! Generators: resources without a target, whose secret values Formwork draws and keeps.
+//! Generators: resources without a target, whose secret values Formwork generates at random (*draws*) and stores.
 //!
 //! A generator draws exactly when its [`GENERATION`] changes. Users do not declare that property: the front end does.
 

@@ -1,4 +1,5 @@
-//! Plans: what will be done, in full, before it is done.
+//! Plans: the complete list of steps that an apply will run. Each step concerns one *row*, the state's record of a
+//! resource. A *deposed* object has been replaced, but not yet deleted.
 //!
 //! A plan is deterministic (same inputs, same bytes), hashed over everything in it, and
 //! self-describing: it renders without its source, its schemas or its provider. Apply runs exactly
@@ -66,14 +67,14 @@ pub struct PlannedStack {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RowRef {
-    /// A row of the ledger.
+    /// A row that is already in the state.
     Existing(RowId),
-    /// A row to come.
+    /// The n-th row that the plan creates.
     New(u32),
 }
 
 impl RowRef {
-    /// The id of a row of the ledger; `None` for a row to come.
+    /// The id of an existing row; `None` for a new one.
     pub fn existing(&self) -> Option<&RowId> {
         match self {
             Self::Existing(id) => Some(id),
@@ -101,7 +102,7 @@ pub struct BaseRow {
     pub label: Label,
     /// The row and its revision then; `None`: there was no row that it could be.
     pub row: Option<(RowId, u64)>,
-    /// Of a row to come, the rows of this label that there were, tombstones included: of other types, or at other targets.
+    /// For a new row, the rows that already had this label, tombstones included. Their type or target differs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub beside: Vec<RowId>,
 }
@@ -153,7 +154,7 @@ pub struct Step {
     /// The action of a rollback after it succeeded.
     #[serde(default)]
     pub undo: Undo,
-    /// Where.
+    /// The target to call.
     pub target: TargetRev,
     /// The fate of the object when it is no longer wanted.
     #[serde(default)]
@@ -177,7 +178,7 @@ pub struct Step {
     /// Its place in the declaration; deletes run in reverse.
     #[serde(default)]
     pub position: u32,
-    /// Why.
+    /// The reason why the step is in the plan.
     pub cause: Cause,
     /// Where it was declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -245,7 +246,7 @@ pub enum Action {
     },
     /// Reads the object so that others can refer to it.
     Read,
-    /// Takes what was observed, or a change of policy, metadata or order, into the ledger; no call.
+    /// Records observed values, or a change of policy, metadata or order, in the state; no call.
     Record,
     /// Settles an effect of an earlier operation whose outcome is not known.
     Resolve,
@@ -484,8 +485,8 @@ impl Plan {
         step.ownership.or_else(of_stack).unwrap_or_default()
     }
 
-    /// The lowest step whose base no longer holds, `rows` answering with those of a stack. Tombstones count: a plan that
-    /// did not see one would mint a second row for what it stands for.
+    /// The first step whose row has changed since it was planned. `rows` returns the current rows of a stack.
+    /// Tombstones count, because a plan that missed one would create a second row for the same resource.
     ///
     /// # Errors
     /// Those of `rows`.
@@ -493,8 +494,9 @@ impl Plan {
         &self,
         mut rows: impl FnMut(&StackId) -> Result<Vec<RowState>, E>,
     ) -> Result<Option<StepId>, E> {
-        type Known = (BTreeMap<RowId, u64>, BTreeMap<Label, Vec<RowId>>);
-        let mut stacks: BTreeMap<&StackId, Known> = BTreeMap::new();
+        // The revision of each row of a stack, and the rows with each label.
+        type StackIndex = (BTreeMap<RowId, u64>, BTreeMap<Label, Vec<RowId>>);
+        let mut stacks: BTreeMap<&StackId, StackIndex> = BTreeMap::new();
         let mut first: Option<StepId> = None;
         for base in &self.bases {
             let (revisions, labels) = match stacks.entry(&base.stack) {
@@ -540,6 +542,7 @@ impl Plan {
     }
 }
 
+/// Feeds written bytes to a hasher, so that a plan is hashed without holding its JSON in memory.
 struct HashWriter(sha2::Sha256);
 
 impl std::io::Write for HashWriter {

@@ -1,4 +1,7 @@
-//! The ledger's rows: one per resource, kept as a tombstone once it is gone.
+//! Rows: the state's record of each resource, and of the provider's objects that belong to it.
+//!
+//! A row stays as a *tombstone* after its resource is deleted. A *deposed* object has been replaced, but not yet
+//! deleted.
 
 use crate::{
     ClientToken, DeletionPolicy, Digest, Failure, Generation, InstanceKey, IntentKind, Json, Label, NativeId,
@@ -10,11 +13,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The ledger's record of one resource. Its identity is the opaque id: label, type and native id
+/// The state's record of one resource. Its identity is the opaque id: label, type and native id
 /// are attributes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Row {
-    /// Minted once.
+    /// Its id, which never changes.
     pub id: RowId,
     /// The stack that owns it.
     pub stack: StackId,
@@ -22,9 +25,9 @@ pub struct Row {
     pub label: Label,
     /// The type that was last declared.
     pub type_name: TypeName,
-    /// Which of its effects comes next.
+    /// A counter of the effects on its objects, which is part of each call's idempotency token.
     pub generation: Generation,
-    /// Rises with every write of the row; what plans are checked against.
+    /// Incremented by every write of the row, so that a stale plan can be detected.
     pub revision: u64,
     /// Where it stood in the last declaration: deletes run in reverse.
     pub position: u32,
@@ -70,7 +73,7 @@ pub struct Object {
     /// When an observation first saw it drifted, if all since have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drifted_since: Option<Timestamp>,
-    /// How sure we are.
+    /// Whether the recorded properties can be trusted.
     pub certainty: Certainty,
     /// The [marks](Self::secret_mark) of its secrets, by JSON pointer, from before a sent value became secret or ceased to be.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -81,10 +84,10 @@ pub struct Object {
 }
 
 impl Object {
-    /// The digest of a secret that its type answers, and that the ledger does not hold. It is the same for as long as it
-    /// is the same object of the same declaration. `path` is where among its properties the secret stands.
+    /// A stand-in digest for the secret output at `path`, whose value the state does not hold. It stays the same while
+    /// the object and its declaration do.
     ///
-    /// A provider leaves secrets out of what it answers, so that nothing is known of them but whose they are.
+    /// Providers omit secrets from their responses, so the digest covers the object's identity instead of the value.
     pub fn secret_mark(&self, key: &InstanceKey, path: &Path) -> Digest {
         // A group or a generator says when a secret output changes. For any other object, only its declaration can tell.
         let version = match path.segments() {
@@ -111,7 +114,7 @@ impl Object {
     }
 }
 
-/// How sure we are of an object.
+/// Whether an object's recorded properties can be trusted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Certainty {
@@ -124,7 +127,7 @@ pub enum Certainty {
     Tainted,
 }
 
-/// An immutable revision of a target. The empty name is the type's only place.
+/// An immutable revision of a target. The name is empty for a type that needs no target.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TargetRev {
     /// The target.
@@ -160,7 +163,7 @@ pub struct OpenIntent {
     pub lookup: Lookup,
     /// The type that was called.
     pub type_name: TypeName,
-    /// Where.
+    /// The target that was called.
     pub target: TargetRev,
     /// The fate of the object when it is no longer wanted.
     pub deletion_policy: DeletionPolicy,

@@ -52,8 +52,8 @@ pub trait TypeRules: Send + Sync {
         false
     }
 
-    /// Where in the properties stands what an object is known by: what becomes part of its native id or, once it is
-    /// discovered, its label. No secret may, since those are kept and shown in the clear.
+    /// The paths of the properties that identify an object: those that become part of its native id or, after
+    /// discovery, its label. They must not be secret, because ids and labels are stored and shown in the clear.
     fn identity(&self) -> &[Path] {
         &[]
     }
@@ -105,8 +105,8 @@ pub trait TypeRules: Send + Sync {
         None
     }
 
-    /// Why nothing of the type can be declared now: what serves it is broken. Such a type may be one of which
-    /// nothing else is known, so that its properties are not checked.
+    /// The reason why the type cannot be used, if its plugin or provider is broken. Its schema may then be unknown, so
+    /// that its properties are not checked.
     fn unavailable(&self) -> Option<&str> {
         None
     }
@@ -117,16 +117,15 @@ pub trait TypeRules: Send + Sync {
         let _ = (properties, context);
     }
 
-    /// Where in the properties a value is a credential by its place, beyond the opaque properties
-    /// of the schema (a tool's header): whoever lowers a declaration makes what stands there a
-    /// secret, so that no plan, row or event shows it (INV-9).
+    /// The paths that hold credentials although the schema does not mark them opaque, such as a tool's header. The
+    /// front end makes these values secret, so that no plan, row or event shows them (INV-9).
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
         let _ = properties;
         Vec::new()
     }
 }
 
-/// Where a check writes what it finds.
+/// Collects the diagnostics of [`TypeRules::check`].
 pub struct CheckContext<'a> {
     /// The path of the properties bag in the source.
     pub base: Path,
@@ -155,7 +154,7 @@ pub trait Catalog: Send + Sync {
         false
     }
 
-    /// The configurations that the targets of a namespace can have, each in itself; none where nobody says.
+    /// The alternative shapes of configuration that a namespace's targets can have; empty if none is declared.
     fn configs(&self, _namespace: &str) -> Vec<ConfigShape> {
         Vec::new()
     }

@@ -21,7 +21,7 @@ const NOTE_WIDTH: usize = 100;
 /// Renders a diagnostic, ending with a newline. The source line is shown if `source` has the file. Its control
 /// characters are made visible, and a long line is truncated around the location.
 pub fn render_human(diagnostic: &Diagnostic, source: &SourceMap, color: Color) -> String {
-    let mut out = Out { text: String::new(), color, width: gutter_width(diagnostic) };
+    let mut out = Renderer { text: String::new(), color, width: gutter_width(diagnostic) };
     let style = match diagnostic.severity {
         Severity::Error => Style::Error,
         Severity::Warning => Style::Warning,
@@ -46,12 +46,13 @@ pub fn render_human(diagnostic: &Diagnostic, source: &SourceMap, color: Color) -
             out.note(&message);
         }
     }
-    if let Some(hint) = hint.filter(|_| !shown) {
+    // A hint goes beside the underline if there is a source line, and into a note otherwise.
+    if !shown && let Some(hint) = hint {
         out.note(&format!("hint: {hint}"));
     }
     for note in &diagnostic.notes {
         let note = clean(note);
-        out.note(if diagnostic.hint.is_some() { cut(&note) } else { note }.as_str());
+        out.note(if diagnostic.hint.is_some() { truncate_list(&note) } else { note }.as_str());
     }
     out.note(&format!("explain: formwork explain {}", diagnostic.shown_code()));
     out.text
@@ -80,7 +81,7 @@ fn headline(diagnostic: &Diagnostic) -> String {
 }
 
 /// Truncates a long list after one of its items.
-fn cut(note: &str) -> String {
+fn truncate_list(note: &str) -> String {
     if note.chars().count() <= NOTE_WIDTH {
         return note.to_owned();
     }
@@ -105,13 +106,14 @@ enum Style {
     Gutter,
 }
 
-struct Out {
+/// The rendered text so far. `width` is that of the line numbers' gutter.
+struct Renderer {
     text: String,
     color: Color,
     width: usize,
 }
 
-impl Out {
+impl Renderer {
     fn paint(&mut self, style: Style, text: &str) {
         if self.color == Color::Never {
             self.text.push_str(text);

@@ -1,8 +1,11 @@
-//! Handles a provider's answer to a call or a poll.
+//! Handles a provider's answer to a call or a poll: finishes the step, polls, retries or starts a lookup.
+//!
+//! A step is *in doubt* while one of its attempts may or may not have had an effect. To *settle* it is to record its
+//! final outcome.
 
 use crate::classify::is_without_effect;
-use crate::durable_state::{End, Key, Phase};
-use crate::live::State;
+use crate::durable_state::{OutcomeKind, TrackKey, Phase};
+use crate::live::Activity;
 use crate::operation::Operation;
 use crate::row_objects::is_same_object;
 use crate::{Act, Answer, CallId, Class, Timer, TimerKey, backoff, classify};
@@ -20,14 +23,14 @@ impl Operation {
     /// success. Answers to a finished step are ignored, except for a success that resolves an unknown
     /// outcome.
     pub(crate) fn on_answer(&mut self, now: Timestamp, call: CallId, answer: Answer) {
-        let key = Key::of(call.step, call.kind);
+        let key = TrackKey::of(call.step, call.kind);
         let Some(track) = self.facts.track(key) else { return };
         if self.kind(key) != call.kind || call.attempt > track.attempt {
             return;
         }
         let late = call.attempt < track.attempt;
         match &track.phase {
-            Phase::Settled(ending) if ending.how == End::Unknown => self.succeeded_late(now, key, answer),
+            Phase::Settled(ending) if ending.how == OutcomeKind::Unknown => self.succeeded_late(now, key, answer),
             Phase::Waiting | Phase::Settled(_) => {}
             // The later delete call is still in flight, and could remove an object that a following step
             // creates.
@@ -45,7 +48,7 @@ impl Operation {
         }
     }
 
-    fn class(&self, key: Key, answer: &Answer) -> Class {
+    fn class(&self, key: TrackKey, answer: &Answer) -> Class {
         let Some(capabilities) = self.called_capabilities(key) else { return Class::Ambiguous };
         let after_unknown = self.follows_unknown(key) && !self.names_replaced_object(key, answer);
         classify(self.kind(key), after_unknown, answer, capabilities)
@@ -53,7 +56,7 @@ impl Operation {
 
     /// Whether a create with a token was rejected because of the object that it is to replace. No earlier attempt can then
     /// have created anything.
-    fn names_replaced_object(&self, key: Key, answer: &Answer) -> bool {
+    fn names_replaced_object(&self, key: TrackKey, answer: &Answer) -> bool {
         let Answer::Failure { code: Code::AlreadyExists, native_id: Some(named), .. } = answer else {
             return false;
         };
@@ -68,24 +71,24 @@ impl Operation {
 
     /// Whether the current attempt follows one whose outcome was unknown. For an earlier operation, only the
     /// number of attempts is known.
-    fn follows_unknown(&self, key: Key) -> bool {
+    fn follows_unknown(&self, key: TrackKey) -> bool {
         let doubted = self.resolves(key) || self.facts.track(key).is_some_and(|track| track.doubts > 0);
         doubted && self.intent(key).is_some_and(|intent| intent.attempt > 1)
     }
 
     /// Whether a step resolves the call of an earlier operation.
-    pub(crate) fn resolves(&self, key: Key) -> bool {
+    pub(crate) fn resolves(&self, key: TrackKey) -> bool {
         self.step(key.step).is_some_and(|step| step.action == Action::Resolve)
     }
 
     /// The capabilities of the type that was called.
-    pub(crate) fn called_capabilities(&self, key: Key) -> Option<&TypeCapabilities> {
+    pub(crate) fn called_capabilities(&self, key: TrackKey) -> Option<&TypeCapabilities> {
         let called = self.intent(key).and_then(|intent| self.pinned(&intent.type_name));
         called.or_else(|| self.pinned(&self.step(key.step)?.type_name)).map(|pinned| &pinned.capabilities)
     }
 
     /// Handles the answer of the current attempt.
-    fn conclude(&mut self, now: Timestamp, key: Key, answer: Answer) {
+    fn conclude(&mut self, now: Timestamp, key: TrackKey, answer: Answer) {
         let answer = self.name_existing(key, self.normalize_id(key, answer));
         if code_of(&answer) == Some(Code::AlreadyExists) && self.release_taken_over(now, key) {
             return;
@@ -134,7 +137,7 @@ impl Operation {
 
     /// Adds the id of the object that is in a create's way to its failure, so that the user can import it. The provider
     /// may name it, or the declaration may determine it.
-    fn name_existing(&self, key: Key, mut answer: Answer) -> Answer {
+    fn name_existing(&self, key: TrackKey, mut answer: Answer) -> Answer {
         if let Answer::Failure { code: Code::AlreadyExists, failure, native_id } = &mut answer
             && self.kind(key) == IntentKind::Create
         {
@@ -152,7 +155,7 @@ impl Operation {
     }
 
     /// Whether a replacement failed with `ALREADY_EXISTS`, and the plan has a fallback step for that.
-    fn has_collision_fallback(&self, key: Key, answer: &Answer) -> bool {
+    fn has_collision_fallback(&self, key: TrackKey, answer: &Answer) -> bool {
         let in_doubt = self.facts.track(key).is_some_and(|track| track.in_doubt)
             && !self.names_replaced_object(key, answer);
         let is_fallback = |step: &Step| step.when == Condition::Collided(key.step);
@@ -161,13 +164,13 @@ impl Operation {
 
     /// Whether an update's answer proves that its object is gone. A readable type is left to a read, because
     /// `NOT_FOUND` may concern something that the update refers to.
-    fn is_proof_of_absence(&self, key: Key, answer: &Answer) -> bool {
+    fn is_proof_of_absence(&self, key: TrackKey, answer: &Answer) -> bool {
         let blind = self.called_capabilities(key).is_some_and(|capabilities| !capabilities.read);
         blind && self.kind(key) == IntentKind::Update && code_of(answer) == Some(Code::NotFound)
     }
 
     /// The failure of an update whose object is gone. `fold` recognises it by its code.
-    fn vanished(&self, key: Key, failure: Failure) -> Failure {
+    fn vanished(&self, key: TrackKey, failure: Failure) -> Failure {
         let label = self.step(key.step).map_or("", |step| step.label.as_str());
         let message = format!(
             "`{label}` was deleted outside Formwork, and the next plan recreates it: {}",
@@ -178,7 +181,7 @@ impl Operation {
 
     /// Normalises an answer's native id. A failed update that names its own object left nothing behind, and a
     /// success without an id gets the one from the intent.
-    fn normalize_id(&self, key: Key, answer: Answer) -> Answer {
+    fn normalize_id(&self, key: TrackKey, answer: Answer) -> Answer {
         let known = self.intent(key).and_then(|intent| intent.native_id.clone());
         match answer {
             Answer::Failure { code, failure, native_id: Some(named) }
@@ -195,7 +198,7 @@ impl Operation {
 
     /// Handles the answer of a poll. An inconclusive poll is repeated; any other answer is treated as the
     /// call's.
-    fn on_status(&mut self, now: Timestamp, key: Key, answer: Answer) {
+    fn on_status(&mut self, now: Timestamp, key: TrackKey, answer: Answer) {
         let kind = self.kind(key);
         let outages = self.poll_outages.remove(&key).unwrap_or(0) + 1;
         match answer {
@@ -226,13 +229,13 @@ impl Operation {
             Answer::Failure { code, failure, native_id: Some(named) }
                 if kind == IntentKind::Create && code != Code::AlreadyExists =>
             {
-                self.partial_after_poll(now, key, named, (code, failure));
+                self.partial_after_poll(now, key, named, code, failure);
             }
             Answer::Failure { code, failure, native_id: None }
                 if kind == IntentKind::Create && code != Code::AlreadyExists =>
             {
                 match self.intent(key).and_then(|intent| intent.native_id.clone()) {
-                    Some(named) => self.partial_after_poll(now, key, named, (code, failure)),
+                    Some(named) => self.partial_after_poll(now, key, named, code, failure),
                     // The provider accepted the create, but cannot report its outcome.
                     None if matches!(
                         code,
@@ -257,7 +260,7 @@ impl Operation {
         }
     }
 
-    fn accept(&mut self, now: Timestamp, key: Key, answer: Answer) {
+    fn accept(&mut self, now: Timestamp, key: TrackKey, answer: Answer) {
         let Answer::InProgress { request_id, native_id } = answer else { return };
         let Some(track) = self.facts.track(key) else { return };
         let attempt = Attempt { step: key.step, kind: self.kind(key), number: track.attempt };
@@ -275,7 +278,7 @@ impl Operation {
 
     /// Reports the provider's progress note for an unfinished call, each time it changes.
     pub(crate) fn on_note(&mut self, now: Timestamp, call: CallId, note: &str) {
-        let key = Key::of(call.step, call.kind);
+        let key = TrackKey::of(call.step, call.kind);
         let Some(track) = self.facts.track(key).filter(|track| track.attempt == call.attempt) else { return };
         let is_accepted = matches!(track.phase, Phase::Accepted { .. });
         if self.notes.insert(key, note.to_owned()).is_none_or(|before| before != note) && is_accepted {
@@ -283,8 +286,8 @@ impl Operation {
         }
     }
 
-    pub(crate) fn poll_later(&mut self, now: Timestamp, key: Key) {
-        self.set_live(now, key, State::PollPause);
+    pub(crate) fn poll_later(&mut self, now: Timestamp, key: TrackKey) {
+        self.set_live(now, key, Activity::PollPause);
         let Some(track) = self.facts.track(key) else { return };
         let mut at = now.plus(backoff::poll_pause(&self.limits, now.since(track.since)));
         if let Phase::Accepted { deadline, .. } = track.phase {
@@ -294,7 +297,7 @@ impl Operation {
         self.out.then.push(Act::SetTimer(timer));
     }
 
-    pub(crate) fn poll(&mut self, now: Timestamp, key: Key) {
+    pub(crate) fn poll(&mut self, now: Timestamp, key: TrackKey) {
         let Some(track) = self.facts.track(key) else { return };
         let Phase::Accepted { request_id, deadline, .. } = &track.phase else { return };
         let request_id = request_id.clone();
@@ -315,19 +318,19 @@ impl Operation {
             native_id: intent.native_id.clone(),
             deadline: now.plus(timeout),
         };
-        self.set_live(now, key, State::Polling);
+        self.set_live(now, key, Activity::Polling);
         self.out.then.push(act);
     }
 
     /// Handles an answer that arrives after the step stopped waiting for it. Only a success counts.
-    fn succeeded_late(&mut self, now: Timestamp, key: Key, answer: Answer) {
+    fn succeeded_late(&mut self, now: Timestamp, key: TrackKey, answer: Answer) {
         if self.intent(key).is_some() && self.class(key, &answer) == Class::Done {
             let answer = self.normalize_id(key, answer);
             self.succeed(now, key, answer);
         }
     }
 
-    fn succeed(&mut self, now: Timestamp, key: Key, answer: Answer) {
+    fn succeed(&mut self, now: Timestamp, key: TrackKey, answer: Answer) {
         let is_not_found = code_of(&answer) == Some(Code::NotFound);
         let (native_id, properties) = match answer {
             Answer::Success { native_id, properties } => (native_id, properties),
@@ -364,7 +367,7 @@ impl Operation {
     pub(crate) fn settle_present(
         &mut self,
         now: Timestamp,
-        key: Key,
+        key: TrackKey,
         native_id: NativeId,
         properties: Option<Stored>,
     ) {
@@ -381,7 +384,7 @@ impl Operation {
 
     /// Whether a step's object replaces the row's current one. A create never does: it is planned, and
     /// guarded, only if the row's object is gone. Nor does an update that renames the object.
-    pub(crate) fn replaces(&self, key: Key, object: &Object) -> bool {
+    pub(crate) fn replaces(&self, key: TrackKey, object: &Object) -> bool {
         let before = self.row_of(key.step).and_then(|row| row.current.as_ref());
         let replaces =
             self.step(key.step).is_some_and(|step| step.action != Action::Create && !self.may_rename(step));
@@ -391,7 +394,7 @@ impl Operation {
     /// Whether a step is an update that keeps its object even if it returns another native id.
     pub(crate) fn may_rename(&self, step: &Step) -> bool {
         step.action == Action::Update
-            && self.pinned(&step.type_name).is_some_and(|it| can_rename(&it.schema, &it.capabilities))
+            && self.pinned(&step.type_name).is_some_and(|pinned| can_rename(&pinned.schema, &pinned.capabilities))
     }
 
     /// Handles a call that had no effect. An earlier attempt with an unknown outcome may still have had one.
@@ -401,7 +404,7 @@ impl Operation {
     pub(crate) fn not_made(
         &mut self,
         now: Timestamp,
-        key: Key,
+        key: TrackKey,
         retriable: bool,
         certain: bool,
         failure: Failure,
@@ -426,12 +429,12 @@ impl Operation {
     }
 
     /// Whether there is an attempt left.
-    pub(crate) fn may_try_again(&self, key: Key) -> bool {
+    pub(crate) fn may_try_again(&self, key: TrackKey) -> bool {
         self.has_attempt_left(key, 0)
     }
 
     /// Whether there is an attempt left of those that the type allows, or of the `asked` ones.
-    fn has_attempt_left(&self, key: Key, asked: u32) -> bool {
+    fn has_attempt_left(&self, key: TrackKey, asked: u32) -> bool {
         let made = self.facts.track(key).map_or(0, |track| track.calls.max(track.retries + 1));
         !self.restored && made < self.attempts(key).max(asked)
     }

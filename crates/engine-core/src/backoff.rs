@@ -1,12 +1,12 @@
 //! How long to wait before trying again: doubling, bounded, with jitter from the operation's seed.
 
 use crate::Limits;
-use crate::durable_state::Key;
+use crate::durable_state::TrackKey;
 use formwork_rules::Backoff;
 
 /// The pause before the next attempt, in milliseconds: between half of the doubled pause and all
 /// of it. The same seed, step and attempt give the same pause.
-pub(crate) fn pause(limits: &Limits, seed: u64, key: Key, failures: u32) -> u64 {
+pub(crate) fn pause(limits: &Limits, seed: u64, key: TrackKey, failures: u32) -> u64 {
     let backoff = Backoff::from_millis(limits.backoff_millis, limits.backoff_most_millis);
     let whole = backoff.delay_millis(failures.min(32));
     let half = whole / 2;

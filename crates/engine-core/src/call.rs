@@ -1,9 +1,12 @@
-//! Makes a call: once the permit is granted, records the intent and then emits the call.
+//! Builds and starts a step's call to its provider.
+//!
+//! The driver first grants a *permit*, which limits concurrency. The call's *intent* is then journaled before the call
+//! is emitted, so that its outcome can be recovered after a crash.
 
-use crate::durable_state::Key;
-use crate::live::{PendingCall, State};
+use crate::durable_state::TrackKey;
+use crate::live::{PendingCall, Activity};
 use crate::operation::Operation;
-use crate::step_properties::{Prepared, comparable_part, digest_part};
+use crate::step_properties::{ResolvedProperties, comparable_part, digest_part};
 use crate::{Act, Call, CallId, CallKind, object_for_step};
 use formwork_core_model::{
     Action, ClientToken, Entry, Failure, IntentKind, Lookup, LookupRule, NativeId, Object, OpenIntent,
@@ -13,16 +16,17 @@ use formwork_core_model::{
 use std::sync::Arc;
 
 impl Operation {
-    pub(crate) fn on_permit(&mut self, now: Timestamp, key: Key) {
-        if !matches!(self.state(key), Some(State::Permit(_))) {
+    /// Starts the call that was waiting for this permit, if it still is.
+    pub(crate) fn on_permit(&mut self, now: Timestamp, key: TrackKey) {
+        if !matches!(self.state(key), Some(Activity::Permit(_))) {
             return;
         }
-        let Some(State::Permit(pending_call)) = self.take_live(key) else { return };
+        let Some(Activity::Permit(pending_call)) = self.take_live(key) else { return };
         self.issue(now, key, *pending_call);
     }
 
     /// Makes a call that was postponed.
-    pub(crate) fn dispatch_again(&mut self, now: Timestamp, key: Key) {
+    pub(crate) fn dispatch_again(&mut self, now: Timestamp, key: TrackKey) {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(key.step) else { return };
         // A step that repeats an earlier operation's call has no call of its own yet.
@@ -40,10 +44,10 @@ impl Operation {
             (IntentKind::Undo, None) => self.made_by(key.step).map(PendingCall::Delete),
             (_, Some(intent)) if step.action == Action::Resolve => {
                 let fills = self.refill(key.step, &intent.sent).unwrap_or_default();
-                Some(PendingCall::Repeat(Prepared {
+                Some(PendingCall::Repeat(ResolvedProperties {
                     sent: intent.sent.clone(),
                     fills,
-                    ..Prepared::default()
+                    ..ResolvedProperties::default()
                 }))
             }
             _ => match self.prepare(step) {
@@ -57,14 +61,16 @@ impl Operation {
         }
     }
 
+    /// Whether a step continues a call that an earlier operation left open.
     fn resumes_earlier(&self, step: &Step) -> bool {
         step.action == Action::Resolve && self.row_for(&step.row).is_some_and(|row| row.intent.is_some())
     }
 
-    pub(crate) fn issue(&mut self, now: Timestamp, key: Key, pending_call: PendingCall) {
+    /// Records a call's intent, and emits the call.
+    pub(crate) fn issue(&mut self, now: Timestamp, key: TrackKey, pending_call: PendingCall) {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(key.step) else { return };
-        let (intent, call) = match self.compose(now, key, step, pending_call) {
+        let (intent, call) = match self.build_call(now, key, step, pending_call) {
             Ok(composed) => composed,
             Err(failure) => return self.fail(now, key, failure),
         };
@@ -76,14 +82,15 @@ impl Operation {
             return self.inspect(now, key);
         }
         self.emit_started(now, key, &row, attempt);
-        self.set_live(now, key, State::Calling);
+        self.set_live(now, key, Activity::Calling);
         self.out.then.push(Act::Call(Box::new(call)));
     }
 
-    fn compose(
+    /// Builds the call for the next attempt, and the intent that records it.
+    fn build_call(
         &self,
         now: Timestamp,
-        key: Key,
+        key: TrackKey,
         step: &Step,
         pending_call: PendingCall,
     ) -> Result<(OpenIntent, Call), Failure> {
@@ -122,7 +129,7 @@ impl Operation {
         let may_create = kind == IntentKind::Create || capabilities.replacement == Replacement::Discovered;
         let within = if may_create { "" } else { self.id.as_str() };
         let fresh =
-            || self.in_scope(type_name, self.token(row, step, key, (native_id.as_ref(), &sent), within));
+            || self.in_scope(type_name, self.token(row, step, key, native_id.as_ref(), &sent, within));
         let last = self.facts.track(key).map_or(0, |track| track.attempt);
         let before = earlier.map_or(0, |earlier| earlier.attempt);
         let intent = OpenIntent {
@@ -142,7 +149,7 @@ impl Operation {
             native_id,
             request_id: None,
         };
-        let updated = object.filter(|_| kind == IntentKind::Update);
+        let updated = if kind == IntentKind::Update { object } else { None };
         let call = Call {
             id: CallId { step: step.id, kind, attempt: intent.attempt },
             row: row.id.clone(),
@@ -199,8 +206,9 @@ impl Operation {
         &self,
         row: &Row,
         step: &Step,
-        key: Key,
-        (native_id, sent): (Option<&NativeId>, &Stored),
+        key: TrackKey,
+        native_id: Option<&NativeId>,
+        sent: &Stored,
         within: &str,
     ) -> ClientToken {
         let generation = row.generation.0.to_be_bytes();
@@ -225,7 +233,7 @@ impl Operation {
 
     /// Ends a step that cannot continue: as failed or, if an earlier attempt may have had an effect, as
     /// uncertain or unknown.
-    pub(crate) fn fail(&mut self, now: Timestamp, key: Key, failure: Failure) {
+    pub(crate) fn fail(&mut self, now: Timestamp, key: TrackKey, failure: Failure) {
         if self.facts.track(key).is_some_and(|track| track.in_doubt) {
             self.end_in_doubt(now, key, failure);
         } else {
@@ -251,7 +259,10 @@ fn acted_on<'r>(
 /// The last sent properties that an update may remove. One that is no longer declared is removed only under
 /// `Ownership::Full`, as in the plan (INV-4).
 fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored {
-    let (false, Some(members)) = (ownership == Ownership::Full, sent.members()) else { return sent.clone() };
+    if ownership == Ownership::Full {
+    return sent.clone();
+    }
+    let Some(members) = sent.members() else { return sent.clone() };
     let declared =
         members.into_iter().filter(|(name, _)| desired.child(&Segment::Key(name.clone())).is_some());
     Stored::object(declared.collect())
@@ -260,17 +271,21 @@ fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored 
 /// The last sent properties. If the object is not certain, the provider's secret and write-only values are
 /// unknown. They are then null here, so that the patch includes them again.
 fn surely_sent(object: &Object, schema: &Schema) -> Stored {
-    let members =
-        object.sent.members().filter(|_| object.certainty != formwork_core_model::Certainty::Certain);
-    let Some(members) = members else { return object.sent.clone() };
+    if object.certainty == formwork_core_model::Certainty::Certain {
+    return object.sent.clone();
+    }
+    let Some(members) = object.sent.members() else { return object.sent.clone() };
     let unknown = Stored::Plain(formwork_core_model::Json::Null);
     let known = members.into_iter().map(|(name, member)| {
-        let is_write_only = schema.property(&name).is_some_and(|it| it.hint.write_only);
+        let is_write_only = schema.property(&name).is_some_and(|property| property.hint.write_only);
         let Ok(member) = member.try_map(&mut |_, leaf| {
             let leaf = if leaf.digest().is_some() { unknown.clone() } else { Stored::Leaf(leaf.clone()) };
             Ok::<_, std::convert::Infallible>(Some(leaf))
         });
-        (name, member.filter(|_| !is_write_only).unwrap_or_else(|| unknown.clone()))
+        match member {
+        Some(member) if !is_write_only => (name, member),
+        _ => (name, unknown.clone()),
+        }
     });
     Stored::object(known.collect())
 }

@@ -8,10 +8,8 @@ use formwork_core_model::{Action, Condition, Step, StepId};
 impl Operation {
     /// Whether a step is such a delete, and the references that it waited for have kept their values.
     pub(crate) fn precedes_idle_replacement(&self, step: &Step) -> bool {
-        let (Action::Delete { replacing: true }, Condition::RefChanged(listed)) = (&step.action, &step.when)
-        else {
-            return false;
-        };
+        let Action::Delete { replacing: true } = &step.action else { return false };
+        let Condition::RefChanged(listed) = &step.when else { return false };
         // An object may lie inside one that it refers to, and so go with it although the name stays.
         if listed.iter().any(|(on, _)| self.has_run_replacement(*on)) {
             return false;

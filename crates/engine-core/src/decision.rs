@@ -14,8 +14,8 @@ pub fn decision_names(plan: &Plan, step: &Step) -> [String; 3] {
 
 /// The shortest name of a step's resource that no other resource of the plan has.
 pub fn shortest_name(plan: &Plan, step: &Step) -> String {
-    let namesakes = plan.steps.iter().filter(|other| other.label == step.label && other.row != step.row);
-    let taken: Vec<String> = namesakes.flat_map(|other| decision_names(plan, other)).collect();
+    let same_label = plan.steps.iter().filter(|other| other.label == step.label && other.row != step.row);
+    let taken: Vec<String> = same_label.flat_map(|other| decision_names(plan, other)).collect();
     let [label, in_stack, full] = decision_names(plan, step);
     [label, in_stack].into_iter().find(|name| !taken.contains(name)).unwrap_or(full)
 }

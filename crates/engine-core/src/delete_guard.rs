@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 pub(crate) struct DeleteGuard {
     /// The role of each step of such a type, and the index of the type.
     steps: FxHashMap<StepId, (Role, usize)>,
-    types: Vec<Creates>,
+    types: Vec<CreateProgress>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,8 +33,9 @@ enum Role {
     EarlyDelete,
 }
 
+/// The unfinished and the failed creates of one type, and the deletes that wait for them.
 #[derive(Debug, Default)]
-struct Creates {
+struct CreateProgress {
     pending: usize,
     failed: BTreeSet<StepId>,
     waiting: Vec<StepId>,
@@ -50,7 +51,7 @@ impl DeleteGuard {
             let role = if step.wave > 0 { Role::LateDelete } else { Role::EarlyDelete };
             guard.steps.insert(step.id, (role, *types.entry(families.of(&step.type_name)).or_insert(next)));
         }
-        guard.types.resize_with(types.len(), Creates::default);
+        guard.types.resize_with(types.len(), CreateProgress::default);
         let creates =
             |step: &&Step| matches!(step.action, Action::Create | Action::Replace) && step.wave == 0;
         for step in plan.steps.iter().filter(creates) {
@@ -92,12 +93,12 @@ impl Operation {
             return Ok(());
         }
         let mut later = self.plan.steps.iter().skip(step.id.index());
-        let Some(replacement) = later.find(|it| it.action == Action::Replace && it.row == step.row) else {
+        let Some(replacement) = later.find(|other| other.action == Action::Replace && other.row == step.row) else {
             return Ok(());
         };
         let is_settled = |on: &StepId| {
             let ending = self.facts.steps.get(on.index()).and_then(|facts| facts.forward.ending());
-            *on == step.id || ending.is_some_and(|it| it.how.is_success())
+            *on == step.id || ending.is_some_and(|ending| ending.how.is_success())
         };
         if replacement.after_steps.iter().all(is_settled) {
             self.prepare(replacement).map(drop)

@@ -6,14 +6,14 @@ use formwork_core_model::{
 };
 use rustc_hash::FxHashMap;
 
-/// A step or its undo.
+/// Identifies a [`Track`]: either a step's forward run or its undo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Key {
+pub(crate) struct TrackKey {
     pub(crate) step: StepId,
     pub(crate) undo: bool,
 }
 
-impl Key {
+impl TrackKey {
     pub(crate) fn forward(step: StepId) -> Self {
         Self { step, undo: false }
     }
@@ -44,7 +44,7 @@ pub(crate) enum Phase {
 /// How a step, or its undo, ended.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Ending {
-    pub(crate) how: End,
+    pub(crate) how: OutcomeKind,
     /// The number of steps and undos that ended before it.
     pub(crate) order: u32,
     /// The object that it created, updated or adopted.
@@ -55,7 +55,7 @@ pub(crate) struct Ending {
 
 /// [`Outcome`] without its contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum OutcomeKind {
     Present,
     Absent,
     Kept,
@@ -70,7 +70,7 @@ pub(crate) enum End {
     Skipped,
 }
 
-impl End {
+impl OutcomeKind {
     pub(crate) fn of(outcome: &Outcome) -> Self {
         match outcome {
             Outcome::Present { .. } => Self::Present,
@@ -141,7 +141,7 @@ impl Track {
 
 /// The two tracks of a step.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct StepFacts {
+pub(crate) struct StepTracks {
     pub(crate) forward: Track,
     pub(crate) undo: Option<Box<Track>>,
 }
@@ -175,10 +175,10 @@ pub(crate) enum CancelMode {
 
 /// The journaled state of an operation.
 #[derive(Clone, Debug)]
-pub(crate) struct Facts {
+pub(crate) struct DurableState {
     /// The number of the next entry.
     pub(crate) sequence: u64,
-    pub(crate) steps: Vec<StepFacts>,
+    pub(crate) steps: Vec<StepTracks>,
     pub(crate) own: FxHashMap<RowId, OwnEffects>,
     /// The step that started each rollback (`None` for a cancel) and the reason, in order.
     pub(crate) rollbacks: Vec<(Option<StepId>, Failure)>,
@@ -193,11 +193,11 @@ pub(crate) struct Facts {
     ended: u32,
 }
 
-impl Facts {
+impl DurableState {
     pub(crate) fn new(steps: usize) -> Self {
         Self {
             sequence: 0,
-            steps: vec![StepFacts::default(); steps],
+            steps: vec![StepTracks::default(); steps],
             own: FxHashMap::default(),
             rollbacks: Vec::new(),
             canceled: None,
@@ -209,12 +209,12 @@ impl Facts {
         }
     }
 
-    pub(crate) fn track(&self, key: Key) -> Option<&Track> {
+    pub(crate) fn track(&self, key: TrackKey) -> Option<&Track> {
         let step = self.steps.get(key.step.index())?;
         if key.undo { step.undo.as_deref() } else { Some(&step.forward) }
     }
 
-    fn track_mut(&mut self, key: Key) -> Option<&mut Track> {
+    fn track_mut(&mut self, key: TrackKey) -> Option<&mut Track> {
         let step = self.steps.get_mut(key.step.index())?;
         Some(if key.undo { step.undo.get_or_insert_default() } else { &mut step.forward })
     }
@@ -225,7 +225,7 @@ impl Facts {
         match &entry.entry {
             Entry::Started { .. } | Entry::Reinstated { .. } => {}
             Entry::Intent { intent, .. } => {
-                let Some(track) = self.begin(Key::of(intent.step, intent.kind), entry.at) else { return };
+                let Some(track) = self.begin(TrackKey::of(intent.step, intent.kind), entry.at) else { return };
                 track.phase = Phase::Calling;
                 // An intent that repeats an attempt's number only shortens its deadline, and is not a new
                 // call.
@@ -235,7 +235,7 @@ impl Facts {
                 track.acts_on.clone_from(&intent.native_id);
             }
             Entry::Accepted { attempt, request_id, poll_at, deadline, .. } => {
-                let Some(track) = self.begin(Key::of(attempt.step, attempt.kind), entry.at) else { return };
+                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else { return };
                 track.attempt = attempt.number;
                 track.was_accepted = true;
                 track.phase = Phase::Accepted {
@@ -245,7 +245,7 @@ impl Facts {
                 };
             }
             Entry::RetryAt { attempt, at, failure, in_doubt } => {
-                let Some(track) = self.begin(Key::of(attempt.step, attempt.kind), entry.at) else { return };
+                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else { return };
                 track.attempt = attempt.number;
                 track.phase = Phase::Backoff { at: *at };
                 track.retries += 1;
@@ -253,7 +253,7 @@ impl Facts {
                 track.failure = Some(Box::new(failure.clone()));
             }
             Entry::Ambiguous { attempt, resolve_at, failure } => {
-                let Some(track) = self.begin(Key::of(attempt.step, attempt.kind), entry.at) else { return };
+                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else { return };
                 track.attempt = attempt.number;
                 track.phase = Phase::Doubtful { resolve_at: *resolve_at };
                 track.doubts += 1;
@@ -262,7 +262,7 @@ impl Facts {
                 track.failure = Some(Box::new(failure.clone()));
             }
             Entry::Settled { step, kind, row, outcome } => {
-                let key = Key { step: *step, undo: *kind == Some(IntentKind::Undo) };
+                let key = TrackKey { step: *step, undo: *kind == Some(IntentKind::Undo) };
                 self.settle(key, row, outcome, plan, is_leak);
             }
             Entry::RollbackStarted { step, failure } => self.rollbacks.push((*step, failure.clone())),
@@ -275,7 +275,8 @@ impl Facts {
         }
     }
 
-    fn begin(&mut self, key: Key, at: Timestamp) -> Option<&mut Track> {
+    /// Returns a track for writing, and notes its start time if this is its first entry.
+    fn begin(&mut self, key: TrackKey, at: Timestamp) -> Option<&mut Track> {
         let track = self.track_mut(key)?;
         if track.phase == Phase::Waiting {
             track.since = at;
@@ -283,9 +284,10 @@ impl Facts {
         Some(track)
     }
 
+    /// Records the outcome of a step or its undo, its effect on the row, and whether it fails the operation.
     fn settle(
         &mut self,
-        key: Key,
+        key: TrackKey,
         row: &RowId,
         outcome: &Outcome,
         plan: &Plan,
@@ -299,22 +301,22 @@ impl Facts {
             Outcome::Present { object, deposes } => {
                 own.rises += 1;
                 let replaced = *deposes || action == Some(&Action::Replace);
-                Ending { how: End::Present, order, made: Some(object.native_id.clone()), replaced }
+                Ending { how: OutcomeKind::Present, order, made: Some(object.native_id.clone()), replaced }
             }
             Outcome::Partial { object, .. } => {
-                Ending { how: End::Partial, order, made: Some(object.native_id.clone()), replaced: false }
+                Ending { how: OutcomeKind::Partial, order, made: Some(object.native_id.clone()), replaced: false }
             }
             // Record the adopted object, so that a rollback releases it.
             Outcome::Recorded { object: Some(object) } if matches!(action, Some(Action::Adopt { .. })) => {
-                Ending { how: End::Recorded, order, made: Some(object.native_id.clone()), replaced: false }
+                Ending { how: OutcomeKind::Recorded, order, made: Some(object.native_id.clone()), replaced: false }
             }
-            other => Ending { how: End::of(other), order, made: None, replaced: false },
+            other => Ending { how: OutcomeKind::of(other), order, made: None, replaced: false },
         };
-        if ending.how == End::Absent {
+        if ending.how == OutcomeKind::Absent {
             own.rises += 1;
             own.deleted_first |= action == Some(&Action::Delete { replacing: true });
         }
-        own.resolved |= action == Some(&Action::Resolve) && ending.how == End::Present;
+        own.resolved |= action == Some(&Action::Resolve) && ending.how == OutcomeKind::Present;
         let how = ending.how;
         let Some(track) = self.track_mut(key) else { return };
         let again = track.is_settled();
@@ -325,10 +327,10 @@ impl Facts {
             return;
         }
         // A skipped removal leaves its object behind, so it is reported as a leak.
-        let stays = how == End::Skipped && matches!(plan.step(key.step), Some(step) if removes(step));
+        let stays = how == OutcomeKind::Skipped && matches!(plan.step(key.step), Some(step) if removes(step));
         if is_leak(key.step) || stays {
             self.leaks.push(key.step);
-        } else if how != End::Skipped {
+        } else if how != OutcomeKind::Skipped {
             self.failures.push(key.step);
             self.first_failure.get_or_insert(FirstFailure::Step(key.step));
         }

@@ -1,6 +1,6 @@
 //! The steps of a state edit. They need no call and no read, so all of them are settled in one batch.
 
-use crate::durable_state::Key;
+use crate::durable_state::TrackKey;
 use crate::operation::Operation;
 use formwork_core_model::{EditRole, Failure, Object, Outcome, Step, StepId, Timestamp, WireCode};
 
@@ -26,6 +26,6 @@ impl Operation {
         } else {
             Outcome::Recorded { object: self.edited.get(&step.id).cloned().map(Box::new) }
         };
-        self.settle(now, Key::forward(step.id), outcome);
+        self.settle(now, TrackKey::forward(step.id), outcome);
     }
 }

@@ -1,6 +1,6 @@
 //! Builds an operation's progress events.
 
-use crate::durable_state::{End, Key};
+use crate::durable_state::{OutcomeKind, TrackKey};
 use crate::operation::Operation;
 use formwork_core_model::{
     Action, Condition, Event, EventAction, EventStatus, EventSubject, Failure, NativeId, Outcome, RowId,
@@ -33,13 +33,13 @@ impl Operation {
     }
 
     /// Reports that a call is about to be made.
-    pub(crate) fn emit_started(&mut self, now: Timestamp, key: Key, row: &RowId, attempt: u32) {
+    pub(crate) fn emit_started(&mut self, now: Timestamp, key: TrackKey, row: &RowId, attempt: u32) {
         let Some(action) = self.plan.step(key.step).map(|step| action_of(step, key, None)) else { return };
         self.emit(now, key, row, action, EventStatus::Started, |event| event.attempt = Some(attempt));
     }
 
     /// Reports that a step is waiting.
-    pub(crate) fn emit_waiting(&mut self, now: Timestamp, key: Key, failure: Option<Failure>, note: &str) {
+    pub(crate) fn emit_waiting(&mut self, now: Timestamp, key: TrackKey, failure: Option<Failure>, note: &str) {
         let Some(step) = self.plan.step(key.step) else { return };
         let action = action_of(step, key, None);
         let row = self.row_id(&step.row);
@@ -53,7 +53,7 @@ impl Operation {
 
     /// Reports the end of a step or its undo. Uninteresting results have no event, such as a successful read,
     /// or a delete or cleanup that was not needed.
-    pub(crate) fn emit_settled(&mut self, now: Timestamp, key: Key, row: &RowId, outcome: &Outcome) {
+    pub(crate) fn emit_settled(&mut self, now: Timestamp, key: TrackKey, row: &RowId, outcome: &Outcome) {
         let Some(step) = self.plan.step(key.step) else { return };
         let is_no_op = matches!(outcome, Outcome::NoOp);
         let silent = match step.action {
@@ -78,7 +78,7 @@ impl Operation {
             .or_else(|| self.facts.track(key)?.acts_on.clone())
             .or_else(|| Some(self.rows.get(row)?.current.as_ref()?.native_id.clone()));
         let attempt = self.facts.track(key).map(|track| track.attempt).filter(|attempt| *attempt > 0);
-        let skipped = End::of(outcome) == End::Skipped;
+        let skipped = OutcomeKind::of(outcome) == OutcomeKind::Skipped;
         self.emit(now, key, row, action, status, |event| {
             event.native_id = native_id;
             event.attempt = attempt;
@@ -101,7 +101,7 @@ impl Operation {
     fn emit(
         &mut self,
         now: Timestamp,
-        key: Key,
+        key: TrackKey,
         row: &RowId,
         action: EventAction,
         status: EventStatus,
@@ -142,7 +142,7 @@ fn named_object(outcome: &Outcome) -> Option<NativeId> {
 
 /// The action that an event shows for a step. Once the outcome is known, it reflects that rather than the
 /// plan.
-fn action_of(step: &Step, key: Key, outcome: Option<&Outcome>) -> EventAction {
+fn action_of(step: &Step, key: TrackKey, outcome: Option<&Outcome>) -> EventAction {
     if key.undo {
         return match outcome {
             Some(Outcome::Kept { .. } | Outcome::Skipped { .. }) => EventAction::RollbackSkipped,

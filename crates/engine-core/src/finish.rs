@@ -1,7 +1,8 @@
-//! Ends an operation and builds its result.
+//! Ends an operation and builds its result. A *leak* is an object that could not be deleted, but whose survival does
+//! not fail the operation.
 
 use crate::Act;
-use crate::durable_state::{FirstFailure, Key};
+use crate::durable_state::{FirstFailure, TrackKey};
 use crate::operation::Operation;
 use crate::stop::canceled;
 use formwork_core_model::{
@@ -20,7 +21,7 @@ impl Operation {
         if self.schedule.open > 0 || !idle || self.undo_is_open() || self.awaits_bystanders() {
             return false;
         }
-        let (status, failure) = self.verdict();
+        let (status, failure) = self.final_result();
         let failure = failure.map(|failure| self.mention_kept(failure));
         self.record(now, Entry::Finished { status, failure: failure.clone() });
         let ended = match status {
@@ -33,7 +34,8 @@ impl Operation {
         true
     }
 
-    fn verdict(&self) -> (OperationStatus, Option<Failure>) {
+    /// The operation's final status and failure. A success also has a failure if objects have leaked.
+    fn final_result(&self) -> (OperationStatus, Option<Failure>) {
         if let Some(failure) = self.withheld_failure() {
             return (OperationStatus::Failed, Some(failure));
         }
@@ -53,7 +55,7 @@ impl Operation {
 
     /// The operation's failure when one step failed.
     fn failed_at(&self, step: StepId) -> Failure {
-        let mut failure = self.last_failure(Key::forward(step));
+        let mut failure = self.last_failure(TrackKey::forward(step));
         let mut meta = match failure.meta.take() {
             Some(Json::Object(meta)) => meta,
             Some(other) => serde_json::Map::from_iter([("details".to_owned(), other)]),
@@ -64,7 +66,7 @@ impl Operation {
             meta.insert("resource_type".to_owned(), json!(step.type_name));
         }
         if self.facts.failures.len() > 1 {
-            meta.insert("failures".to_owned(), self.list(&self.facts.failures, false));
+            meta.insert("failures".to_owned(), self.failures_json(&self.facts.failures, false));
             let others = self.facts.failures.len() - 1;
             failure.message = format!("{} ({others} more failed)", failure.message);
         }
@@ -79,10 +81,10 @@ impl Operation {
             "Formation '{formation}' could not be fully deleted; {} resource(s) could not be removed: {}. The \
              formation is left in 'delete_failed'; resolve these and delete it again.",
             failures.len(),
-            self.named(failures)
+            self.describe_steps(failures)
         );
         let bag = Failure::new(WireCode::FormationDeleteFailed, message);
-        bag.meta(json!({ "failures": self.list(failures, false) }))
+        bag.meta(json!({ "failures": self.failures_json(failures, false) }))
     }
 
     /// The objects that a successful operation could not delete. No declared resource is missing, so the operation
@@ -95,7 +97,7 @@ impl Operation {
         let mut sentences = Vec::new();
         if !cleanups.is_empty() {
             let objects: Vec<_> =
-                cleanups.iter().take(MAX_LISTED_FAILURES).map(|step| self.leaked(*step)).collect();
+                cleanups.iter().take(MAX_LISTED_FAILURES).map(|step| self.describe_leak(*step)).collect();
             let (what, then) = match self.plan.kind {
                 OperationKind::Delete => ("teardown", "Delete them by hand."),
                 OperationKind::Create | OperationKind::Update => (
@@ -114,7 +116,7 @@ impl Operation {
                 "The deploy succeeded, but {} removed resource(s) could not be deleted and are still live: {}. \
                  They stay on the formation and are retried on the next deploy or teardown.",
                 removals.len(),
-                self.named(&removals)
+                self.describe_steps(&removals)
             ));
         }
         let code = match (cleanups.is_empty(), removals.is_empty()) {
@@ -123,7 +125,7 @@ impl Operation {
             (true, false) => WireCode::FormationDeleteFailed,
         };
         let all: Vec<_> = cleanups.iter().chain(&removals).copied().collect();
-        let mut meta = json!({ "failures": self.list(&all, true) });
+        let mut meta = json!({ "failures": self.failures_json(&all, true) });
         // The code then tells only of the cleanups, but a failed removal changes a command's exit code.
         if !cleanups.is_empty() && !removals.is_empty() {
             meta["failed_removals"] = removals.len().into();
@@ -131,12 +133,14 @@ impl Operation {
         Some(Failure::new(code, sentences.join(" ")).meta(meta))
     }
 
-    fn leaked(&self, step: StepId) -> String {
+    /// Formats a leaked object as `native id (label)`.
+    fn describe_leak(&self, step: StepId) -> String {
         let object = self.leaked_object(step);
         let label = self.step(step).map_or("", |step| step.label.as_str());
         format!("{} ({label})", object.as_ref().map_or("", NativeId::as_str))
     }
 
+    /// The id of the object that a step was to delete.
     fn leaked_object(&self, step: StepId) -> Option<NativeId> {
         if let Some(object) = self.facts.steps.get(step.index())?.forward.acts_on.clone() {
             return Some(object);
@@ -152,13 +156,15 @@ impl Operation {
         }
     }
 
-    fn named(&self, steps: &[StepId]) -> String {
+    /// Formats the steps' resources as a list of `label (type)`.
+    fn describe_steps(&self, steps: &[StepId]) -> String {
         let named = steps.iter().take(MAX_LISTED_FAILURES).filter_map(|step| self.step(*step));
         let named: Vec<_> = named.map(|step| format!("{} ({})", step.label, step.type_name)).collect();
         named.join(", ")
     }
 
-    fn list(&self, steps: &[StepId], with_object: bool) -> Json {
+    /// The steps' failures as JSON, for the metadata of the operation's failure.
+    fn failures_json(&self, steps: &[StepId], with_object: bool) -> Json {
         let entry = |step: &StepId| {
             let planned = self.step(*step)?;
             let mut entry = serde_json::Map::new();
@@ -167,7 +173,7 @@ impl Operation {
             if with_object && let Some(object) = self.leaked_object(*step) {
                 entry.insert("physical_resource_id".to_owned(), json!(object));
             }
-            entry.insert("error".to_owned(), json!(self.last_failure(Key::forward(*step)).message));
+            entry.insert("error".to_owned(), json!(self.last_failure(TrackKey::forward(*step)).message));
             Some(Json::Object(entry))
         };
         steps.iter().take(MAX_LISTED_FAILURES).filter_map(entry).collect()

@@ -1,5 +1,8 @@
 //! Applies journal entries to rows. Nothing else changes a row. It is used while running, on replay for rows
 //! that the operation does not store, and to test that a store's rows are the fold of its journal.
+//!
+//! A *row* is the state's record of one resource. To *depose* an object is to set it aside for deletion after it has
+//! been replaced.
 
 use crate::row_objects::{deposed_position, is_same_object};
 use formwork_core_model::{
@@ -156,6 +159,7 @@ impl Settled<'_> {
         }
     }
 
+    /// Makes a created or updated object the row's current one.
     fn present(&self, row: &mut Row, object: &Object, deposes: bool) {
         let before = row.current.replace(object.clone());
         let fresh = before.is_none();
@@ -187,12 +191,14 @@ impl Settled<'_> {
         row.deposed.retain(|deposed| !is_same_object(deposed, object));
         // The earlier failure was about another object.
         row.failure = None;
-        if let Some(old) = row.current.replace(object.clone()).filter(|_| has_working) {
+        let previous = row.current.replace(object.clone());
+        if has_working && let Some(old) = previous {
             depose(row, old);
             row.type_name = object.type_name.clone();
         }
     }
 
+    /// Removes a deleted object from the row.
     fn absent(&self, row: &mut Row, native_id: &NativeId) {
         row.generation = row.generation.next();
         if let Some(position) = deposed_position(row, self.step, native_id) {
@@ -238,6 +244,7 @@ impl Settled<'_> {
         }
     }
 
+    /// Applies a step that changed only the state, without a call that writes.
     fn recorded(&self, row: &mut Row, object: Option<&Object>) {
         let had = row.current.is_some();
         let stays_unready = row.is_unready() && !matches!(self.step.action, Action::Adopt { .. });

@@ -2,7 +2,7 @@
 //! is. An update compares with the values that were last sent, and sends the live ones.
 
 use crate::operation::Operation;
-use crate::step_properties::{Prepared, as_planned, digest_part};
+use crate::step_properties::{ResolvedProperties, as_planned, digest_part};
 use crate::{SecretFill, SecretPiece};
 use formwork_core_model::{Action, Digest, Path, PinnedType, Row, SecretKeeping, Step, Stored, StoredLeaf};
 use formwork_planner::{IgnoredChanges, with_values};
@@ -19,7 +19,7 @@ pub(crate) fn ignored_by(step: &Step) -> Option<IgnoredChanges> {
 impl Operation {
     /// A step's resolved properties, with the ignored values as they were last sent. Those that it declares as secrets
     /// become secret.
-    pub(crate) fn ignoring(&self, step: &Step, mut prepared: Prepared) -> Prepared {
+    pub(crate) fn ignoring(&self, step: &Step, mut prepared: ResolvedProperties) -> ResolvedProperties {
         let Some((ignored, pinned)) = ignored_by(step).zip(self.pinned(&step.type_name)) else {
             return prepared;
         };
@@ -31,25 +31,23 @@ impl Operation {
             ignored.stored_as_sent(&pinned.schema, &prepared.sent, &with_values(&object.sent, &secrets));
         prepared.same_values.retain(|(path, value)| sent.at(path).as_ref() == Some(value));
         prepared.same_values.extend(secrets);
-        refilled(prepared, sent, &ignored, pinned)
+        with_secrets_refilled(prepared, sent, &ignored, pinned)
     }
 
     /// The properties that an update sends: the ignored values are the live ones. A repeated call has no read of its own,
     /// and sends the values of the first.
-    pub(crate) fn with_live_values(&self, step: &Step, row: &Row, prepared: Prepared) -> Prepared {
+    pub(crate) fn with_live_values(&self, step: &Step, row: &Row, prepared: ResolvedProperties) -> ResolvedProperties {
         let ignored = match step.action {
             Action::Resolve => IgnoredChanges::of(row.declared_metadata()),
             _ => ignored_by(step),
         };
-        let (Some(ignored), Some(pinned), Some(object)) =
-            (ignored, self.pinned(&step.type_name), &row.current)
-        else {
-            return prepared;
-        };
+        let Some(ignored) = ignored else { return prepared };
+        let Some(pinned) = self.pinned(&step.type_name) else { return prepared };
+        let Some(object) = &row.current else { return prepared };
         let earlier = row.intent.as_ref().map(|intent| &intent.sent);
         let live = prepared.observed.as_ref().or(earlier).unwrap_or(&object.echo);
         let (sent, concealed) = ignored.with_live(&pinned.schema, &prepared.sent, live);
-        let mut prepared = refilled(prepared, sent, &ignored, pinned);
+        let mut prepared = with_secrets_refilled(prepared, sent, &ignored, pinned);
         // The row records a secret that was changed outside, so that it differs once the path is no longer ignored.
         let Ok(sent) = prepared.sent.try_map::<_, Infallible>(&mut |path, leaf| {
             let live = concealed.iter().find(|(at, _)| at == path).map(|(_, digest)| *digest);
@@ -66,7 +64,7 @@ impl Operation {
     }
 
     /// An observation of a step's object, without the ignored changes.
-    pub(crate) fn quietly(&self, step: &Step, seen: &Stored) -> Option<Stored> {
+    pub(crate) fn without_ignored_changes(&self, step: &Step, seen: &Stored) -> Option<Stored> {
         let object = self.row_for(&step.row)?.current.as_ref()?;
         let schema = self.pinned(&step.type_name).map(|pinned| &*pinned.schema);
         Some(ignored_by(step)?.as_answered(schema, seen, &object.echo))
@@ -77,7 +75,7 @@ impl Operation {
 ///
 /// An ignored secret is kept. A plugin that does not store secrets may not know kept paths, and could take a missing value
 /// for a removal. So it is also sent the last value or, if that is lost, the declared one.
-fn refilled(prepared: Prepared, sent: Stored, ignored: &IgnoredChanges, pinned: &PinnedType) -> Prepared {
+fn with_secrets_refilled(prepared: ResolvedProperties, sent: Stored, ignored: &IgnoredChanges, pinned: &PinnedType) -> ResolvedProperties {
     let ignored = ignored.secrets_in(&pinned.schema, &sent);
     let has = |path: &Path, digest: Digest| digest_part(&prepared.sent, path) == Some(digest);
     let mut fills = Vec::new();
@@ -91,12 +89,12 @@ fn refilled(prepared: Prepared, sent: Stored, ignored: &IgnoredChanges, pinned: 
             _ if is_ignored && pinned.capabilities.secrets == SecretKeeping::Provider => None,
             StoredLeaf::Sealed { slot, .. } => Some(vec![SecretPiece::Slot(slot.clone())]),
             _ if !is_ignored && prepared.kept.contains(path) && has(path, digest) => None,
-            _ => same.or(here.filter(|_| is_ignored)).map(|fill| fill.pieces.clone()),
+            _ => same.or(if is_ignored { here } else { None }).map(|fill| fill.pieces.clone()),
         };
         if is_ignored || pieces.is_none() {
             kept.push(path.clone());
         }
         fills.extend(pieces.map(|pieces| SecretFill { path: path.clone(), pieces }));
     });
-    Prepared { sent, fills, kept, same_values: prepared.same_values, observed: prepared.observed }
+    ResolvedProperties { sent, fills, kept, same_values: prepared.same_values, observed: prepared.observed }
 }

@@ -1,9 +1,9 @@
 //! Interrupted calls: the time after which they can have no effect, and the outcome of an interrupted update.
 
-use crate::durable_state::{Key, Phase};
-use crate::live::{PendingCall, State};
+use crate::durable_state::{TrackKey, Phase};
+use crate::live::{PendingCall, Activity};
 use crate::operation::Operation;
-use crate::step_properties::{Prepared, as_planned};
+use crate::step_properties::{ResolvedProperties, as_planned};
 use crate::{Act, ReadAnswer, ReadCall, backoff};
 use formwork_core_model::{
     Action, Certainty, Entry, Object, OpenIntent, Patch, PatchOp, Replacement, Step, Stored, Timestamp,
@@ -27,7 +27,7 @@ impl Operation {
     /// The time after which a call by such a process can no longer take effect, if the call may still start.
     /// The step waits until then even if it could repeat the call, because a late delete could hit the
     /// replacement object.
-    pub(crate) fn stray_call_ends(&self, now: Timestamp, key: Key) -> Option<Timestamp> {
+    pub(crate) fn stray_call_ends(&self, now: Timestamp, key: TrackKey) -> Option<Timestamp> {
         let settle = self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
         let intent = self.intent(key).filter(|intent| self.caller_may_live && now < intent.not_after)?;
         Some(intent.not_after.plus(settle))
@@ -35,10 +35,11 @@ impl Operation {
 
     /// Handles an interrupted call. If its type limits how long such a call can continue, the intent is
     /// journaled again with that earlier deadline, which lookups and user decisions then wait for.
-    pub(crate) fn cut_off(&mut self, now: Timestamp, key: Key) {
+    pub(crate) fn cut_off(&mut self, now: Timestamp, key: TrackKey) {
         let Some(millis) = self.type_limits(key).orphan_millis else { return };
         let Some(track) = self.facts.track(key).filter(|track| track.phase == Phase::Calling) else { return };
-        let (Some(intent), Some(row)) = (self.intent(key), self.row_of(key.step)) else { return };
+        let Some(intent) = self.intent(key) else { return };
+        let Some(row) = self.row_of(key.step) else { return };
         let not_after = now.plus(millis).max(track.may_land_until);
         if not_after < intent.not_after && !self.resolves(key) {
             let intent = Box::new(OpenIntent { not_after, ..intent.clone() });
@@ -47,7 +48,7 @@ impl Operation {
     }
 
     /// Whether a read can determine the outcome of a step's unanswered update.
-    pub(crate) fn can_review(&self, key: Key) -> bool {
+    pub(crate) fn can_review(&self, key: TrackKey) -> bool {
         let updates = !key.undo
             && self
                 .step(key.step)
@@ -61,7 +62,7 @@ impl Operation {
 
     /// Reads the object of an update that can no longer take effect. The sent properties are passed as the
     /// prior state, so that the provider formats the values as it would have in the update's response.
-    pub(crate) fn review(&mut self, now: Timestamp, key: Key) {
+    pub(crate) fn review(&mut self, now: Timestamp, key: TrackKey) {
         let timeout = self.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
         let call = self.intent(key).and_then(|intent| {
             Some(ReadCall {
@@ -74,11 +75,12 @@ impl Operation {
             })
         });
         let Some(call) = call else { return self.stay_uncertain(now, key) };
-        self.set_live(now, key, State::Reviewing);
+        self.set_live(now, key, Activity::Reviewing);
         self.out.then.push(Act::Read(call));
     }
 
-    pub(crate) fn on_reviewed(&mut self, now: Timestamp, key: Key, answer: ReadAnswer) {
+    /// Handles the result of the read that [`review`](Self::review) started.
+    pub(crate) fn on_reviewed(&mut self, now: Timestamp, key: TrackKey, answer: ReadAnswer) {
         self.take_live(key);
         let doubts = self.facts.track(key).map_or(0, |track| track.doubts);
         match answer {
@@ -89,7 +91,7 @@ impl Operation {
             }
             // The object may have its new name.
             ReadAnswer::Gone if self.step(key.step).is_some_and(|step| renames_object(&self.plan, step)) => {
-                self.find(now, key, State::Finding);
+                self.find(now, key, Activity::Finding);
             }
             ReadAnswer::Gone | ReadAnswer::Failed { .. } => self.stay_uncertain(now, key),
         }
@@ -97,7 +99,7 @@ impl Operation {
 
     /// Records an update that took effect, and resends one that did not, or only partly. A difference that is
     /// not in the plan is drift, and is left to the next plan.
-    fn finish_update(&mut self, now: Timestamp, key: Key, seen: Stored) {
+    fn finish_update(&mut self, now: Timestamp, key: TrackKey, seen: Stored) {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(key.step) else { return };
         let current = self.row_of(key.step).and_then(|row| row.current.clone());
@@ -109,12 +111,12 @@ impl Operation {
         match self.remaining_change(step, object, &prepared, &seen) {
             Some(Verdict::NoOp | Verdict::Record) => self.settle_present(now, key, native_id, Some(seen)),
             Some(Verdict::Update { patch })
-                if may_resend && patch.iter().all(|it| is_own(step, &prepared, it)) =>
+                if may_resend && patch.iter().all(|change| is_own(step, &prepared, change)) =>
             {
                 self.request_permit(
                     now,
                     key,
-                    PendingCall::Send(Prepared { observed: Some(seen), ..prepared }),
+                    PendingCall::Send(ResolvedProperties { observed: Some(seen), ..prepared }),
                 );
             }
             _ => self.stay_uncertain(now, key),
@@ -126,11 +128,11 @@ impl Operation {
         &self,
         step: &Step,
         object: Object,
-        prepared: &Prepared,
+        prepared: &ResolvedProperties,
         seen: &Stored,
     ) -> Option<Verdict> {
         let pinned = self.pinned(&step.type_name)?;
-        let quiet = self.quietly(step, seen);
+        let quiet = self.without_ignored_changes(step, seen);
         Some(diff(&Comparison {
             schema: &pinned.schema,
             capabilities: &pinned.capabilities,
@@ -141,16 +143,16 @@ impl Operation {
         }))
     }
 
-    fn stay_uncertain(&mut self, now: Timestamp, key: Key) {
+    fn stay_uncertain(&mut self, now: Timestamp, key: TrackKey) {
         self.end_in_doubt(now, key, self.last_failure(key));
     }
 }
 
 /// Whether a remaining change is the step's own: it comes from the declaration, the plan showed it, or it is a secret,
 /// which no read can confirm.
-fn is_own(step: &Step, prepared: &Prepared, change: &PatchOp) -> bool {
+fn is_own(step: &Step, prepared: &ResolvedProperties, change: &PatchOp) -> bool {
     let planned =
-        matches!(&step.patch, Patch::Final(planned) if planned.iter().any(|it| it.path == change.path));
+        matches!(&step.patch, Patch::Final(planned) if planned.iter().any(|shown| shown.path == change.path));
     let mut secret = false;
     prepared
         .sent

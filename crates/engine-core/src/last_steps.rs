@@ -18,7 +18,7 @@ pub(crate) struct LastGate {
 }
 
 /// The effect of a step's end on the last steps.
-pub(crate) enum Passage {
+pub(crate) enum GateChange {
     Unchanged,
     /// These may start.
     Opened(Vec<StepId>),
@@ -47,18 +47,18 @@ impl LastGate {
     }
 
     /// Notes the end of a step.
-    pub(crate) fn done(&mut self, step: StepId, has_failed: bool) -> Passage {
+    pub(crate) fn done(&mut self, step: StepId, has_failed: bool) -> GateChange {
         if self.steps.is_empty() || self.is_closed || self.steps.contains(&step) {
-            return Passage::Unchanged;
+            return GateChange::Unchanged;
         }
         self.others_left -= 1;
         self.is_closed = has_failed;
         if has_failed {
-            Passage::Closed
+            GateChange::Closed
         } else if self.others_left == 0 {
-            Passage::Opened(std::mem::take(&mut self.waiting))
+            GateChange::Opened(std::mem::take(&mut self.waiting))
         } else {
-            Passage::Unchanged
+            GateChange::Unchanged
         }
     }
 

@@ -1,4 +1,5 @@
-//! One operation as a state machine without I/O.
+//! Executes one plan (an *operation*) as a state machine without I/O. The caller, or *driver*, feeds it [`Input`]s, and
+//! gets back [`Batch`]es of journal records to commit and of actions to start.
 //!
 //! **Architecture invariant:** every record of a batch is durable before any action of that batch starts.
 //! [`Batch::after_commit`] is the only way to get the actions, and it requires the commit.

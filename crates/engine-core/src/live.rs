@@ -1,8 +1,8 @@
 //! The work that is outstanding in this process. This state is volatile, and empty after a replay.
 
-use crate::durable_state::{Key, Phase};
+use crate::durable_state::{TrackKey, Phase};
 use crate::operation::Operation;
-use crate::step_properties::Prepared;
+use crate::step_properties::ResolvedProperties;
 use crate::{Waiting, WaitsFor};
 use formwork_core_model::{Failure, NativeId, Step, StepId, Timestamp};
 
@@ -12,7 +12,7 @@ const BYTES_PER_SLOT: usize = 32 << 10;
 /// A step or undo that is in progress in this process.
 #[derive(Debug)]
 pub(crate) struct Live {
-    pub(crate) state: State,
+    pub(crate) state: Activity,
     pub(crate) since: Timestamp,
     /// How many of the operation's slots it takes.
     slots: usize,
@@ -20,11 +20,11 @@ pub(crate) struct Live {
 
 /// The current activity of a [`Live`] step.
 #[derive(Debug)]
-pub(crate) enum State {
+pub(crate) enum Activity {
     /// An object is being read.
-    Reading(Box<Prepared>),
+    Reading(Box<ResolvedProperties>),
     /// The provider is being asked, before an update or for a data source.
-    Asking(Box<Prepared>),
+    Asking(Box<ResolvedProperties>),
     /// The other owners of this object are being searched for, before it is deleted.
     FindingOwners(NativeId),
     /// A permit was requested for this call.
@@ -53,14 +53,14 @@ pub(crate) enum State {
 #[derive(Debug)]
 pub(crate) enum PendingCall {
     /// Create or update with these properties.
-    Send(Prepared),
+    Send(ResolvedProperties),
     /// Delete the object with this id.
     Delete(NativeId),
     /// Repeat the call of an earlier intent.
-    Repeat(Prepared),
+    Repeat(ResolvedProperties),
 }
 
-impl State {
+impl Activity {
     /// Whether it takes one of the operation's slots.
     fn occupies(&self) -> bool {
         !matches!(self, Self::Backoff | Self::Doubt)
@@ -68,7 +68,7 @@ impl State {
 }
 
 impl Operation {
-    pub(crate) fn set_live(&mut self, now: Timestamp, key: Key, state: State) {
+    pub(crate) fn set_live(&mut self, now: Timestamp, key: TrackKey, state: Activity) {
         self.again.remove(&key);
         let slots = if state.occupies() { self.slots_of(key) } else { 0 };
         self.slots_used += slots;
@@ -76,18 +76,18 @@ impl Operation {
         self.slots_used -= before.map_or(0, |before| before.slots);
     }
 
-    pub(crate) fn take_live(&mut self, key: Key) -> Option<State> {
+    pub(crate) fn take_live(&mut self, key: TrackKey) -> Option<Activity> {
         let live = self.live.remove(&key)?;
         self.slots_used -= live.slots;
         Some(live.state)
     }
 
     /// How many slots a step takes. Its values are copied several times while it runs, so large ones take more.
-    fn slots_of(&self, key: Key) -> usize {
+    fn slots_of(&self, key: TrackKey) -> usize {
         1 + self.step(key.step).map_or(0, Step::input_bytes) / BYTES_PER_SLOT
     }
 
-    pub(crate) fn state(&self, key: Key) -> Option<&State> {
+    pub(crate) fn state(&self, key: TrackKey) -> Option<&Activity> {
         self.live.get(&key).map(|live| &live.state)
     }
 
@@ -102,7 +102,7 @@ impl Operation {
 
     /// Whether the call of a step, or of its undo, is in flight or being polled.
     pub fn has_open_call(&self, step: StepId, undo: bool) -> bool {
-        matches!(self.state(Key { step, undo }), Some(State::Calling | State::PollPause | State::Polling))
+        matches!(self.state(TrackKey { step, undo }), Some(Activity::Calling | Activity::PollPause | Activity::Polling))
     }
 
     /// The steps in progress and the reason that each is waiting, for heartbeats and progress displays.
@@ -126,19 +126,19 @@ impl Operation {
         waiting.collect()
     }
 
-    fn waits_for(&self, key: Key, state: &State) -> WaitsFor {
+    fn waits_for(&self, key: TrackKey, state: &Activity) -> WaitsFor {
         let phase = self.facts.track(key).map(|track| &track.phase);
         match (state, phase) {
-            (State::Permit(_), _) => WaitsFor::Permit,
-            (State::Calling, _) => {
+            (Activity::Permit(_), _) => WaitsFor::Permit,
+            (Activity::Calling, _) => {
                 let not_after = self.intent(key).map(|intent| intent.not_after);
                 WaitsFor::Answer(not_after.unwrap_or_default())
             }
-            (State::PollPause | State::Polling, Some(Phase::Accepted { deadline, .. })) => {
+            (Activity::PollPause | Activity::Polling, Some(Phase::Accepted { deadline, .. })) => {
                 WaitsFor::Provider(*deadline)
             }
-            (State::Backoff, Some(Phase::Backoff { at })) => WaitsFor::Retry(*at),
-            (State::Doubt, Some(Phase::Doubtful { resolve_at })) => WaitsFor::Resolution(*resolve_at),
+            (Activity::Backoff, Some(Phase::Backoff { at })) => WaitsFor::Retry(*at),
+            (Activity::Doubt, Some(Phase::Doubtful { resolve_at })) => WaitsFor::Resolution(*resolve_at),
             _ => WaitsFor::Read,
         }
     }

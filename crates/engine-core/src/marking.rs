@@ -1,9 +1,11 @@
-//! Steps in which a value becomes secret, or ceases to be, and otherwise stays the same.
+//! Handles steps in which a value becomes secret, or ceases to be, and otherwise stays the same.
+//!
+//! A secret's *mark* is the digest by which the resources that refer to it notice a change.
 
 use crate::ignoring::ignored_by;
 use crate::operation::Operation;
 use crate::step::recorded;
-use crate::step_properties::{Prepared, as_planned};
+use crate::step_properties::{ResolvedProperties, as_planned};
 use formwork_core_model::{
     Action, Digest, Object, Outcome, Path, Row, Schema, SecretKeeping, Step, Stored, StoredLeaf, digest_of,
     same, secret_paths_of,
@@ -11,7 +13,7 @@ use formwork_core_model::{
 use formwork_planner::{conceal_like, is_create_only, newly_secret, with_declared_secrecy, with_values};
 use std::borrow::Cow;
 
-impl Prepared {
+impl ResolvedProperties {
     /// An object with the new form of each create-only or kept value that differs only in its secrecy. For any other value an
     /// update follows, which tells the plugin.
     pub(crate) fn with_same_values<'o>(&self, schema: &Schema, object: &'o Object) -> Cow<'o, Object> {
@@ -27,19 +29,19 @@ impl Prepared {
 
 impl Operation {
     /// An object's sent properties with the secrecy of the new ones; `None` if that is the secrecy that they have.
-    pub(crate) fn remarked(&self, step: &Step, object: &Object, prepared: &Prepared) -> Option<Stored> {
+    pub(crate) fn with_new_secrecy(&self, step: &Step, object: &Object, prepared: &ResolvedProperties) -> Option<Stored> {
         let is_stored_here = self.capabilities(step)?.secrets == SecretKeeping::Ledger;
         let has_same_secrets = secret_paths_of(&object.sent) == secret_paths_of(&prepared.sent);
         if !is_stored_here || has_same_secrets && prepared.same_values.is_empty() {
             return None;
         }
         let computed = Object { sent: with_values(&object.sent, &prepared.same_values), ..object.clone() };
-        let remarked = with_declared_secrecy(&computed, &as_planned(prepared), &self.key);
-        (!same(&remarked.comparable(), &object.sent.comparable())).then_some(remarked)
+        let with_new_secrecy = with_declared_secrecy(&computed, &as_planned(prepared), &self.key);
+        (!same(&with_new_secrecy.comparable(), &object.sent.comparable())).then_some(with_new_secrecy)
     }
 
     /// The outcome of a conditional step whose references have kept their values. One that has become secret is recorded so.
-    pub(crate) fn idle_outcome(&self, step: &Step, row: &Row, prepared: &Prepared) -> Outcome {
+    pub(crate) fn idle_outcome(&self, step: &Step, row: &Row, prepared: &ResolvedProperties) -> Outcome {
         let writes = matches!(step.action, Action::Update | Action::Replace);
         if writes
             && row.current.as_ref().is_some_and(|object| self.changes_only_secrecy(step, object, prepared))
@@ -49,9 +51,9 @@ impl Operation {
         Outcome::NoOp
     }
 
-    fn changes_only_secrecy(&self, step: &Step, object: &Object, prepared: &Prepared) -> bool {
-        let remarked = self.remarked(step, object, prepared);
-        remarked.is_some_and(|before| same(&before.comparable(), &prepared.sent.comparable()))
+    fn changes_only_secrecy(&self, step: &Step, object: &Object, prepared: &ResolvedProperties) -> bool {
+        let with_new_secrecy = self.with_new_secrecy(step, object, prepared);
+        with_new_secrecy.is_some_and(|before| same(&before.comparable(), &prepared.sent.comparable()))
     }
 
     /// Completes the outcome of a step that leaves a row its object.
@@ -82,7 +84,7 @@ impl Operation {
         if is_record {
             self.conceal_responses(step, &before.sent, object);
         }
-        let prepared = Prepared { sent: object.sent.clone(), ..Prepared::default() };
+        let prepared = ResolvedProperties { sent: object.sent.clone(), ..ResolvedProperties::default() };
         let is_marking = is_record && secrets != secret_paths_of(&before.sent)
             || self.changes_only_secrecy(step, before, &prepared);
         if is_marking {
@@ -112,7 +114,7 @@ impl Operation {
 
     /// Conceals the values that a record makes secret. The read before it knew only the row's earlier secrets.
     fn conceal_responses(&self, step: &Step, before: &Stored, object: &mut Object) {
-        let declared = as_planned(&Prepared { sent: object.sent.clone(), ..Prepared::default() });
+        let declared = as_planned(&ResolvedProperties { sent: object.sent.clone(), ..ResolvedProperties::default() });
         let secrets = newly_secret(before, &declared);
         // No update follows for an ignored value, so its checksums are concealed here too.
         if !secrets.is_empty() && ignored_by(step).is_some() {

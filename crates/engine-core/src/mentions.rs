@@ -13,7 +13,7 @@ const CONTAINER: &str = "namespace";
 
 /// The strings of some properties that count as names. Each includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Reading {
+pub(crate) enum MentionScope {
     /// The values of members.
     Members,
     /// The elements of lists.
@@ -33,7 +33,7 @@ pub(crate) enum Mention {
 
 /// Whether an object that was sent these properties may name another one.
 pub fn names(sent: &Stored, object: &Object) -> bool {
-    let found = mentions(sent.masked(), Reading::Parts);
+    let found = mentions(sent.masked(), MentionScope::Parts);
     ways_to_name(object).iter().any(|mention| found.contains(mention))
 }
 
@@ -55,29 +55,29 @@ pub(crate) fn ways_to_name(object: &Object) -> FxHashSet<Mention> {
 }
 
 /// The mentions in the properties of an object, apart from its own name.
-pub(crate) fn mentions(mut properties: Json, reading: Reading) -> FxHashSet<Mention> {
+pub(crate) fn mentions(mut properties: Json, scope: MentionScope) -> FxHashSet<Mention> {
     for own_name in ["/name", "/metadata/name"] {
         if let Some(name) = properties.pointer_mut(own_name) {
             *name = Json::Null;
         }
     }
     let mut found = FxHashSet::default();
-    collect(&properties, reading, &mut found);
+    collect(&properties, scope, &mut found);
     found
 }
 
-fn collect(value: &Json, reading: Reading, found: &mut FxHashSet<Mention>) {
+fn collect(value: &Json, scope: MentionScope, found: &mut FxHashSet<Mention>) {
     match value {
         Json::String(text) => {
             found.insert(Mention::Name(text.clone()));
-            if reading == Reading::Parts {
+            if scope == MentionScope::Parts {
                 collect_parts(text, found);
             }
         }
         Json::Array(elements) => {
             for element in elements {
-                if reading >= Reading::Elements || !element.is_string() {
-                    collect(element, reading, found);
+                if scope >= MentionScope::Elements || !element.is_string() {
+                    collect(element, scope, found);
                 }
             }
         }
@@ -86,7 +86,7 @@ fn collect(value: &Json, reading: Reading, found: &mut FxHashSet<Mention>) {
                 if let (CONTAINER, Json::String(id)) = (key.as_str(), member) {
                     found.insert(Mention::Id(id.clone()));
                 } else if !LABELS.contains(&key.as_str()) {
-                    collect(member, reading, found);
+                    collect(member, scope, found);
                 }
             }
         }

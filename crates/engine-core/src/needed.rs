@@ -3,8 +3,8 @@
 //! The result depends only on the plan, on the ends of its steps, and on objects that the rollback leaves alone. So a replay
 //! finds the same, however many undos have run.
 
-use crate::durable_state::End;
-use crate::mentions::{Mention, Reading, mentions, ways_to_name};
+use crate::durable_state::OutcomeKind;
+use crate::mentions::{Mention, MentionScope, mentions, ways_to_name};
 use crate::operation::Operation;
 use formwork_core_model::{Action, Failure, Json, Label, RowRef, Step, StepId, TypeName, Undo, WireCode};
 use formwork_rules::Law;
@@ -12,14 +12,14 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The reason to keep an object.
 #[derive(Clone, Debug)]
-pub(crate) enum Need {
+pub(crate) enum KeepReason {
     /// The object of this resource refers to it or names it.
     NamedBy(Label),
     /// Its undo would run hooks, which act on the object of this resource.
     HooksActOn(Label),
 }
 
-impl Need {
+impl KeepReason {
     pub(crate) fn failure(&self) -> Failure {
         let message = match self {
             Self::NamedBy(label) => format!("kept, because `{label}` stays and needs it."),
@@ -35,14 +35,14 @@ struct Search<'a> {
     /// The creates whose objects a rollback would delete.
     by_row: FxHashMap<&'a RowRef, &'a Step>,
     by_mention: FxHashMap<Mention, Vec<&'a Step>>,
-    needed: FxHashMap<StepId, Need>,
+    needed: FxHashMap<StepId, KeepReason>,
     /// The needed ones whose own needs are still to be added.
     open: Vec<&'a Step>,
 }
 
 impl Operation {
     /// The creates whose objects must stay.
-    pub(crate) fn needed(&self) -> FxHashMap<StepId, Need> {
+    pub(crate) fn needed(&self) -> FxHashMap<StepId, KeepReason> {
         let mut search = Search::new(self);
         if !search.by_row.is_empty() {
             search.add_remaining_steps();
@@ -84,8 +84,8 @@ impl<'a> Search<'a> {
             let Some(ending) = track.ending() else { continue };
             // A write that did not succeed may have taken effect, as in a rollout that does not become ready.
             let is_without_effect = match ending.how {
-                End::Failed => !track.was_accepted || step.action != Action::Update,
-                how => matches!(how, End::Skipped | End::Collided),
+                OutcomeKind::Failed => !track.was_accepted || step.action != Action::Update,
+                how => matches!(how, OutcomeKind::Skipped | OutcomeKind::Collided),
             };
             if is_without_effect
                 || !operation.layout.rolls_back(step.id)
@@ -142,7 +142,7 @@ impl<'a> Search<'a> {
             }
             for other in &with_hooks {
                 if other.references.contains(&step.row) && self.by_row.contains_key(&other.row) {
-                    self.add(other, || Need::HooksActOn(step.label.clone()));
+                    self.add(other, || KeepReason::HooksActOn(step.label.clone()));
                 }
             }
         }
@@ -170,10 +170,10 @@ impl<'a> Search<'a> {
 
     fn add_named_by_written(&mut self, step: &Step) {
         let Some(planned) = &step.after else { return };
-        let reading =
-            if self.operation.has_tiers(&step.type_name) { Reading::Parts } else { Reading::Elements };
-        for named in self.named(planned.masked(), reading) {
-            self.add(named, || Need::NamedBy(step.label.clone()));
+        let scope =
+            if self.operation.has_tiers(&step.type_name) { MentionScope::Parts } else { MentionScope::Elements };
+        for named in self.named(planned.masked(), scope) {
+            self.add(named, || KeepReason::NamedBy(step.label.clone()));
         }
     }
 
@@ -182,16 +182,16 @@ impl<'a> Search<'a> {
         if !self.operation.has_tiers(type_name) {
             return;
         }
-        for named in self.named(properties, Reading::Members) {
+        for named in self.named(properties, MentionScope::Members) {
             if self.operation.has_tiers(&named.type_name) {
-                self.add(named, || Need::NamedBy(label.clone()));
+                self.add(named, || KeepReason::NamedBy(label.clone()));
             }
         }
     }
 
     /// The creates whose objects some properties name, in the order of the plan.
-    fn named(&self, properties: Json, reading: Reading) -> Vec<&'a Step> {
-        let found = mentions(properties, reading);
+    fn named(&self, properties: Json, scope: MentionScope) -> Vec<&'a Step> {
+        let found = mentions(properties, scope);
         let mut named: Vec<&'a Step> =
             found.iter().filter_map(|mention| self.by_mention.get(mention)).flatten().copied().collect();
         named.sort_by_key(|step| step.id);
@@ -200,11 +200,11 @@ impl<'a> Search<'a> {
 
     fn add_row(&mut self, row: &RowRef, user: &Label) {
         if let Some(created) = self.by_row.get(row).copied() {
-            self.add(created, || Need::NamedBy(user.clone()));
+            self.add(created, || KeepReason::NamedBy(user.clone()));
         }
     }
 
-    fn add(&mut self, created: &'a Step, need: impl FnOnce() -> Need) {
+    fn add(&mut self, created: &'a Step, need: impl FnOnce() -> KeepReason) {
         if let std::collections::hash_map::Entry::Vacant(entry) = self.needed.entry(created.id) {
             entry.insert(need());
             self.open.push(created);

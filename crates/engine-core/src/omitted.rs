@@ -99,9 +99,8 @@ impl Operation {
 
     /// An object without the unset properties whose values a step's plan leaves to other resources.
     fn with_planned_unset<'o>(&self, step: &Step, object: &'o Object) -> Cow<'o, Object> {
-        let (Some(pinned), Some(seen)) = (self.pinned(&object.type_name), &step.before) else {
-            return Cow::Borrowed(object);
-        };
+        let Some(pinned) = self.pinned(&object.type_name) else { return Cow::Borrowed(object) };
+        let Some(seen) = &step.before else { return Cow::Borrowed(object) };
         let mut planned = Cow::Borrowed(object);
         if let Patch::Final(patch) = &step.patch {
             if appeared(&pinned.schema, object, seen).next().is_some() {
@@ -119,6 +118,6 @@ impl Operation {
     /// The observation of a step's plan, if the step reverts the values that have appeared in it.
     fn reverted_observation<'s>(&self, step: &'s Step) -> Option<&'s Stored> {
         let reverts = step.action == Action::Update && self.ownership(step) == Ownership::Full;
-        step.before.as_ref().filter(|_| reverts)
+        if reverts { step.before.as_ref() } else { None }
     }
 }

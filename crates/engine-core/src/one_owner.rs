@@ -5,8 +5,8 @@
 //! journal, and the search is repeated after a crash, so it needs no record of its own.
 
 use crate::Act;
-use crate::durable_state::Key;
-use crate::live::{PendingCall, State};
+use crate::durable_state::TrackKey;
+use crate::live::{PendingCall, Activity};
 use crate::operation::Operation;
 use formwork_core_model::{
     Action, ErrorCode, Event, Failure, Guard, IntentKind, NativeId, Object, Outcome, PinnedType, RowId, Step,
@@ -78,17 +78,17 @@ pub fn may_be_shared(pinned: &PinnedType) -> bool {
 
 impl Operation {
     /// Starts the search for other owners of an object. Returns `false` if there can be none.
-    pub(crate) fn find_owners(&mut self, now: Timestamp, key: Key, native_id: &NativeId) -> bool {
+    pub(crate) fn find_owners(&mut self, now: Timestamp, key: TrackKey, native_id: &NativeId) -> bool {
         let step = self.step(key.step).filter(|step| self.pinned(&step.type_name).is_some_and(may_be_shared));
         let Some(row) = step.map(|step| self.row_id(&step.row)) else { return false };
         let query = OwnerQuery { step: key.step, kind: self.kind(key), row, native_id: native_id.clone() };
-        self.set_live(now, key, State::FindingOwners(native_id.clone()));
+        self.set_live(now, key, Activity::FindingOwners(native_id.clone()));
         self.out.then.push(Act::FindOwners(query));
         true
     }
 
-    pub(crate) fn on_owners(&mut self, now: Timestamp, key: Key, found: Result<Vec<OtherOwner>, Failure>) {
-        let Some(State::FindingOwners(native_id)) = self.state(key) else { return };
+    pub(crate) fn on_owners(&mut self, now: Timestamp, key: TrackKey, found: Result<Vec<OtherOwner>, Failure>) {
+        let Some(Activity::FindingOwners(native_id)) = self.state(key) else { return };
         let native_id = native_id.clone();
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(key.step) else { return };
@@ -109,7 +109,7 @@ impl Operation {
             self.request_permit(now, key, PendingCall::Delete(native_id));
         } else {
             self.take_live(key);
-            self.read_or_arrange(now, &plan, step);
+            self.read_or_request_call(now, &plan, step);
         }
     }
 
@@ -124,19 +124,19 @@ impl Operation {
         };
         deletes
             && without_id_suffix(object.native_id.as_str()).is_some()
-            && self.pinned(&step.type_name).is_some_and(|it| it.abilities.plans && may_be_shared(it))
+            && self.pinned(&step.type_name).is_some_and(|pinned| pinned.abilities.plans && may_be_shared(pinned))
     }
 
     /// Whether a row still has the object. If all of its rows are deleted at once, each finds the others; only the last
     /// one must not forget it.
     fn still_has(&self, other: &OtherOwner) -> bool {
         let own =
-            self.rows.get(&other.row).filter(|row| self.plan.stacks.iter().any(|it| it.id == row.stack));
+            self.rows.get(&other.row).filter(|row| self.plan.stacks.iter().any(|stack| stack.id == row.stack));
         own.is_none_or(|row| row.current.as_ref().is_some_and(|object| object.native_id == other.native_id))
     }
 
     /// Whether the object of another row is to be deleted as well, so that it does not matter whether it is the same.
-    fn also_deletes(&self, key: Key, row: &RowId) -> bool {
+    fn also_deletes(&self, key: TrackKey, row: &RowId) -> bool {
         let deletes = |step: &&Step| {
             if key.undo {
                 return step.undo == Undo::DeleteCreated;
@@ -151,7 +151,7 @@ impl Operation {
     fn forget_shared(
         &mut self,
         now: Timestamp,
-        key: Key,
+        key: TrackKey,
         step: &Step,
         native_id: NativeId,
         other: &OtherOwner,

@@ -2,9 +2,9 @@
 
 use crate::bystanders::BystanderCheck;
 use crate::draft::Draft;
-use crate::durable_state::{CancelMode, Facts, Key, Phase};
+use crate::durable_state::{CancelMode, DurableState, TrackKey, Phase};
 use crate::fold::fold;
-use crate::live::{Live, State};
+use crate::live::{Live, Activity};
 use crate::rollback::Rollback;
 use crate::schedule::{Consequence, Layout, Schedule, StepState};
 use crate::withholding::Withholding;
@@ -34,7 +34,7 @@ pub struct Operation {
     pub(crate) type_limits: BTreeMap<TypeName, TypeLimits>,
     pub(crate) token_scopes: BTreeMap<TypeName, String>,
     /// The provider's last progress note for each unfinished call.
-    pub(crate) notes: BTreeMap<Key, String>,
+    pub(crate) notes: BTreeMap<TrackKey, String>,
     /// Whether the process that ran the operation before this one is known to be dead.
     pub(crate) caller_died: bool,
     /// Whether that process may still be running, and so may its calls.
@@ -43,15 +43,15 @@ pub struct Operation {
     pub(crate) minted: Vec<RowId>,
     pub(crate) rows: IndexMap<RowId, Row>,
     pub(crate) layout: Layout,
-    pub(crate) facts: Facts,
+    pub(crate) facts: DurableState,
     pub(crate) schedule: Schedule,
     /// The work that is outstanding in this process.
-    pub(crate) live: BTreeMap<Key, Live>,
+    pub(crate) live: BTreeMap<TrackKey, Live>,
     pub(crate) slots_used: usize,
     /// The number of consecutive polls of each call that were answered with `SERVICE_UNAVAILABLE`.
-    pub(crate) poll_outages: BTreeMap<Key, u32>,
+    pub(crate) poll_outages: BTreeMap<TrackKey, u32>,
     /// Calls that may be made again as soon as a slot is free.
-    pub(crate) again: BTreeSet<Key>,
+    pub(crate) again: BTreeSet<TrackKey>,
     /// The running step of each row. A row has only one intent at a time.
     pub(crate) busy: FxHashMap<RowId, StepId>,
     pub(crate) queued: FxHashMap<RowId, Vec<StepId>>,
@@ -101,7 +101,7 @@ impl Operation {
         let stacks = layout.stacks.len();
         Self {
             schedule: Schedule::new(&spec.plan, &layout),
-            facts: Facts::new(spec.plan.steps.len()),
+            facts: DurableState::new(spec.plan.steps.len()),
             layout,
             id: spec.id,
             actor: spec.actor,
@@ -195,14 +195,15 @@ impl Operation {
         spec.minted.clone_from(minted);
         let mut operation = Self::new(spec);
         for entry in journal {
-            operation.check(entry)?;
+            operation.check_entry(entry)?;
             operation.apply(entry, false);
         }
         operation.rebuild();
         Ok(operation)
     }
 
-    fn check(&self, entry: &JournalEntry) -> Result<(), ReplayError> {
+    /// Checks that a journal entry belongs to this operation and can follow those already applied.
+    fn check_entry(&self, entry: &JournalEntry) -> Result<(), ReplayError> {
         let sequence = entry.sequence;
         if entry.version > JOURNAL_VERSION {
             return Err(ReplayError::Version { sequence, found: entry.version });
@@ -261,7 +262,7 @@ impl Operation {
         self.reinstate(now);
         for at in 0..self.plan.steps.len() {
             let step = self.plan.steps[at].id;
-            for key in [Key::forward(step), Key { step, undo: true }] {
+            for key in [TrackKey::forward(step), TrackKey { step, undo: true }] {
                 if self.facts.track(key).is_some_and(crate::durable_state::Track::is_open) {
                     self.resume_track(now, key);
                 }
@@ -275,7 +276,7 @@ impl Operation {
     }
 
     /// Resumes a step or undo where an earlier process left it.
-    fn resume_track(&mut self, now: Timestamp, key: Key) {
+    fn resume_track(&mut self, now: Timestamp, key: TrackKey) {
         if self.restored && self.intent(key).is_some() {
             return self.inspect(now, key);
         }
@@ -301,12 +302,12 @@ impl Operation {
                 }
                 return;
             }
-            Phase::Accepted { poll_at, .. } => (State::PollPause, TimerKey::Poll(key.step, kind), poll_at),
-            Phase::Backoff { at } => (State::Backoff, TimerKey::Retry(key.step, kind), at),
-            Phase::Doubtful { resolve_at } => (State::Doubt, TimerKey::Resolve(key.step, kind), resolve_at),
+            Phase::Accepted { poll_at, .. } => (Activity::PollPause, TimerKey::Poll(key.step, kind), poll_at),
+            Phase::Backoff { at } => (Activity::Backoff, TimerKey::Retry(key.step, kind), at),
+            Phase::Doubtful { resolve_at } => (Activity::Doubt, TimerKey::Resolve(key.step, kind), resolve_at),
             Phase::Waiting | Phase::Settled(_) => return,
         };
-        if matches!(state, State::Backoff) && self.is_stopped(key) {
+        if matches!(state, Activity::Backoff) && self.is_stopped(key) {
             self.abandon(now, key);
             return;
         }
@@ -325,9 +326,9 @@ impl Operation {
             Input::AskDone { step, answer } => self.on_asked(now, step, answer),
             Input::Noted { call, note } => self.on_note(now, call, &note),
             Input::LookupDone { step, found } => self.on_found(now, step, found),
-            Input::OwnersFound { step, kind, found } => self.on_owners(now, Key::of(step, kind), found),
+            Input::OwnersFound { step, kind, found } => self.on_owners(now, TrackKey::of(step, kind), found),
             Input::BystandersChecked(damage) => self.on_bystanders(damage),
-            Input::PermitGranted { step, kind } => self.on_permit(now, Key::of(step, kind)),
+            Input::PermitGranted { step, kind } => self.on_permit(now, TrackKey::of(step, kind)),
             Input::Answered { call, answer } => self.on_answer(now, call, answer),
             Input::TimerDue(timer) => self.on_timer(now, timer),
             Input::Cancel { force } => self.on_cancel(now, force),
@@ -341,6 +342,7 @@ impl Operation {
         while !self.is_finished() && self.advance_once(now) {}
     }
 
+    /// Makes the most urgent move that is possible. Returns `false` if the operation must wait for an input.
     fn advance_once(&mut self, now: Timestamp) -> bool {
         if let Some(blocked) = self.schedule.blocked.pop_front() {
             self.on_blocked(now, blocked);
@@ -372,7 +374,7 @@ impl Operation {
             formwork_core_model::WireCode::InternalError,
             "The step is waiting for a dependency that will never finish.",
         );
-        self.settle(now, Key::forward(step), Outcome::Failed { failure });
+        self.settle(now, TrackKey::forward(step), Outcome::Failed { failure });
         true
     }
 
@@ -420,7 +422,7 @@ impl Operation {
     }
 
     /// Ends a step, or its undo.
-    pub(crate) fn settle(&mut self, now: Timestamp, key: Key, mut outcome: Outcome) {
+    pub(crate) fn settle(&mut self, now: Timestamp, key: TrackKey, mut outcome: Outcome) {
         let Some(step) = self.plan.step(key.step) else { return };
         self.follow_marking(step, &mut outcome);
         self.follow_omissions(step, &mut outcome);
@@ -457,6 +459,7 @@ impl Operation {
         }
     }
 
+    /// The effect of a settled step on the steps that wait for it.
     fn consequence(&self, step: StepId) -> Consequence {
         let success =
             self.facts.steps[step.index()].forward.ending().is_some_and(|ending| ending.how.is_success());
@@ -502,15 +505,15 @@ impl Operation {
     }
 
     /// The open intent of a step or its undo. For a `Resolve` step, this is the earlier operation's intent.
-    pub(crate) fn intent(&self, key: Key) -> Option<&OpenIntent> {
+    pub(crate) fn intent(&self, key: TrackKey) -> Option<&OpenIntent> {
         let intent = self.row_of(key.step)?.intent.as_ref()?;
-        let own = intent.operation == self.id && Key::of(intent.step, intent.kind) == key;
+        let own = intent.operation == self.id && TrackKey::of(intent.step, intent.kind) == key;
         let resolves = self.step(key.step)?.action == formwork_core_model::Action::Resolve;
         (own || (resolves && !key.undo)).then_some(intent)
     }
 
     /// The kind of effect that a step or its undo has.
-    pub(crate) fn kind(&self, key: Key) -> IntentKind {
+    pub(crate) fn kind(&self, key: TrackKey) -> IntentKind {
         use formwork_core_model::Action;
         if key.undo {
             return IntentKind::Undo;

@@ -32,6 +32,7 @@ pub fn resolve_outputs<'r>(
     (outputs.collect(), stack.metadata.as_ref().and_then(|metadata| shown(row, metadata)))
 }
 
+/// Resolves a value for display, with secrets masked.
 fn shown(rows: Rows<'_, '_>, inputs: &Inputs) -> Option<Json> {
     let shown: Result<Option<Tree<NoLeaf>>, Infallible> = inputs.try_map(&mut |_, leaf| {
         Ok(match leaf {

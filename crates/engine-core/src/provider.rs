@@ -1,11 +1,11 @@
 //! Steps of types whose provider takes part in planning: the check before an update, data sources, and token
 //! scopes.
 
-use crate::durable_state::Key;
-use crate::live::{PendingCall, State};
+use crate::durable_state::TrackKey;
+use crate::live::{PendingCall, Activity};
 use crate::operation::Operation;
 use crate::step::{adopted, drifted, recorded};
-use crate::step_properties::Prepared;
+use crate::step_properties::ResolvedProperties;
 use crate::{Act, SecretFill};
 use formwork_core_model::{
     Action, Certainty, ClientToken, Failure, InputLeaf, InputPart, Inputs, Json, NativeId, Object, Outcome,
@@ -76,8 +76,10 @@ impl Operation {
 
     pub(crate) fn in_scope(&self, type_name: &TypeName, token: ClientToken) -> ClientToken {
         // A restored operation's calls left no receipts here, so a missing one must not prove that none was made.
-        let scope = self.token_scopes.get(type_name).filter(|_| !self.restored);
-        scope.map_or(token, |scope| scoped(token, scope))
+        if self.restored {
+        return token;
+        }
+        self.token_scopes.get(type_name).map_or(token, |scope| scoped(token, scope))
     }
 
     pub(crate) fn abilities(&self, type_name: &TypeName) -> TypeAbilities {
@@ -108,14 +110,17 @@ impl Operation {
         };
         let mut any = false;
         inputs.for_each_leaf(&mut |_, leaf| any = any || nulled(leaf).is_some());
-        let Ok(mapped) = any.then_some(inputs)?.try_map::<_, Infallible>(&mut |_, leaf| {
+        if !any {
+        return None;
+        }
+        let Ok(mapped) = inputs.try_map::<_, Infallible>(&mut |_, leaf| {
             Ok(Some(nulled(leaf).unwrap_or_else(|| Inputs::Leaf(leaf.clone()))))
         });
         mapped
     }
 
     /// Whether an object's only changes since the plan are to the values that its step would send, or to foreign members.
-    pub(crate) fn moved_as_declared(&self, step: &Step, prepared: &Prepared, seen: &Stored) -> bool {
+    pub(crate) fn moved_as_declared(&self, step: &Step, prepared: &ResolvedProperties, seen: &Stored) -> bool {
         let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
         // Renaming an object also changes the objects that refer to it.
         let mut awaited = step.after_steps.iter().filter_map(|on| self.step(*on));
@@ -132,23 +137,25 @@ impl Operation {
     /// Stores the values that a data source had when the plan was made, or reads it now.
     pub(crate) fn read_data(&mut self, now: Timestamp, step: &Step) {
         match (self.prepare(step), &step.before) {
-            (Err(failure), _) => self.settle(now, Key::forward(step.id), Outcome::Failed { failure }),
+            (Err(failure), _) => self.settle(now, TrackKey::forward(step.id), Outcome::Failed { failure }),
             (Ok(prepared), Some(values)) => self.keep_data(now, step, prepared, values.clone()),
             (Ok(prepared), None) => self.ask_provider(now, step, prepared, None),
         }
     }
 
-    fn keep_data(&mut self, now: Timestamp, step: &Step, prepared: Prepared, values: Stored) {
+    fn keep_data(&mut self, now: Timestamp, step: &Step, prepared: ResolvedProperties, values: Stored) {
         let object = Object { sent: prepared.sent, ..adopted(step, &data_id(&values), values) };
-        self.settle(now, Key::forward(step.id), Outcome::Recorded { object: Some(Box::new(object)) });
+        self.settle(now, TrackKey::forward(step.id), Outcome::Recorded { object: Some(Box::new(object)) });
     }
 
     /// Continues a create, update or replacement of a type whose provider plans. If the object may already
     /// match its declaration, or the call might do more than was approved, the provider is asked first.
-    pub(crate) fn arrange_with_provider(&mut self, now: Timestamp, step: &Step, prepared: Prepared) {
-        let key = Key::forward(step.id);
-        let row = self.row_for(&step.row).filter(|_| !self.is_idle(step, &prepared));
-        let Some(row) = row else { return self.settle(now, key, Outcome::NoOp) };
+    pub(crate) fn request_call_after_asking(&mut self, now: Timestamp, step: &Step, prepared: ResolvedProperties) {
+        let key = TrackKey::forward(step.id);
+        if self.is_idle(step, &prepared) {
+        return self.settle(now, key, Outcome::NoOp);
+        }
+        let Some(row) = self.row_for(&step.row) else { return self.settle(now, key, Outcome::NoOp) };
         let asks = step.action == Action::Update || self.was_resolved(row);
         let object = row.current.as_ref().filter(|object| asks && object.type_name == step.type_name);
         match object {
@@ -171,7 +178,7 @@ impl Operation {
         &mut self,
         now: Timestamp,
         step: &Step,
-        prepared: Prepared,
+        prepared: ResolvedProperties,
         object: Option<(NativeId, Stored)>,
     ) {
         let timeout = self.capabilities(step).map_or(0, |capabilities| capabilities.timeout_millis);
@@ -190,17 +197,18 @@ impl Operation {
             dependencies: step.references.iter().map(|row| self.row_id(row)).collect(),
             deadline: now.plus(timeout),
         };
-        self.set_live(now, Key::forward(step.id), State::Asking(Box::new(prepared)));
+        self.set_live(now, TrackKey::forward(step.id), Activity::Asking(Box::new(prepared)));
         self.out.then.push(Act::Ask(Box::new(call)));
     }
 
     pub(crate) fn on_asked(&mut self, now: Timestamp, step: StepId, answer: AskAnswer) {
-        let key = Key::forward(step);
+        let key = TrackKey::forward(step);
         let plan = Arc::clone(&self.plan);
-        let Some(step) = plan.step(step).filter(|_| matches!(self.state(key), Some(State::Asking(_)))) else {
-            return;
-        };
-        let Some(State::Asking(prepared)) = self.take_live(key) else { return };
+        let Some(step) = plan.step(step) else { return };
+        if !matches!(self.state(key), Some(Activity::Asking(_))) {
+        return;
+        }
+        let Some(Activity::Asking(prepared)) = self.take_live(key) else { return };
         let waits = step.action == Action::Update && self.row_for(&step.row).is_some_and(Row::is_unready);
         let outcome = match answer {
             AskAnswer::Data(values) => return self.keep_data(now, step, *prepared, values),
@@ -231,7 +239,7 @@ fn unapproved(step: &Step, changes: &[Path], replaces: bool) -> Option<String> {
             // The elements of a set may be reordered once its values are known, so whole properties are
             // compared.
             let is_planned =
-                |path: &Path| planned.iter().any(|it| it.path.segments().first() == path.segments().first());
+                |path: &Path| planned.iter().any(|change| change.path.segments().first() == path.segments().first());
             let path = changes.iter().find(|path| !is_planned(path))?;
             Some(format!("its provider now also wants to change `{path}`, which the plan did not show"))
         }

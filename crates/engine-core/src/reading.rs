@@ -1,10 +1,10 @@
 //! Handles the result of a read that precedes or replaces a call.
 
-use crate::durable_state::{End, Key};
-use crate::live::State;
+use crate::durable_state::{OutcomeKind, TrackKey};
+use crate::live::Activity;
 use crate::operation::Operation;
 use crate::step::{adopted, drifted};
-use crate::step_properties::Prepared;
+use crate::step_properties::ResolvedProperties;
 use crate::{Act, ReadAnswer, Timer, TimerKey};
 use formwork_core_model::{
     Action, Attempt, Entry, Event, Failure, Guard, NativeId, OperationErrorCode as Code, Outcome, Path, Plan,
@@ -17,30 +17,30 @@ const EXISTED: &str = "$existed";
 
 impl Operation {
     pub(crate) fn on_read(&mut self, now: Timestamp, step: StepId, answer: ReadAnswer) {
-        let key = Key::forward(step);
-        for key in [key, Key { step, undo: true }] {
-            if matches!(self.state(key), Some(State::Reviewing)) && self.is_withheld_delete(key) {
+        let key = TrackKey::forward(step);
+        for key in [key, TrackKey { step, undo: true }] {
+            if matches!(self.state(key), Some(Activity::Reviewing)) && self.is_withheld_delete(key) {
                 return self.on_withheld_delete_read(now, key, &answer);
             }
         }
-        if matches!(self.state(key), Some(State::Reviewing)) {
+        if matches!(self.state(key), Some(Activity::Reviewing)) {
             if crate::restored::deletes(self.kind(key)) {
                 return self.on_delete_reviewed(now, key, &answer);
             }
             return self.on_reviewed(now, key, answer);
         }
-        if !matches!(self.state(key), Some(State::Reading(_))) {
+        if !matches!(self.state(key), Some(Activity::Reading(_))) {
             return;
         }
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(step) else { return };
-        let Some(State::Reading(prepared)) = self.take_live(key) else { return };
+        let Some(Activity::Reading(prepared)) = self.take_live(key) else { return };
         match answer {
             ReadAnswer::Present { properties, mark } => {
                 let moved = differs_from_baseline(&step.guard, &mark)
                     && !self.moved_as_declared(step, &prepared, &properties)
                     || self.has_other_secrets(step, &properties);
-                self.on_object_present(now, &plan, step, *prepared, (properties, moved));
+                self.on_object_present(now, &plan, step, *prepared, properties, moved);
             }
             ReadAnswer::Gone | ReadAnswer::Failed { code: Some(Code::NotFound), .. } => {
                 self.on_object_gone(now, &plan, step, *prepared);
@@ -50,7 +50,7 @@ impl Operation {
             }
             // The plan promised this delete without a read, so a destroy works even if reads do not.
             ReadAnswer::Failed { .. } if is_unconditional_delete(step) => {
-                self.arrange(now, &plan, step, *prepared);
+                self.request_call(now, &plan, step, *prepared);
             }
             ReadAnswer::Failed { code, failure } => self.read_failed(now, step, code, failure),
         }
@@ -65,15 +65,17 @@ impl Operation {
             })
     }
 
+    /// Continues a step whose object was read as `seen`. `moved` means that it has changed since the plan was made.
     fn on_object_present(
         &mut self,
         now: Timestamp,
         plan: &Plan,
         step: &Step,
-        mut prepared: Prepared,
-        (seen, moved): (Stored, bool),
+        mut prepared: ResolvedProperties,
+        seen: Stored,
+        moved: bool,
     ) {
-        let key = Key::forward(step.id);
+        let key = TrackKey::forward(step.id);
         match &step.action {
             Action::Create => {
                 let failure = drifted(step, "it was missing at the last read, but exists again");
@@ -109,24 +111,24 @@ impl Operation {
             }
             _ => {
                 prepared.observed = Some(seen);
-                self.arrange(now, plan, step, prepared);
+                self.request_call(now, plan, step, prepared);
             }
         }
     }
 
     /// Handles an object that no longer exists. Deletes are idempotent, so a delete succeeds; any other step has
     /// drifted.
-    fn on_object_gone(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: Prepared) {
+    fn on_object_gone(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: ResolvedProperties) {
         if step.action == Action::Create {
-            return self.arrange(now, plan, step, prepared);
+            return self.request_call(now, plan, step, prepared);
         }
         if self.is_idle(step, &prepared) {
-            return self.settle(now, Key::forward(step.id), Outcome::NoOp);
+            return self.settle(now, TrackKey::forward(step.id), Outcome::NoOp);
         }
         if step.action == Action::Replace && self.has_overwritten_beside(step) {
-            return self.arrange(now, plan, step, prepared);
+            return self.request_call(now, plan, step, prepared);
         }
-        let outcome = match (&step.action, self.doomed(step)) {
+        let outcome = match (&step.action, self.object_to_delete(step)) {
             (Action::Delete { .. } | Action::Cleanup { .. }, Some(native_id)) => {
                 return self.settle_not_found(now, step.id, native_id);
             }
@@ -138,7 +140,7 @@ impl Operation {
             },
             _ => Outcome::Failed { failure: drifted(step, "it was deleted outside Formwork") },
         };
-        self.settle(now, Key::forward(step.id), outcome);
+        self.settle(now, TrackKey::forward(step.id), outcome);
     }
 
     /// Whether this operation has overwritten an object at a step's target. A create may take the name that a create-first
@@ -147,7 +149,7 @@ impl Operation {
         let has_overwritten = |other: &Step| {
             let ending = self.facts.steps.get(other.id.index()).and_then(|facts| facts.forward.ending());
             let object = self.row_for(&other.row).and_then(|row| row.current.as_ref());
-            ending.is_some_and(|ending| ending.how == End::Present)
+            ending.is_some_and(|ending| ending.how == OutcomeKind::Present)
                 && object.and_then(|object| object.echo.at(&Path::of([EXISTED])))
                     == Some(Stored::Plain(true.into()))
         };
@@ -162,7 +164,7 @@ impl Operation {
         let is_removed =
             self.step(step).is_some_and(|step| step.action == Action::Delete { replacing: false });
         let reported = self.out.events.len();
-        self.settle(now, Key::forward(step), Outcome::Absent { native_id });
+        self.settle(now, TrackKey::forward(step), Outcome::Absent { native_id });
         // The object may only be out of sight, as on a volume that is not mounted, so this is not reported as a delete.
         if is_removed && let Some(event) = self.out.events.get_mut(reported) {
             event.note = Some(format!("{} the object was not found", Event::SHARED));
@@ -170,7 +172,7 @@ impl Operation {
     }
 
     fn read_failed(&mut self, now: Timestamp, step: &Step, code: Option<Code>, failure: Failure) {
-        let key = Key::forward(step.id);
+        let key = TrackKey::forward(step.id);
         let is_transient = match code {
             None => true,
             Some(code) => matches!(
@@ -187,14 +189,14 @@ impl Operation {
     }
 
     /// Schedules the next attempt of a step or its undo, after a back-off.
-    pub(crate) fn back_off(&mut self, now: Timestamp, key: Key, failure: Failure) {
+    pub(crate) fn back_off(&mut self, now: Timestamp, key: TrackKey, failure: Failure) {
         let at = self.next_attempt(now, key, &failure);
         self.schedule_retry(now, key, at, failure, false, "waiting for the next attempt");
     }
 
     /// Repeats a successful delete at `at`, because an earlier, unanswered call may still take effect. The
     /// delete counts as done only once no earlier call can follow it.
-    pub(crate) fn delete_again(&mut self, now: Timestamp, key: Key, at: Timestamp) {
+    pub(crate) fn delete_again(&mut self, now: Timestamp, key: TrackKey, at: Timestamp) {
         let failure = Failure::new(
             WireCode::OutcomeUnknown,
             "An earlier delete call got no response and may still take effect.",
@@ -205,7 +207,7 @@ impl Operation {
     pub(crate) fn schedule_retry(
         &mut self,
         now: Timestamp,
-        key: Key,
+        key: TrackKey,
         at: Timestamp,
         failure: Failure,
         in_doubt: bool,
@@ -214,7 +216,7 @@ impl Operation {
         let Some(track) = self.facts.track(key) else { return };
         let attempt = Attempt { step: key.step, kind: self.kind(key), number: track.attempt };
         self.record(now, Entry::RetryAt { attempt, at, failure: failure.clone(), in_doubt });
-        self.set_live(now, key, State::Backoff);
+        self.set_live(now, key, Activity::Backoff);
         self.emit_waiting(now, key, Some(failure), why);
         let timer = Timer { key: TimerKey::Retry(key.step, attempt.kind), at };
         self.out.then.push(Act::SetTimer(timer));

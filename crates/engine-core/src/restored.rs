@@ -4,8 +4,8 @@
 //! The steps run in their usual order, but each call counts as sent and unanswered, and a read decides its outcome. So
 //! the ledger learns of every step that the original finished after the backup. Nothing is retried or rolled back.
 
-use crate::durable_state::Key;
-use crate::live::State;
+use crate::durable_state::TrackKey;
+use crate::live::Activity;
 use crate::operation::Operation;
 use crate::{Act, ReadAnswer, ReadCall};
 use formwork_core_model::{Attempt, Entry, Failure, IntentKind, Outcome, Timestamp, WireCode};
@@ -18,7 +18,7 @@ impl Operation {
     }
 
     /// Determines the outcome of a step's open intent by reading, without making its call.
-    pub(crate) fn inspect(&mut self, now: Timestamp, key: Key) {
+    pub(crate) fn inspect(&mut self, now: Timestamp, key: TrackKey) {
         let Some(intent) = self.intent(key) else { return };
         let attempt = Attempt { step: key.step, kind: intent.kind, number: intent.attempt };
         let read = if deletes(intent.kind) { self.read_of_deleted(now, key) } else { None };
@@ -29,7 +29,7 @@ impl Operation {
         self.record(now, Entry::Ambiguous { attempt, resolve_at: now, failure });
         match read {
             Some(read) => {
-                self.set_live(now, key, State::Reviewing);
+                self.set_live(now, key, Activity::Reviewing);
                 self.out.then.push(Act::Read(read));
             }
             None => self.resolve(now, key),
@@ -37,7 +37,7 @@ impl Operation {
     }
 
     /// The read that shows whether a step's delete took place; `None` if its type cannot be read.
-    pub(crate) fn read_of_deleted(&self, now: Timestamp, key: Key) -> Option<ReadCall> {
+    pub(crate) fn read_of_deleted(&self, now: Timestamp, key: TrackKey) -> Option<ReadCall> {
         let intent = self.intent(key)?;
         let capabilities = self.called_capabilities(key).filter(|capabilities| capabilities.read)?;
         let row = self.row_of(key.step)?;
@@ -53,7 +53,7 @@ impl Operation {
     }
 
     /// Handles the result of that read. An object that still exists is left to the next plan.
-    pub(crate) fn on_delete_reviewed(&mut self, now: Timestamp, key: Key, answer: &ReadAnswer) {
+    pub(crate) fn on_delete_reviewed(&mut self, now: Timestamp, key: TrackKey, answer: &ReadAnswer) {
         let outcome = match (answer, self.intent(key).and_then(|intent| intent.native_id.clone())) {
             (ReadAnswer::Gone, Some(native_id)) => Outcome::Absent { native_id },
             _ => Outcome::Uncertain { failure: self.last_failure(key) },

@@ -1,7 +1,7 @@
 //! Retries after `SERVICE_UNAVAILABLE` and `NOT_STABILIZED`, and the limits on retries and polls.
 
-use crate::durable_state::Key;
-use crate::live::State;
+use crate::durable_state::TrackKey;
+use crate::live::Activity;
 use crate::operation::Operation;
 use crate::unknown_outcome::findable;
 use crate::{Act, Found, Timer, TimerKey, TypeLimits, backoff};
@@ -14,35 +14,35 @@ impl Operation {
         self.type_limits.insert(type_name, limits);
     }
 
-    pub(crate) fn type_limits(&self, key: Key) -> TypeLimits {
+    pub(crate) fn type_limits(&self, key: TrackKey) -> TypeLimits {
         let called = self.intent(key).map(|intent| &intent.type_name);
         let type_name = called.or_else(|| self.step(key.step).map(|step| &step.type_name));
         type_name.and_then(|name| self.type_limits.get(name)).copied().unwrap_or_default()
     }
 
     /// How many attempts a step's call gets.
-    pub(crate) fn attempts(&self, key: Key) -> u32 {
+    pub(crate) fn attempts(&self, key: TrackKey) -> u32 {
         self.type_limits(key).attempts.unwrap_or(self.limits.attempts)
     }
 
     /// How long a step's unfinished call is polled, in milliseconds.
-    pub(crate) fn poll_limit(&self, key: Key) -> u64 {
+    pub(crate) fn poll_limit(&self, key: TrackKey) -> u64 {
         self.type_limits(key).poll_millis.unwrap_or(self.limits.poll_most_millis)
     }
 
     /// The time of the attempt that follows a failure: after the back-off, or the longer pause that the failure asks for.
-    pub(crate) fn next_attempt(&self, now: Timestamp, key: Key, failure: &Failure) -> Timestamp {
+    pub(crate) fn next_attempt(&self, now: Timestamp, key: TrackKey, failure: &Failure) -> Timestamp {
         let failures = self.facts.track(key).map_or(0, |track| track.retries + track.doubts);
         now.plus(backoff::pause(&self.limits, self.seed, key, failures).max(failure.asked_pause_millis()))
     }
 
     /// Whether the type's retry rule lets a failed call be repeated.
-    pub(crate) fn retries(&self, key: Key) -> bool {
+    pub(crate) fn retries(&self, key: TrackKey) -> bool {
         self.called_capabilities(key).is_some_and(|found| found.retry == RetryRule::ByCode)
     }
 
     /// Handles an answer that the provider is unavailable or not ready.
-    pub(crate) fn on_transient(&mut self, now: Timestamp, key: Key, failure: Failure) {
+    pub(crate) fn on_transient(&mut self, now: Timestamp, key: TrackKey, failure: Failure) {
         if self.kind(key) != IntentKind::Create {
             return self.repeat_change(now, key, failure);
         }
@@ -52,19 +52,19 @@ impl Operation {
         }
         // The lookup is not journaled: after a crash during it, the create counts as unanswered.
         let settle = self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
-        self.set_live(now, key, State::CheckPause(Box::new(failure)));
+        self.set_live(now, key, Activity::CheckPause(Box::new(failure)));
         let timer = Timer { key: TimerKey::Resolve(key.step, IntentKind::Create), at: now.plus(settle) };
         self.out.then.push(Act::SetTimer(timer));
     }
 
     /// Whether the object of a create that reported no effect is being looked up to make sure.
-    pub(crate) fn is_checking(&self, key: Key) -> bool {
-        matches!(self.state(key), Some(State::CheckPause(_) | State::Checking(_)))
+    pub(crate) fn is_checking(&self, key: TrackKey) -> bool {
+        matches!(self.state(key), Some(Activity::CheckPause(_) | Activity::Checking(_)))
     }
 
     /// Handles the result of that lookup. Only finding the object overrides the provider's answer, because
     /// during an outage the lookup fails too.
-    pub(crate) fn on_checked(&mut self, now: Timestamp, key: Key, found: Found, failure: Failure) {
+    pub(crate) fn on_checked(&mut self, now: Timestamp, key: TrackKey, found: Found, failure: Failure) {
         match found {
             Found::One { native_id, properties } => {
                 self.settle_present(now, key, native_id, Some(properties));
@@ -76,7 +76,7 @@ impl Operation {
     }
 
     /// Repeats an update or a delete that may have had some effect. If no attempt succeeds, the object is uncertain.
-    pub(crate) fn repeat_change(&mut self, now: Timestamp, key: Key, failure: Failure) {
+    pub(crate) fn repeat_change(&mut self, now: Timestamp, key: TrackKey, failure: Failure) {
         let has_token = self.intent(key).is_some_and(|intent| intent.lookup == Lookup::Token);
         if has_token || self.resolves(key) {
             return self.doubt(now, key, failure, true);

@@ -1,8 +1,8 @@
 //! Rollback: deletes the objects that a failed operation created, dependents first and newest first.
 
-use crate::durable_state::{CancelMode, End, Ending, Key};
+use crate::durable_state::{CancelMode, OutcomeKind, Ending, TrackKey};
 use crate::live::PendingCall;
-use crate::needed::Need;
+use crate::needed::KeepReason;
 use crate::operation::Operation;
 use formwork_core_model::{
     Action, Event, Failure, InputLeaf, Inputs, NativeId, Outcome, Path, Segment, Step, StepId, Timestamp,
@@ -32,7 +32,7 @@ pub(crate) struct Rollback {
     /// Steps whose objects must stay, each with the dependent step that was not undone.
     held: FxHashMap<StepId, StepId>,
     /// Steps whose objects a remaining object needs, whether or not its step waited for them.
-    needed: FxHashMap<StepId, Need>,
+    needed: FxHashMap<StepId, KeepReason>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -83,7 +83,7 @@ impl Operation {
         if self.layout.stacks.len() == 1 {
             return true;
         }
-        let builds_on = |key: &Key| {
+        let builds_on = |key: &TrackKey| {
             let mut before = self.step(key.step).into_iter().flat_map(|step| &step.after_steps);
             before.any(|on| self.step(*on).is_some() && self.layout.rolls_back(*on))
         };
@@ -120,7 +120,7 @@ impl Operation {
 
     fn took_part(&self, step: StepId) -> bool {
         let ending = self.facts.steps[step.index()].forward.ending();
-        ending.is_some_and(|ending| ending.how != End::Skipped)
+        ending.is_some_and(|ending| ending.how != OutcomeKind::Skipped)
     }
 
     /// Queues the undos of these steps. A step with nothing to undo releases its dependencies instead.
@@ -131,7 +131,7 @@ impl Operation {
                 continue;
             }
             // An earlier process may have left the undo in flight.
-            if self.facts.track(Key { step, undo: true }).is_some_and(crate::durable_state::Track::is_open) {
+            if self.facts.track(TrackKey { step, undo: true }).is_some_and(crate::durable_state::Track::is_open) {
                 self.undoing.serial_busy |= self.layout.is_serial(step);
                 continue;
             }
@@ -189,8 +189,9 @@ impl Operation {
 
     /// Whether a step refers to the row of `on` as its parent.
     fn is_inside(&self, step: &Step, on: StepId) -> bool {
-        let (Some(parent), Some(inputs)) = (self.plan.step(on), &step.inputs) else { return false };
-        let mut names = self.plan.types.get(&step.type_name).into_iter().flat_map(|it| &it.list_parameters);
+        let Some(parent) = self.plan.step(on) else { return false };
+        let Some(inputs) = &step.inputs else { return false };
+        let mut names = self.plan.types.get(&step.type_name).into_iter().flat_map(|pinned| &pinned.list_parameters);
         names.any(|name| {
             let path: Path = name.split('.').map(|key| Segment::Key(key.into())).collect();
             matches!(inputs.at(&path), Some(Inputs::Leaf(InputLeaf::Ref(bound))) if bound.row == parent.row)
@@ -216,17 +217,17 @@ impl Operation {
 
     fn is_unknown(&self, step: StepId) -> bool {
         let ending = self.facts.steps.get(step.index()).and_then(|facts| facts.forward.ending());
-        ending.is_some_and(|ending| ending.how == End::Unknown)
+        ending.is_some_and(|ending| ending.how == OutcomeKind::Unknown)
     }
 
     fn undo_ending(&self, step: StepId) -> Option<&Ending> {
-        self.facts.track(Key { step, undo: true })?.ending()
+        self.facts.track(TrackKey { step, undo: true })?.ending()
     }
 
     fn needs_undo(&self, step: StepId) -> bool {
         let declared = self.step(step).is_some_and(|step| step.undo != Undo::Nothing);
         let undone =
-            self.facts.track(Key { step, undo: true }).is_some_and(crate::durable_state::Track::is_settled);
+            self.facts.track(TrackKey { step, undo: true }).is_some_and(crate::durable_state::Track::is_settled);
         declared && !undone && self.made_by(step).is_some()
     }
 
@@ -249,9 +250,11 @@ impl Operation {
         undo.ready.pop_first().map(|(_, step)| step)
     }
 
+    /// Starts the delete of a step's object, or settles the undo at once if the object must stay.
     fn undo(&mut self, now: Timestamp, step: StepId) {
-        let key = Key { step, undo: true };
-        let (Some(planned), Some(native_id)) = (self.step(step), self.made_by(step)) else { return };
+        let key = TrackKey { step, undo: true };
+        let Some(planned) = self.step(step) else { return };
+        let Some(native_id) = self.made_by(step) else { return };
         if planned.undo == Undo::KeepRetained {
             self.settle(now, key, Outcome::Kept { native_id });
             return;
@@ -273,7 +276,7 @@ impl Operation {
             self.settle(now, key, Outcome::Failed { failure });
             return;
         }
-        if let Some(failure) = self.undoing.needed.get(&step).map(Need::failure) {
+        if let Some(failure) = self.undoing.needed.get(&step).map(KeepReason::failure) {
             self.settle(now, key, Outcome::Skipped { failure });
             return;
         }
@@ -285,7 +288,7 @@ impl Operation {
 
     /// Ends an undo whose delete was answered with `ALREADY_EXISTS`. For a provider that plans, this says that the create
     /// took over an object, which stays. Returns `false` for any other call.
-    pub(crate) fn release_taken_over(&mut self, now: Timestamp, key: Key) -> bool {
+    pub(crate) fn release_taken_over(&mut self, now: Timestamp, key: TrackKey) -> bool {
         if !key.undo || !self.step(key.step).is_some_and(|step| self.abilities(&step.type_name).plans) {
             return false;
         }
@@ -319,8 +322,8 @@ impl Operation {
             };
             return Some(Failure::new(WireCode::Unknown, message));
         }
-        let failure = self.last_failure(Key { step: holder, undo: true });
-        if self.undo_ending(holder).is_some_and(|ending| ending.how == End::Skipped) {
+        let failure = self.last_failure(TrackKey { step: holder, undo: true });
+        if self.undo_ending(holder).is_some_and(|ending| ending.how == OutcomeKind::Skipped) {
             return Some(failure);
         }
         let label = self.step(holder).map_or("", |holder| holder.label.as_str());

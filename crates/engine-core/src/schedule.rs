@@ -1,8 +1,11 @@
 //! Decides which step may start, using in-degree counters, waves, serial lanes and ready sets, in O(V+E) over
 //! a whole operation. The schedule is volatile, and rebuilt from the durable state.
+//!
+//! A *wave* is a group of a stack's steps that must all end before the next wave starts. A *serial lane* holds the
+//! steps of a wave whose types run one at a time.
 
 use crate::delete_guard::DeleteGuard;
-use crate::last_steps::{LastGate, Passage};
+use crate::last_steps::{LastGate, GateChange};
 use crate::turns::Turns;
 use formwork_core_model::{Action, Concurrency, OnFailure, OperationKind, Plan, StepId};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -69,7 +72,7 @@ impl Layout {
                 self.stacks.len() - 1
             });
             numbers[stack].insert(step.wave);
-            self.stack.push(narrow(stack));
+            self.stack.push(saturating_u32(stack));
         }
         let indices: Vec<FxHashMap<u32, usize>> = numbers
             .iter()
@@ -84,11 +87,11 @@ impl Layout {
             let capabilities = plan.types.get(&step.type_name).map(|pinned| &pinned.capabilities);
             let serial = capabilities.is_some_and(|found| found.concurrency == Concurrency::Serial);
             let layout = &mut self.stacks[stack].waves[wave];
-            layout.steps.push(narrow(at));
+            layout.steps.push(saturating_u32(at));
             if serial {
-                layout.serial.push(narrow(at));
+                layout.serial.push(saturating_u32(at));
             }
-            self.wave.push(narrow(wave));
+            self.wave.push(saturating_u32(wave));
             self.serial.push(serial);
         }
     }
@@ -115,7 +118,7 @@ impl Layout {
     pub(crate) fn stops(&self, step: StepId) -> BTreeSet<usize> {
         let mut affected = std::iter::once(step).chain(self.dependents(step));
         let is_due = affected.any(|step| self.stacks[self.stack_of(step)].rolls_back);
-        self.rolling_back().filter(|_| is_due).collect()
+        if is_due { self.rolling_back().collect() } else { BTreeSet::new() }
     }
 
     /// The stacks that roll back after a failure. They stop together and are undone as one graph.
@@ -145,7 +148,7 @@ fn edges(plan: &Plan) -> (Vec<u32>, Vec<u32>) {
     let mut dependents = vec![0; offsets[count] as usize];
     for (at, step) in plan.steps.iter().enumerate() {
         for on in step.after_steps.iter().filter(|on| known(on)) {
-            dependents[next[on.index()] as usize] = narrow(at);
+            dependents[next[on.index()] as usize] = saturating_u32(at);
             next[on.index()] += 1;
         }
     }
@@ -161,7 +164,7 @@ fn followers(plan: &Plan) -> FxHashSet<(StepId, StepId)> {
     pairs
 }
 
-fn narrow(number: usize) -> u32 {
+fn saturating_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
@@ -238,10 +241,10 @@ pub(crate) struct Consequence {
 
 impl Schedule {
     pub(crate) fn new(plan: &Plan, layout: &Layout) -> Self {
-        let missing = plan.steps.iter().map(|step| narrow(step.after_steps.len())).collect();
+        let missing = plan.steps.iter().map(|step| saturating_u32(step.after_steps.len())).collect();
         let gates = layout.stacks.iter().map(|stack| Gate {
             open: 0,
-            left: stack.waves.iter().map(|wave| narrow(wave.steps.len())).collect(),
+            left: stack.waves.iter().map(|wave| saturating_u32(wave.steps.len())).collect(),
             parked: vec![Vec::new(); stack.waves.len()],
             lanes: vec![0; stack.waves.len()],
             failed_step: None,
@@ -271,7 +274,7 @@ impl Schedule {
     /// Queues everything that may begin.
     pub(crate) fn queue_all(&mut self, layout: &Layout) {
         for at in 0..self.states.len() {
-            self.try_queue(layout, StepId(narrow(at)));
+            self.try_queue(layout, StepId(saturating_u32(at)));
         }
     }
 
@@ -317,7 +320,7 @@ impl Schedule {
     pub(crate) fn stuck(&mut self) -> Option<StepId> {
         while self.cursor < self.states.len() {
             if self.states[self.cursor] != StepState::Done {
-                return Some(StepId(narrow(self.cursor)));
+                return Some(StepId(saturating_u32(self.cursor)));
             }
             self.cursor += 1;
         }
@@ -346,13 +349,13 @@ impl Schedule {
             self.advance_lane(layout, stack, wave);
         }
         match self.last_gate.done(step, consequence.closes_later_waves) {
-            Passage::Unchanged => {}
-            Passage::Opened(steps) => {
+            GateChange::Unchanged => {}
+            GateChange::Opened(steps) => {
                 for last in steps {
                     self.try_queue(layout, last);
                 }
             }
-            Passage::Closed => self.blocked.push_back(Blocked::LastSteps(step)),
+            GateChange::Closed => self.blocked.push_back(Blocked::LastSteps(step)),
         }
         self.open_waves(layout, stack);
         for delete in self.delete_guard.done(step, consequence.pass) {
@@ -363,7 +366,7 @@ impl Schedule {
             self.blocked.push_back(Blocked::Dependents(step));
             return;
         }
-        for dependent in layout.dependents(step).filter(|it| !layout.only_follows(*it, step)) {
+        for dependent in layout.dependents(step).filter(|other| !layout.only_follows(*other, step)) {
             self.missing[dependent.index()] -= 1;
             self.try_queue(layout, dependent);
         }
@@ -374,7 +377,7 @@ impl Schedule {
         if std::mem::replace(&mut self.sent[step.index()], true) {
             return;
         }
-        for follower in layout.dependents(step).filter(|it| layout.only_follows(*it, step)) {
+        for follower in layout.dependents(step).filter(|other| layout.only_follows(*other, step)) {
             self.missing[follower.index()] -= 1;
             self.try_queue(layout, follower);
         }
@@ -392,6 +395,7 @@ impl Schedule {
         }
     }
 
+    /// Opens each next wave whose predecessor has ended, or closes the rest if a step has failed.
     fn open_waves(&mut self, layout: &Layout, stack: usize) {
         loop {
             let gate = &mut self.gates[stack];
@@ -412,6 +416,7 @@ impl Schedule {
         }
     }
 
+    /// Queues a step, unless a dependency, its wave, its lane or a guard still holds it back.
     fn try_queue(&mut self, layout: &Layout, step: StepId) {
         let at = step.index();
         if self.states[at] != StepState::Idle || self.missing[at] > 0 {

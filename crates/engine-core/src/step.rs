@@ -1,10 +1,12 @@
 //! Starts a step: checks its condition, resolves its inputs and checks its guard.
+//!
+//! A *guard* is the state that the plan expects the object to be in. If it no longer holds, the step fails as drifted.
 
-use crate::durable_state::{End, Key};
+use crate::durable_state::{OutcomeKind, TrackKey};
 use crate::ignoring::ignored_by;
-use crate::live::{PendingCall, State};
+use crate::live::{PendingCall, Activity};
 use crate::operation::Operation;
-use crate::step_properties::{Prepared, Resolver, as_planned, references_changed};
+use crate::step_properties::{ResolvedProperties, Resolver, as_planned, references_changed};
 use crate::{Act, ReadCall, object_for_step};
 use formwork_core_model::{
     Action, Certainty, Condition, DeletionPolicy, Failure, Guard, NativeId, Object, OpenIntent,
@@ -21,7 +23,7 @@ impl Operation {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(id) else { return };
         if let Some(failure) = self.blocked_by_other_stack(step) {
-            self.settle(now, Key::forward(id), Outcome::Skipped { failure });
+            self.settle(now, TrackKey::forward(id), Outcome::Skipped { failure });
             return;
         }
         let row = self.row_id(&step.row);
@@ -48,14 +50,14 @@ impl Operation {
 
     /// Executes a step up to the point where it must wait for a permit or an answer.
     pub(crate) fn execute(&mut self, now: Timestamp, plan: &Plan, step: &Step) {
-        let key = Key::forward(step.id);
+        let key = TrackKey::forward(step.id);
         if self.row_for(&step.row).is_none() {
             let failure = Failure::new(WireCode::InternalError, "The ledger has no row for the step.");
             self.settle(now, key, Outcome::Failed { failure });
             return;
         }
         let removes_object = matches!(step.action, Action::Delete { .. } | Action::Forget);
-        if let Some(failure) = self.refusal(step).filter(|_| removes_object) {
+        if removes_object && let Some(failure) = self.refusal(step) {
             self.settle(now, key, Outcome::Failed { failure });
             return;
         }
@@ -76,39 +78,39 @@ impl Operation {
             Action::Read => self.read(now, step),
             Action::Resolve => self.resolve_earlier(now, step),
             Action::Record | Action::Create | Action::Update | Action::Replace => {
-                self.read_or_arrange(now, plan, step);
+                self.read_or_request_call(now, plan, step);
             }
             Action::Delete { .. } | Action::Cleanup { .. } => {
                 // The owners come before the read: another row's create may have changed the object, which is no drift.
-                let doomed = self.prepare_step(step).ok().and_then(|_| self.doomed(step));
-                if !doomed.is_some_and(|native_id| self.find_owners(now, key, &native_id)) {
-                    self.read_or_arrange(now, plan, step);
+                let object_to_delete = self.prepare_step(step).ok().and_then(|_| self.object_to_delete(step));
+                if !object_to_delete.is_some_and(|native_id| self.find_owners(now, key, &native_id)) {
+                    self.read_or_request_call(now, plan, step);
                 }
             }
         }
     }
 
     /// Runs the checks before a call, and then reads the step's object if that is needed.
-    pub(crate) fn read_or_arrange(&mut self, now: Timestamp, plan: &Plan, step: &Step) {
-        let key = Key::forward(step.id);
+    pub(crate) fn read_or_request_call(&mut self, now: Timestamp, plan: &Plan, step: &Step) {
+        let key = TrackKey::forward(step.id);
         match self.prepare_step(step) {
             Ok((prepared, Some(read))) => {
-                self.set_live(now, key, State::Reading(Box::new(prepared)));
+                self.set_live(now, key, Activity::Reading(Box::new(prepared)));
                 self.out.then.push(Act::Read(self.read_call(now, step, &read)));
             }
-            Ok((prepared, None)) => self.arrange(now, plan, step, prepared),
+            Ok((prepared, None)) => self.request_call(now, plan, step, prepared),
             Err(outcome) => self.settle(now, key, outcome),
         }
     }
 
     /// The id of the object that a delete or a cleanup removes.
-    pub(crate) fn doomed(&self, step: &Step) -> Option<NativeId> {
+    pub(crate) fn object_to_delete(&self, step: &Step) -> Option<NativeId> {
         let object = self.object_of(step, self.row_for(&step.row)?).ok()?;
         object.map(|object| object.native_id)
     }
 
     fn adopt(&mut self, now: Timestamp, step: &Step, native_id: &NativeId) {
-        let key = Key::forward(step.id);
+        let key = TrackKey::forward(step.id);
         let free = self.row_for(&step.row).map_or(Ok(()), |row| self.check_guard(step, row));
         let prepared = match free.and_then(|()| self.prepare(step)) {
             Ok(prepared) => prepared,
@@ -116,7 +118,7 @@ impl Operation {
         };
         let object = adopted(step, native_id, prepared.sent.clone());
         if self.capabilities(step).is_some_and(|capabilities| capabilities.read) {
-            self.set_live(now, key, State::Reading(Box::new(prepared)));
+            self.set_live(now, key, Activity::Reading(Box::new(prepared)));
             self.out.then.push(Act::Read(self.read_call(now, step, &object)));
         } else {
             self.settle(now, key, Outcome::Recorded { object: Some(Box::new(object)) });
@@ -124,14 +126,14 @@ impl Operation {
     }
 
     fn read(&mut self, now: Timestamp, step: &Step) {
-        let key = Key::forward(step.id);
+        let key = TrackKey::forward(step.id);
         let Some(object) = self.row_for(&step.row).and_then(|row| row.current.clone()) else {
             let failure =
                 Failure::new(WireCode::ResourceNotFound, format!("`{}` does not exist.", step.label));
             return self.settle(now, key, Outcome::Failed { failure });
         };
         if self.capabilities(step).is_some_and(|capabilities| capabilities.read) {
-            self.set_live(now, key, State::Reading(Box::default()));
+            self.set_live(now, key, Activity::Reading(Box::default()));
             self.out.then.push(Act::Read(self.read_call(now, step, &object)));
         } else {
             self.settle(now, key, Outcome::NoOp);
@@ -162,7 +164,7 @@ impl Operation {
 
     /// Runs the checks before a call: the condition, the inputs and the guard. Returns the properties to send
     /// and the object to read first, if any. `Err` holds the outcome of a step that ends here.
-    fn prepare_step(&self, step: &Step) -> Result<(Prepared, Option<Object>), Outcome> {
+    fn prepare_step(&self, step: &Step) -> Result<(ResolvedProperties, Option<Object>), Outcome> {
         let holds = match step.when {
             Condition::Replaced(on) => self.was_replaced(on),
             Condition::Collided(on) => self.has_collided(on),
@@ -201,7 +203,7 @@ impl Operation {
         let reads = reads || object.as_ref().is_some_and(|object| self.confirms_before_delete(step, object));
         // In a restored operation, an object that has changed since the plan may show the step's own effect.
         let reads = reads && capabilities.read && !(self.restored && step.action.has_effect());
-        Ok((prepared, object.filter(|_| reads)))
+        Ok((prepared, if reads { object } else { None }))
     }
 
     /// The outcome of a cleanup that needs no call regardless of its dependencies, because nothing was
@@ -233,7 +235,7 @@ impl Operation {
     }
 
     /// Whether a step has nothing to do, because its condition does not hold.
-    pub(crate) fn is_idle(&self, step: &Step, prepared: &Prepared) -> bool {
+    pub(crate) fn is_idle(&self, step: &Step, prepared: &ResolvedProperties) -> bool {
         self.row_for(&step.row).is_some_and(|row| !self.references_differ(step, row, prepared))
     }
 
@@ -252,7 +254,7 @@ impl Operation {
 
     fn has_collided(&self, on: StepId) -> bool {
         let track = self.facts.steps.get(on.index()).map(|facts| &facts.forward);
-        track.and_then(|track| track.ending()).is_some_and(|ending| ending.how == End::Collided)
+        track.and_then(|track| track.ending()).is_some_and(|ending| ending.how == OutcomeKind::Collided)
     }
 
     pub(crate) fn was_replaced(&self, on: StepId) -> bool {
@@ -261,9 +263,9 @@ impl Operation {
     }
 
     /// The step's inputs with their references resolved.
-    pub(crate) fn prepare(&self, step: &Step) -> Result<Prepared, Failure> {
+    pub(crate) fn prepare(&self, step: &Step) -> Result<ResolvedProperties, Failure> {
         let Some(inputs) = step.whole_inputs() else {
-            return Ok(Prepared { sent: Stored::empty_object(), ..Prepared::default() });
+            return Ok(ResolvedProperties { sent: Stored::empty_object(), ..ResolvedProperties::default() });
         };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| not_pinned(step))?;
         let row = self.row_for(&step.row);
@@ -281,18 +283,20 @@ impl Operation {
             .map_err(|unresolved| unresolved.failure())
     }
 
-    fn references_differ(&self, step: &Step, row: &Row, prepared: &Prepared) -> bool {
+    /// Whether a step that runs only if a reference changes has to run. Any other step always has to.
+    fn references_differ(&self, step: &Step, row: &Row, prepared: &ResolvedProperties) -> bool {
         let Condition::RefChanged(listed) = &step.when else { return true };
-        let (Some(inputs), Some(object)) = (&step.inputs, &row.current) else { return true };
+        let Some(inputs) = &step.inputs else { return true };
+        let Some(object) = &row.current else { return true };
         // A replacement has the declared values at ignored paths, but they are no reason for it.
         let ignored = IgnoredChanges::of(&step.metadata).zip(self.pinned(&step.type_name));
         let compared =
-            ignored.map(|(it, pinned)| it.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent));
+            ignored.map(|(ignored, pinned)| ignored.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent));
         let now = compared.as_ref().unwrap_or(&prepared.sent);
         // Nor is a value that has only become secret.
-        let remarked =
-            if step.action == Action::Update { None } else { self.remarked(step, object, prepared) };
-        references_changed(inputs, now, remarked.as_ref().unwrap_or(&object.sent), |bound| {
+        let with_new_secrecy =
+            if step.action == Action::Update { None } else { self.with_new_secrecy(step, object, prepared) };
+        references_changed(inputs, now, with_new_secrecy.as_ref().unwrap_or(&object.sent), |bound| {
             listed.iter().any(|(on, path)| {
                 let named = self.plan.step(*on).is_some_and(|other| other.row == bound.row);
                 named && bound.reference.path == *path
@@ -357,19 +361,20 @@ impl Operation {
     }
 
     /// Requests the permit for the call, or settles the step if nothing is left to do.
-    pub(crate) fn arrange(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: Prepared) {
+    pub(crate) fn request_call(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: ResolvedProperties) {
         let sends = matches!(step.action, Action::Create | Action::Update | Action::Replace);
         if sends && self.abilities(&step.type_name).plans {
-            return self.arrange_with_provider(now, step, prepared);
+            return self.request_call_after_asking(now, step, prepared);
         }
-        let key = Key::forward(step.id);
+        let key = TrackKey::forward(step.id);
         match self.pending_call(plan, step, prepared) {
             Ok(pending_call) => self.request_permit(now, key, pending_call),
             Err(outcome) => self.settle(now, key, outcome),
         }
     }
 
-    fn pending_call(&self, plan: &Plan, step: &Step, prepared: Prepared) -> Result<PendingCall, Outcome> {
+    /// The call that a step needs. `Err` holds the outcome of a step that needs none.
+    fn pending_call(&self, plan: &Plan, step: &Step, prepared: ResolvedProperties) -> Result<PendingCall, Outcome> {
         let row = self.row_for(&step.row).ok_or(Outcome::NoOp)?;
         if self.is_idle(step, &prepared) {
             let object = row.current.as_ref().ok_or(Outcome::NoOp)?;
@@ -389,9 +394,9 @@ impl Operation {
                     Action::Create => self.was_resolved(row),
                     _ => step.patch == Patch::AtRuntime,
                 };
-                match row.current.as_ref().filter(|_| at_runtime) {
-                    Some(object) => self.compare(plan, step, row, object, prepared),
-                    None => Ok(PendingCall::Send(prepared)),
+                match &row.current {
+                Some(object) if at_runtime => self.compare(plan, step, row, object, prepared),
+                _ => Ok(PendingCall::Send(prepared)),
                 }
             }
         }
@@ -405,21 +410,21 @@ impl Operation {
         step: &Step,
         row: &Row,
         object: &Object,
-        prepared: Prepared,
+        prepared: ResolvedProperties,
     ) -> Result<PendingCall, Outcome> {
         let failed = |failure| Outcome::Failed { failure };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| failed(not_pinned(step)))?;
         let desired = as_planned(&prepared);
-        let mut remarked = Cow::Borrowed(object);
+        let mut with_new_secrecy = Cow::Borrowed(object);
         if pinned.capabilities.secrets == SecretKeeping::Ledger {
-            remarked = prepared.with_same_values(&pinned.schema, object);
-            if let Some(sent) = with_fixed_secrecy(&pinned.schema, &remarked, &desired, &self.key) {
-                remarked.to_mut().sent = sent;
+            with_new_secrecy = prepared.with_same_values(&pinned.schema, object);
+            if let Some(sent) = with_fixed_secrecy(&pinned.schema, &with_new_secrecy, &desired, &self.key) {
+                with_new_secrecy.to_mut().sent = sent;
             }
         }
-        let object = &*remarked;
+        let object = &*with_new_secrecy;
         let unready = row.is_unready().then(|| Object { certainty: Certainty::Uncertain, ..object.clone() });
-        let quiet = prepared.observed.as_ref().and_then(|seen| self.quietly(step, seen));
+        let quiet = prepared.observed.as_ref().and_then(|seen| self.without_ignored_changes(step, seen));
         let verdict = diff(&Comparison {
             schema: &pinned.schema,
             capabilities: &pinned.capabilities,
@@ -455,7 +460,7 @@ impl Operation {
         }
     }
 
-    pub(crate) fn request_permit(&mut self, now: Timestamp, key: Key, pending_call: PendingCall) {
+    pub(crate) fn request_permit(&mut self, now: Timestamp, key: TrackKey, pending_call: PendingCall) {
         if self.restored {
             return self.issue(now, key, pending_call);
         }
@@ -465,7 +470,7 @@ impl Operation {
         let Some(step) = self.step(key.step) else { return };
         let act =
             Act::RequestPermit { step: step.id, kind: self.kind(key), type_name: step.type_name.clone() };
-        self.set_live(now, key, State::Permit(Box::new(pending_call)));
+        self.set_live(now, key, Activity::Permit(Box::new(pending_call)));
         self.out.then.push(act);
     }
 }
@@ -480,7 +485,7 @@ fn to_confirm(step: &Step, row: &Row, capabilities: &TypeCapabilities) -> Option
 }
 
 /// The object as it is after a `Record`, or after a step that found nothing left to do.
-pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Box<Object>> {
+pub(crate) fn recorded(step: &Step, row: &Row, prepared: &ResolvedProperties) -> Option<Box<Object>> {
     let mut object = row.current.clone()?;
     object.deletion_policy = step.deletion_policy;
     if step.records_only_policy() || leaves_drift(step, row, prepared) {
@@ -493,7 +498,7 @@ pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Bo
     if let Some(seen) = seen {
         // An ignored change stays a difference, which shows once its path is no longer ignored.
         let ignored = IgnoredChanges::of(&step.metadata);
-        object.echo = ignored.map(|it| it.as_answered(None, &seen, &object.echo)).unwrap_or(seen);
+        object.echo = ignored.map(|ignored| ignored.as_answered(None, &seen, &object.echo)).unwrap_or(seen);
         object.drifted_since = None;
         if object.certainty == Certainty::Uncertain {
             object.certainty = Certainty::Certain;
@@ -504,7 +509,7 @@ pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Bo
 
 /// Whether a step changes only the settings of a row in which a sync has found drift. Its plan may not have read the object,
 /// so nobody has accepted that drift.
-fn leaves_drift(step: &Step, row: &Row, prepared: &Prepared) -> bool {
+fn leaves_drift(step: &Step, row: &Row, prepared: &ResolvedProperties) -> bool {
     step.action == Action::Record
         && !step.has_inputs()
         && prepared.observed.is_none()

@@ -18,7 +18,7 @@ pub(crate) type Rows<'a, 'r> = &'a dyn Fn(&RowRef) -> Option<&'r Row>;
 
 /// The resolved properties that a step will send.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Prepared {
+pub(crate) struct ResolvedProperties {
     /// The properties as the row stores them.
     pub(crate) sent: Stored,
     /// The secrets that the driver fills in.
@@ -77,7 +77,7 @@ pub(crate) struct Resolver<'a, 'r> {
 
 impl Resolver<'_, '_> {
     /// Resolves all inputs, or returns the first reference that cannot be resolved.
-    pub(crate) fn resolve(&self, inputs: &Inputs) -> Result<Prepared, Unresolved> {
+    pub(crate) fn resolve(&self, inputs: &Inputs) -> Result<ResolvedProperties, Unresolved> {
         let mut fills = Vec::new();
         let mut kept = Vec::new();
         let sent = inputs.try_map(&mut |path, leaf| {
@@ -105,7 +105,7 @@ impl Resolver<'_, '_> {
         })?;
         let sent = sent.unwrap_or_else(Stored::empty_object);
         let same_values = self.same_values(inputs, &sent);
-        Ok(Prepared { sent, fills, kept, same_values, observed: None })
+        Ok(ResolvedProperties { sent, fills, kept, same_values, observed: None })
     }
 
     /// Whether a reference or a template is secret because of its path. At a write-only key of a plugin's
@@ -297,8 +297,8 @@ impl Resolver<'_, '_> {
     fn has_vanished(&self, bound: &BoundRef, at: &Path) -> bool {
         let RefPath::Property(path) = &bound.reference.path else { return false };
         let object = (self.rows)(&bound.row).and_then(|row| row.current.as_ref());
-        matches!(self.after.and_then(|it| it.at(at)), Some(Planned::Leaf(PlannedLeaf::Unknown { .. })))
-            && object.zip(path.segments().get(..1)).is_some_and(|(it, name)| part(&it.echo, name).is_some())
+        matches!(self.after.and_then(|after| after.at(at)), Some(Planned::Leaf(PlannedLeaf::Unknown { .. })))
+            && object.zip(path.segments().get(..1)).is_some_and(|(object, name)| part(&object.echo, name).is_some())
     }
 
     /// The value that a reference had when it was last sent, for a property that the ledger lacks.
@@ -493,7 +493,7 @@ pub fn select(value: Json, path: Option<&Path>) -> Option<Json> {
 }
 
 /// Converts prepared properties to the form that the change rule compares.
-pub(crate) fn as_planned(prepared: &Prepared) -> Planned {
+pub(crate) fn as_planned(prepared: &ResolvedProperties) -> Planned {
     let planned: Result<_, Infallible> = prepared.sent.try_map(&mut |path, leaf| {
         Ok(Some(match leaf {
             StoredLeaf::Resolved { sent, .. } => Planned::Plain(sent.clone()),

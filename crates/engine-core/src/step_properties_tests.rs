@@ -1,6 +1,6 @@
 //! The properties that a step sends, and their stored form.
 
-use crate::step_properties::{Prepared, Resolver, Unresolved, as_planned, references_changed};
+use crate::step_properties::{ResolvedProperties, Resolver, Unresolved, as_planned, references_changed};
 use crate::{SecretPiece, resolve_outputs};
 use formwork_core_model::{
     BoundRef, Certainty, DeletionPolicy, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Kind,
@@ -68,7 +68,7 @@ fn object(name: &str, leaf: InputLeaf) -> Inputs {
     Inputs::object(IndexMap::from_iter([(name.into(), Inputs::Leaf(leaf))]))
 }
 
-fn resolve(inputs: &Inputs, keeping: SecretKeeping) -> Result<Prepared, Unresolved> {
+fn resolve(inputs: &Inputs, keeping: SecretKeeping) -> Result<ResolvedProperties, Unresolved> {
     let row = row(echo());
     let schema = schema();
     let key = key();
@@ -193,7 +193,7 @@ fn a_secret_that_a_provider_holds_may_stand_in_a_text_and_a_part_of_it_alone() {
         InputPart::Ref(bound(RefPath::NativeId)),
     ]);
     let sent = |leaf: InputLeaf| resolver.resolve(&object("open", leaf)).expect("it can be asked for");
-    let digest = |prepared: &Prepared| {
+    let digest = |prepared: &ResolvedProperties| {
         let Stored::Object(members) = &prepared.sent else { panic!("an object") };
         let Stored::Leaf(leaf) = &members["open"] else { panic!("a secret") };
         leaf.digest().expect("a digest")

@@ -1,7 +1,7 @@
 //! Stops an operation, after a failure under `OnFailure::RollBack` or a cancel.
 
-use crate::durable_state::{CancelMode, Key, Phase};
-use crate::live::State;
+use crate::durable_state::{CancelMode, TrackKey, Phase};
+use crate::live::Activity;
 use crate::operation::Operation;
 use crate::schedule::{Blocked, Consequence, StepState};
 use crate::{Act, CallId};
@@ -60,10 +60,10 @@ impl Operation {
 
     fn skip(&mut self, now: Timestamp, step: StepId, cause: StepId) {
         if matches!(self.schedule.state(step), StepState::Idle | StepState::Queued) {
-            let needless = self.needless_cleanup(step).filter(|_| self.is_leak(cause));
+            let needless = if self.is_leak(cause) { self.needless_cleanup(step) } else { None };
             let skipped = || Outcome::Skipped { failure: self.skip_reason(cause) };
             let outcome = needless.unwrap_or_else(skipped);
-            self.settle(now, Key::forward(step), outcome);
+            self.settle(now, TrackKey::forward(step), outcome);
         }
     }
 
@@ -73,7 +73,7 @@ impl Operation {
         if let Some(failure) = track.and_then(|track| track.failure.as_deref()) {
             let skipped = track
                 .and_then(|track| track.ending())
-                .is_some_and(|ending| ending.how == crate::durable_state::End::Skipped);
+                .is_some_and(|ending| ending.how == crate::durable_state::OutcomeKind::Skipped);
             if skipped {
                 return failure.clone();
             }
@@ -112,7 +112,7 @@ impl Operation {
     }
 
     fn drop_unstarted(&mut self, step: StepId) {
-        let key = Key::forward(step);
+        let key = TrackKey::forward(step);
         self.take_live(key);
         self.again.remove(&key);
         self.schedule.done(&self.layout, step, Consequence { pass: false, closes_later_waves: false });
@@ -129,14 +129,14 @@ impl Operation {
     }
 
     /// Whether a step's stack has stopped. Undos are never stopped.
-    pub(crate) fn is_stopped(&self, key: Key) -> bool {
+    pub(crate) fn is_stopped(&self, key: TrackKey) -> bool {
         !key.undo && self.stopped[self.layout.stack_of(key.step)]
     }
 
     /// Abandons the pending retries in stopped stacks.
     pub(crate) fn abandon_retries(&mut self, now: Timestamp) {
         let waiting = self.live.keys().chain(&self.again).copied();
-        let is_backing_off = |key: &Key| {
+        let is_backing_off = |key: &TrackKey| {
             self.facts.track(*key).is_some_and(|track| matches!(track.phase, Phase::Backoff { .. }))
         };
         let abandoned: Vec<_> = waiting.filter(|key| self.is_stopped(*key) && is_backing_off(key)).collect();
@@ -147,7 +147,7 @@ impl Operation {
 
     /// Abandons a pending retry. The step fails, or is uncertain if an update or delete may have had an
     /// effect.
-    pub(crate) fn abandon(&mut self, now: Timestamp, key: Key) {
+    pub(crate) fn abandon(&mut self, now: Timestamp, key: TrackKey) {
         let failure = self.last_failure(key);
         let called = self.facts.track(key).is_some_and(|track| track.calls > 0);
         let in_doubt = self.facts.track(key).is_some_and(|track| track.in_doubt);
@@ -187,7 +187,7 @@ impl Operation {
         }
     }
 
-    fn abandon_open(&mut self, now: Timestamp, key: Key) {
+    fn abandon_open(&mut self, now: Timestamp, key: TrackKey) {
         let Some(track) = self.facts.track(key).filter(|track| track.is_open()) else {
             self.take_live(key);
             self.again.remove(&key);
@@ -195,7 +195,7 @@ impl Operation {
         };
         let attempt = track.attempt;
         let is_backing_off = matches!(track.phase, Phase::Backoff { .. });
-        if matches!(self.state(key), Some(State::Calling | State::Polling)) {
+        if matches!(self.state(key), Some(Activity::Calling | Activity::Polling)) {
             let call = CallId { step: key.step, kind: self.kind(key), attempt };
             self.out.then.push(Act::CancelCall(call));
         }

@@ -1,8 +1,8 @@
 //! Resolves a call whose outcome is unknown: it may or may not have had an effect.
 
 use crate::answer::object_of;
-use crate::durable_state::Key;
-use crate::live::State;
+use crate::durable_state::TrackKey;
+use crate::live::Activity;
 use crate::operation::Operation;
 use crate::step_properties::{comparable_part, digest_part};
 use crate::{
@@ -22,7 +22,7 @@ const NOT_KNOWN: &str = " was created is not known: ";
 impl Operation {
     /// Handles a call with an unknown outcome. `answered` means that the provider itself reported this, so
     /// the call is no longer in flight.
-    pub(crate) fn doubt(&mut self, now: Timestamp, key: Key, failure: Failure, answered: bool) {
+    pub(crate) fn doubt(&mut self, now: Timestamp, key: TrackKey, failure: Failure, answered: bool) {
         let Some(track) = self.facts.track(key) else { return };
         let Some(intent) = self.intent(key) else { return };
         let again = self.repeats(key, intent);
@@ -46,10 +46,11 @@ impl Operation {
         self.schedule_resolution(now, key, resolve_at, failure);
     }
 
+    /// Records that a call's outcome is unknown, and sets the timer for resolving it.
     pub(crate) fn schedule_resolution(
         &mut self,
         now: Timestamp,
-        key: Key,
+        key: TrackKey,
         resolve_at: Timestamp,
         failure: Failure,
     ) {
@@ -57,21 +58,21 @@ impl Operation {
         let number = number.max(self.intent(key).map_or(0, |intent| intent.attempt));
         let attempt = Attempt { step: key.step, kind: self.kind(key), number };
         self.record(now, Entry::Ambiguous { attempt, resolve_at, failure: failure.clone() });
-        self.set_live(now, key, State::Doubt);
+        self.set_live(now, key, Activity::Doubt);
         self.emit_waiting(now, key, Some(failure), "the outcome of the call is not known yet");
         let timer = Timer { key: TimerKey::Resolve(key.step, attempt.kind), at: resolve_at };
         self.out.then.push(Act::SetTimer(timer));
     }
 
     /// Whether to repeat the call in order to learn its outcome.
-    fn repeats(&self, key: Key, intent: &OpenIntent) -> bool {
+    fn repeats(&self, key: TrackKey, intent: &OpenIntent) -> bool {
         let wanted = is_create_or_update(intent) || !self.is_stopped(key);
         wanted && !self.is_withheld(key) && self.may_repeat(key, intent) && self.may_try_again(key)
     }
 
     /// Whether a call with an unknown outcome is safe to repeat: it has a token or is idempotent, and its
     /// type allows retries.
-    fn may_repeat(&self, key: Key, intent: &OpenIntent) -> bool {
+    fn may_repeat(&self, key: TrackKey, intent: &OpenIntent) -> bool {
         // With receipts, repeating a call only asks for the outcome of the first.
         let by_code = self.retries(key) || self.abilities(&intent.type_name).receipts;
         let earlier = self.step(key.step).is_some_and(|step| step.action == Action::Resolve);
@@ -92,23 +93,23 @@ impl Operation {
     pub(crate) fn on_timer(&mut self, now: Timestamp, timer: TimerKey) {
         match timer {
             TimerKey::Retry(step, kind) => {
-                let key = Key::of(step, kind);
-                if matches!(self.state(key), Some(State::Backoff)) {
+                let key = TrackKey::of(step, kind);
+                if matches!(self.state(key), Some(Activity::Backoff)) {
                     self.take_live(key);
                     self.again.insert(key);
                 }
             }
             TimerKey::Poll(step, kind) => {
-                let key = Key::of(step, kind);
-                if matches!(self.state(key), Some(State::PollPause)) {
+                let key = TrackKey::of(step, kind);
+                if matches!(self.state(key), Some(Activity::PollPause)) {
                     self.poll(now, key);
                 }
             }
             TimerKey::Resolve(step, kind) => {
-                let key = Key::of(step, kind);
+                let key = TrackKey::of(step, kind);
                 match self.state(key) {
-                    Some(State::Doubt) => self.resolve(now, key),
-                    Some(State::CheckPause(failure)) => self.find(now, key, State::Checking(failure.clone())),
+                    Some(Activity::Doubt) => self.resolve(now, key),
+                    Some(Activity::CheckPause(failure)) => self.find(now, key, Activity::Checking(failure.clone())),
                     _ => {}
                 }
             }
@@ -116,13 +117,13 @@ impl Operation {
     }
 
     /// Tries to determine an unknown outcome: by repeating the call, looking up the object or reading it.
-    pub(crate) fn resolve(&mut self, now: Timestamp, key: Key) {
+    pub(crate) fn resolve(&mut self, now: Timestamp, key: TrackKey) {
         self.take_live(key);
         let Some(intent) = self.intent(key) else { return };
         if self.repeats(key, intent) {
             self.again.insert(key);
         } else if intent.kind == IntentKind::Create && findable(intent) && self.may_look(key) {
-            self.find(now, key, State::Finding);
+            self.find(now, key, Activity::Finding);
         } else if self.can_review(key) {
             self.review(now, key);
         } else if !self.review_withheld_delete(now, key) {
@@ -132,16 +133,17 @@ impl Operation {
     }
 
     /// Whether a lookup is left. `doubts` already includes the one that leads to this lookup.
-    fn may_look(&self, key: Key) -> bool {
+    fn may_look(&self, key: TrackKey) -> bool {
         self.facts.track(key).is_none_or(|track| track.doubts <= self.limits.lookups)
     }
 
-    pub(crate) fn find(&mut self, now: Timestamp, key: Key, state: State) {
+    /// Starts the lookup of the object that a call may have created or renamed.
+    pub(crate) fn find(&mut self, now: Timestamp, key: TrackKey, state: Activity) {
         let Some(intent) = self.intent(key) else { return };
         let timeout = self.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
         // A create on a row with an object is planned, and guarded, only if that object is gone.
         let creates = self.step(key.step).is_some_and(|step| step.action == Action::Create);
-        let current = self.row_of(key.step).and_then(|row| row.current.as_ref()).filter(|_| creates);
+        let current = if creates { self.row_of(key.step).and_then(|row| row.current.as_ref()) } else { None };
         let call = LookupCall {
             step: key.step,
             row: self.row_of(key.step).map_or_else(|| "".into(), |row| row.id.clone()),
@@ -186,11 +188,11 @@ impl Operation {
     }
 
     pub(crate) fn on_found(&mut self, now: Timestamp, step: StepId, found: Found) {
-        let key = Key::forward(step);
-        if !matches!(self.state(key), Some(State::Finding | State::Checking(_))) {
+        let key = TrackKey::forward(step);
+        if !matches!(self.state(key), Some(Activity::Finding | Activity::Checking(_))) {
             return;
         }
-        if let Some(State::Checking(failure)) = self.take_live(key) {
+        if let Some(Activity::Checking(failure)) = self.take_live(key) {
             return self.on_checked(now, key, found, *failure);
         }
         match found {
@@ -217,7 +219,7 @@ impl Operation {
     }
 
     /// Handles a lookup that found nothing. The call had no effect, so it may be retried.
-    fn found_nothing(&mut self, now: Timestamp, key: Key) {
+    fn found_nothing(&mut self, now: Timestamp, key: TrackKey) {
         let failure = self.last_failure(key);
         let by_code = self.called_capabilities(key).is_some_and(|found| found.retry == RetryRule::ByCode);
         if self.step(key.step).is_some_and(|step| step.action == Action::Resolve) {
@@ -232,7 +234,7 @@ impl Operation {
     /// The time until which an earlier, unanswered delete call could still remove a new object with the same
     /// id. `None` if that cannot happen, because that time has passed, ids are not reused, or the provider
     /// knows the call's token.
-    pub(crate) fn delete_may_land_until(&self, now: Timestamp, key: Key) -> Option<Timestamp> {
+    pub(crate) fn delete_may_land_until(&self, now: Timestamp, key: TrackKey) -> Option<Timestamp> {
         let track = self.facts.track(key)?;
         let capabilities = self.called_capabilities(key)?;
         let ids_return = matches!(capabilities.lookup, LookupRule::ByNativeId(_) | LookupRule::None);
@@ -243,7 +245,7 @@ impl Operation {
 
     /// Stops trying to determine the outcome. The user decides about a create, and a later read about any
     /// other call.
-    pub(crate) fn end_in_doubt(&mut self, now: Timestamp, key: Key, failure: Failure) {
+    pub(crate) fn end_in_doubt(&mut self, now: Timestamp, key: TrackKey, failure: Failure) {
         if self.kind(key) != IntentKind::Create {
             self.settle(now, key, Outcome::Uncertain { failure });
             return;
@@ -265,13 +267,13 @@ impl Operation {
         self.settle(now, key, Outcome::Unknown { failure: unknown });
     }
 
-    pub(crate) fn last_failure(&self, key: Key) -> Failure {
+    pub(crate) fn last_failure(&self, key: TrackKey) -> Failure {
         let failure = self.facts.track(key).and_then(|track| track.failure.as_deref().cloned());
         failure.unwrap_or_else(|| Failure::new(WireCode::OutcomeUnknown, "The outcome is not known."))
     }
 
     /// Applies the user's decision: adopts the given object, or records that there is none.
-    fn settle_as_decided(&mut self, now: Timestamp, key: Key, adopt: Option<(NativeId, Stored)>) {
+    fn settle_as_decided(&mut self, now: Timestamp, key: TrackKey, adopt: Option<(NativeId, Stored)>) {
         let resolves = self.step(key.step).is_some_and(|step| step.action == Action::Resolve);
         match adopt {
             Some((native_id, properties)) => self.settle_adopted(now, key, native_id, properties),
@@ -287,7 +289,7 @@ impl Operation {
     /// properties, it may be a different object. Its observed values then count as sent, so that the next
     /// plan shows and repairs the difference. It is also marked uncertain, so that unreadable values are sent
     /// again.
-    fn settle_adopted(&mut self, now: Timestamp, key: Key, native_id: NativeId, seen: Stored) {
+    fn settle_adopted(&mut self, now: Timestamp, key: TrackKey, native_id: NativeId, seen: Stored) {
         let Some(intent) = self.intent(key) else { return };
         let Some(pinned) = self.pinned(&intent.type_name) else {
             return self.settle_present(now, key, native_id, Some(seen));
@@ -327,7 +329,7 @@ impl Operation {
 
     /// Settles an effect of an earlier operation whose outcome is not known.
     pub(crate) fn resolve_earlier(&mut self, now: Timestamp, step: &Step) {
-        let key = Key::forward(step.id);
+        let key = TrackKey::forward(step.id);
         let Some(intent) = self.row_for(&step.row).and_then(|row| row.intent.clone()) else {
             return self.settle(now, key, Outcome::NoOp);
         };
@@ -372,7 +374,7 @@ impl Operation {
     pub(crate) fn resume_polling(
         &mut self,
         now: Timestamp,
-        key: Key,
+        key: TrackKey,
         intent: &OpenIntent,
         request_id: String,
     ) {

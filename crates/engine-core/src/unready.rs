@@ -2,7 +2,7 @@
 //! plan updates it in place, which waits for it again.
 
 use crate::answer::object_of;
-use crate::durable_state::Key;
+use crate::durable_state::TrackKey;
 use crate::operation::Operation;
 use formwork_core_model::{
     Certainty, Failure, IntentKind, NativeId, OperationErrorCode as Code, Outcome, Stored, Timestamp,
@@ -16,8 +16,8 @@ pub(crate) fn unfinished() -> Failure {
 
 impl Operation {
     /// Records a create that failed and left an object behind. The object is tainted, unless it may still become ready.
-    pub(crate) fn partial(&mut self, now: Timestamp, key: Key, native_id: NativeId, failure: Failure) {
-        self.settle_partial(now, key, (native_id, None), failure);
+    pub(crate) fn partial(&mut self, now: Timestamp, key: TrackKey, native_id: NativeId, failure: Failure) {
+        self.settle_partial(now, key, native_id, None, failure);
     }
 
     /// Records an accepted create whose poll failed. An object that is not stable yet, or whose provider could not be
@@ -25,9 +25,10 @@ impl Operation {
     pub(crate) fn partial_after_poll(
         &mut self,
         now: Timestamp,
-        key: Key,
+        key: TrackKey,
         native_id: NativeId,
-        (code, failure): (Code, Failure),
+        code: Code,
+        failure: Failure,
     ) {
         // A provider that plans reports every failed create in this way, and its updates do not wait.
         let plans = self.intent(key).is_some_and(|intent| self.abilities(&intent.type_name).plans);
@@ -37,10 +38,10 @@ impl Operation {
     }
 
     /// Records the object that a lookup found. If its create was still in progress, it exists but is not ready.
-    pub(crate) fn settle_found(&mut self, now: Timestamp, key: Key, native_id: NativeId, seen: Stored) {
+    pub(crate) fn settle_found(&mut self, now: Timestamp, key: TrackKey, native_id: NativeId, seen: Stored) {
         let failure = self.last_failure(key);
         if self.kind(key) == IntentKind::Create && failure == unfinished() {
-            self.settle_partial(now, key, (native_id, Some(seen)), failure.waiting_again());
+            self.settle_partial(now, key, native_id, Some(seen), failure.waiting_again());
         } else {
             self.settle_present(now, key, native_id, Some(seen));
         }
@@ -49,8 +50,9 @@ impl Operation {
     fn settle_partial(
         &mut self,
         now: Timestamp,
-        key: Key,
-        (native_id, seen): (NativeId, Option<Stored>),
+        key: TrackKey,
+        native_id: NativeId,
+        seen: Option<Stored>,
         failure: Failure,
     ) {
         let Some(intent) = self.intent(key) else { return };

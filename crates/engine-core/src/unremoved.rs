@@ -1,7 +1,7 @@
 //! Detects an update that reports success although its response still has a list element that it should have
 //! removed. If that response became the baseline, the element would never again show in a plan or as drift.
 
-use crate::durable_state::Key;
+use crate::durable_state::TrackKey;
 use crate::operation::Operation;
 use formwork_core_model::{
     Action, Failure, FieldHint, Json, NativeId, NestedHints, Ownership, Path, Stored, WireCode, same,
@@ -9,9 +9,9 @@ use formwork_core_model::{
 
 impl Operation {
     /// The failure for an update whose response still has an element that it should have removed.
-    pub(crate) fn unremoved(&self, key: Key, native_id: &NativeId, answered: &Stored) -> Option<Failure> {
+    pub(crate) fn unremoved(&self, key: TrackKey, native_id: &NativeId, answered: &Stored) -> Option<Failure> {
         let step = self.step(key.step).filter(|step| step.action == Action::Update)?;
-        let object = self.row_of(key.step)?.current.as_ref().filter(|it| it.native_id == *native_id)?;
+        let object = self.row_of(key.step)?.current.as_ref().filter(|object| object.native_id == *native_id)?;
         if self.ownership(step) == Ownership::Additive || self.abilities(&step.type_name).plans {
             return None;
         }

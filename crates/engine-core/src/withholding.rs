@@ -6,8 +6,8 @@
 //!
 //! Parking is not journaled, so a server that takes over after a second crash runs the whole plan.
 
-use crate::durable_state::{CancelMode, Key, Track};
-use crate::live::State;
+use crate::durable_state::{CancelMode, TrackKey, Track};
+use crate::live::Activity;
 use crate::operation::Operation;
 use crate::{Act, ReadAnswer};
 use formwork_core_model::group::GroupChanges;
@@ -53,11 +53,11 @@ impl Operation {
         let needed = self.needed();
         let mut pending = Vec::new();
         for step in self.plan.steps.iter().filter(|step| step.undo == Undo::DeleteCreated) {
-            let is_stopped = is_canceled || self.is_stopped(Key::forward(step.id));
+            let is_stopped = is_canceled || self.is_stopped(TrackKey::forward(step.id));
             let is_undone =
-                self.facts.track(Key { step: step.id, undo: true }).is_some_and(Track::is_settled);
+                self.facts.track(TrackKey { step: step.id, undo: true }).is_some_and(Track::is_settled);
             let native_id = self.made_by(step.id);
-            let may_exist = native_id.is_some() || self.is_in_flight(Key::forward(step.id));
+            let may_exist = native_id.is_some() || self.is_in_flight(TrackKey::forward(step.id));
             if self.layout.rolls_back(step.id)
                 && is_stopped
                 && may_exist
@@ -70,13 +70,16 @@ impl Operation {
         pending
     }
 
-    fn is_in_flight(&self, key: Key) -> bool {
+    fn is_in_flight(&self, key: TrackKey) -> bool {
         self.facts.track(key).is_some_and(Track::is_open)
     }
 
     /// Whether a step or its undo must send no call.
-    pub(crate) fn is_withheld(&self, key: Key) -> bool {
-        let Some(withholding) = self.withholding.as_ref().filter(|_| !self.restored) else { return false };
+    pub(crate) fn is_withheld(&self, key: TrackKey) -> bool {
+        let Some(withholding) = &self.withholding else { return false };
+        if self.restored {
+        return false;
+        }
         if key.undo {
             return !withholding.confirmed_undos.contains(&key.step);
         }
@@ -111,7 +114,7 @@ impl Operation {
     }
 
     /// Takes the place of a withheld call. One that has begun is not retried.
-    pub(crate) fn withhold(&mut self, now: Timestamp, key: Key) {
+    pub(crate) fn withhold(&mut self, now: Timestamp, key: TrackKey) {
         if self.is_in_flight(key) {
             return self.abandon(now, key);
         }
@@ -125,7 +128,7 @@ impl Operation {
 
     /// The reason to keep the object of a step, if its undo is withheld.
     pub(crate) fn withhold_undo(&mut self, step: StepId) -> Option<Failure> {
-        if !self.is_withheld(Key { step, undo: true }) {
+        if !self.is_withheld(TrackKey { step, undo: true }) {
             return None;
         }
         self.withholding.as_mut()?.has_kept = true;
@@ -149,25 +152,28 @@ impl Operation {
 
     /// Whether the outcome of a withheld call is asked for by a poll. A provider's bridge names a call by its token, and
     /// finishes a call that it has started even if its host dies, so a read could be too early.
-    pub(crate) fn polls_by_token(&self, key: Key) -> bool {
-        let Some(intent) = self.intent(key).filter(|_| self.is_withheld(key)) else { return false };
+    pub(crate) fn polls_by_token(&self, key: TrackKey) -> bool {
+        let Some(intent) = self.intent(key) else { return false };
+        if !self.is_withheld(key) {
+        return false;
+        }
         let abilities = self.abilities(&intent.type_name);
         abilities.receipts && abilities.plans && !self.plan.is_group(&intent.type_name)
     }
 
     /// Reads the object of a withheld delete that was in flight. Returns `false` for any other call.
-    pub(crate) fn review_withheld_delete(&mut self, now: Timestamp, key: Key) -> bool {
+    pub(crate) fn review_withheld_delete(&mut self, now: Timestamp, key: TrackKey) -> bool {
         if !self.is_withheld_delete(key) {
             return false;
         }
         let Some(read) = self.read_of_deleted(now, key) else { return false };
-        self.set_live(now, key, State::Reviewing);
+        self.set_live(now, key, Activity::Reviewing);
         self.out.then.push(Act::Read(read));
         true
     }
 
     /// Whether a call is a withheld delete whose object can be read.
-    pub(crate) fn is_withheld_delete(&self, key: Key) -> bool {
+    pub(crate) fn is_withheld_delete(&self, key: TrackKey) -> bool {
         let deletes = key.undo || self.step(key.step).is_some_and(Step::deletes_object);
         deletes
             && self.is_withheld(key)
@@ -176,7 +182,7 @@ impl Operation {
 
     /// Handles the result of that read. It is repeated once the delete can no longer take effect, unless the object is
     /// gone and no other can get its id.
-    pub(crate) fn on_withheld_delete_read(&mut self, now: Timestamp, key: Key, answer: &ReadAnswer) {
+    pub(crate) fn on_withheld_delete_read(&mut self, now: Timestamp, key: TrackKey, answer: &ReadAnswer) {
         let settle_millis =
             self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
         let call_ends = self.intent(key).map_or(now, |intent| intent.not_after.plus(settle_millis));
@@ -194,7 +200,7 @@ impl Operation {
         // A delete that was in flight and left its object is a leak in a stack that rolls back, and otherwise a failure.
         let is_unfinished =
             self.withholding.as_ref()?.has_parked || !failures.is_empty() || !self.facts.leaks.is_empty();
-        let is_cause = is_unfinished && failures.iter().all(|step| self.is_withheld(Key::forward(*step)));
+        let is_cause = is_unfinished && failures.iter().all(|step| self.is_withheld(TrackKey::forward(*step)));
         let message = "The operation was interrupted. Its remaining deletes, replacements and imports were not \
                        started, and are left to the next plan.";
         is_cause.then(|| Failure::new(WireCode::Canceled, message))

@@ -9,7 +9,7 @@ const PROVIDER: &str = "$provider";
 /// The entry of a pinned schema that says that the type's objects have tiers.
 const TIERS: &str = "$tiers";
 
-/// What a type can do beyond its [`TypeCapabilities`](crate::TypeCapabilities). The default is nothing.
+/// The optional abilities of a type, beyond its [`TypeCapabilities`](crate::TypeCapabilities). The default is nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

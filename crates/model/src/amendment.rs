@@ -1,10 +1,10 @@
-//! What a declaration must change in to say what was changed out of band.
+//! Amendments: the edits that *absorb* drift, by making a declaration match an object that was changed outside Formwork.
 
 use crate::{Json, Path, Segment};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The drift of one object that its declaration does not say yet.
+/// The drift of one object that has not been written into its declaration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "status", content = "properties", rename_all = "snake_case")]
 pub enum Unabsorbed {
@@ -21,21 +21,21 @@ pub struct DriftedProperty {
     pub name: Arc<str>,
     /// Whether its declaration was changed as well since it was last applied.
     pub conflict: bool,
-    /// What makes the declaration say what is there. Secrets are masked.
+    /// The edits that make the declaration match the live value. Secrets are masked.
     pub amendments: Vec<Amendment>,
 }
 
 /// One change of declared properties.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Amendment {
-    /// Where. Unlike in a JSON Patch, indices are those before any amendment is made, as in the source.
+    /// The path to edit. Unlike in a JSON Patch, indices are those before any amendment is made, as in the source.
     pub path: Path,
-    /// What.
+    /// The edit.
     #[serde(flatten)]
     pub op: Amend,
 }
 
-/// What an amendment does.
+/// The kind of edit that an amendment makes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "op", content = "value", rename_all = "snake_case")]
 pub enum Amend {
@@ -47,10 +47,10 @@ pub enum Amend {
     Remove,
 }
 
-/// Makes amendments to a value. One whose place does not exist is passed over.
+/// Applies amendments to a value. One whose path does not exist is skipped.
 pub fn amend(value: &mut Json, amendments: &[Amendment]) {
     let mut ordered: Vec<&Amendment> = amendments.iter().collect();
-    ordered.sort_by_key(|it| (&it.path, !matches!(it.op, Amend::Add(_))));
+    ordered.sort_by_key(|amendment| (&amendment.path, !matches!(amendment.op, Amend::Add(_))));
     // From the end, so that the indices of those to come still hold.
     for Amendment { path, op } in ordered.into_iter().rev() {
         let Some((last, parent)) = path.segments().split_last() else { continue };

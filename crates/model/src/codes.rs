@@ -1,4 +1,4 @@
-//! The two vocabularies of failure, and the one of providers. These enums are released and exhaustive: a new code
+//! The error codes of the API, of diagnostics and of providers. These enums are released and exhaustive: a new code
 //! goes into the [registry](crate::ErrorCode).
 
 use serde::{Deserialize, Serialize};
@@ -313,7 +313,7 @@ codes! {
 }
 
 impl OperationErrorCode {
-    /// Whether it may be otherwise a moment later, so that what changes nothing is worth asking again.
+    /// Whether the failure may be transient, so that a read-only call is worth retrying.
     pub fn may_pass(self) -> bool {
         match self {
             Self::Throttling | Self::ServiceUnavailable | Self::NotStabilized | Self::InternalFailure => true,

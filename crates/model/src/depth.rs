@@ -1,34 +1,33 @@
-//! How deep values may be nested: one bound for all that comes in, and one, made from it, for what is kept.
+//! Limits on the nesting depth of JSON values: one for inputs, and a larger one for stored records.
 //!
-//! **Architecture invariant:** whatever is accepted can be kept and read again. A journal that could not
-//! be read would leave an operation that nobody can finish.
+//! **Architecture invariant:** every accepted input can be stored and read back. An unreadable journal would leave an
+//! operation that cannot be finished.
 
 use crate::Json;
 use serde::de::DeserializeOwned;
 
-/// The most arrays and objects within each other of whatever comes in: requests, templates, and what
-/// providers answer.
+/// The maximum nesting depth of any input: requests, templates and providers' responses.
 pub const INPUT_DEPTH: usize = 100;
 
-/// What records put around the values they hold, at the most.
-const AROUND: usize = 32;
+/// The maximum number of levels that a record adds around the values that it holds.
+const RECORD_OVERHEAD: usize = 32;
 
-/// The most arrays and objects within each other of a record. A [`Tree`](crate::Tree) is kept as two objects where
-/// the value has one, down to a leaf.
-pub const STORED_DEPTH: usize = 2 * INPUT_DEPTH + AROUND;
+/// The maximum nesting depth of a stored record. A [`Tree`](crate::Tree) is stored with two levels for each level of
+/// its value, down to a leaf.
+pub const STORED_DEPTH: usize = 2 * INPUT_DEPTH + RECORD_OVERHEAD;
 
-/// Why a text that was kept can't be read.
+/// The reason why stored JSON cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum Unreadable {
-    /// It is nested deeper than anything that is kept.
+    /// It is nested deeper than [`STORED_DEPTH`].
     #[error("nested deeper than {STORED_DEPTH} levels")]
     TooDeep,
-    /// It is no JSON, or not of what was wanted.
+    /// It is not JSON, or not of the expected type.
     #[error(transparent)]
     Malformed(#[from] serde_json::Error),
 }
 
-/// How many arrays and objects are within each other; 0 of a scalar.
+/// The nesting depth of a value; 0 for a scalar.
 pub fn depth(value: &Json) -> usize {
     // A stack of our own, since a provider decides how deep its answers are.
     let mut deepest = 0;
@@ -44,9 +43,9 @@ pub fn depth(value: &Json) -> usize {
     deepest
 }
 
-/// Whether a JSON text is nested at most as deep as what is kept may be.
+/// Whether a JSON text is nested no deeper than [`STORED_DEPTH`].
 pub fn is_storable(text: &str) -> bool {
-    // Counted in bytes, piece by piece, which a processor does many at a time.
+    // Counting chunks in `u8` lets the compiler vectorise the loop.
     let count = |piece: &[u8]| piece.iter().map(|byte| u8::from(matches!(byte, b'[' | b'{'))).sum::<u8>();
     let brackets: usize = text.as_bytes().chunks(128).map(|piece| usize::from(count(piece))).sum();
     // Nearly all texts have too few brackets to be too deep, and that is told quickly.
@@ -115,7 +114,7 @@ mod tests {
             .fold(Stored::Leaf(leaf), |inner, _| Stored::object([("n".into(), inner)].into_iter().collect()));
         let text = serde_json::to_string(&deepest).expect("JSON");
         assert_eq!(read_stored::<Stored>(&text).expect("readable"), deepest);
-        assert!(depth_of_text(&text) + AROUND / 2 <= STORED_DEPTH, "{}", depth_of_text(&text));
+        assert!(depth_of_text(&text) + RECORD_OVERHEAD / 2 <= STORED_DEPTH, "{}", depth_of_text(&text));
     }
 
     #[test]

@@ -56,10 +56,10 @@ fn what_the_original_never_did_is_left_to_the_next_plan_and_nothing_is_rolled_ba
     partly.objects.insert(made.clone(), original.provider.objects[&made].clone());
     let run = restored(&world, &original, 1, &partly);
     let (status, failure) = run.status();
-    assert_eq!((status, failure.map(|it| it.code).as_deref()), (OperationStatus::Failed, Some("CANCELED")));
+    assert_eq!((status, failure.map(|failure| failure.code).as_deref()), (OperationStatus::Failed, Some("CANCELED")));
     assert!(!run.row("a").is_live() && !run.row("b").is_live() && run.row("c").current.is_some());
     assert_eq!(run.row("d").current.as_ref().map(|object| object.certainty), Some(Certainty::Certain));
-    assert!(!run.journal.iter().any(|it| matches!(it.entry, Entry::RollbackStarted { .. })));
+    assert!(!run.journal.iter().any(|record| matches!(record.entry, Entry::RollbackStarted { .. })));
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn a_create_that_cannot_be_looked_up_stays_unknown_even_if_it_had_not_begun() {
     let original = world.run(Provider::of(&world));
     let run = restored(&world, &original, 1, &original.provider);
     let token = |run: &Run| {
-        run.journal.iter().find_map(|it| match &it.entry {
+        run.journal.iter().find_map(|record| match &record.entry {
             Entry::Intent { intent, .. } => Some(intent.token),
             _ => None,
         })

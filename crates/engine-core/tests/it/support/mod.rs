@@ -445,13 +445,13 @@ impl Run {
                 self.later(5, Input::LookupDone { step: call.step, found });
             }
             Act::FindOwners(OwnerQuery { step, kind, row, native_id }) => {
-                let has_it = |it: &&Row| {
-                    it.id != row && it.current.as_ref().is_some_and(|it| it.native_id == native_id)
+                let has_it = |other: &&Row| {
+                    other.id != row && other.current.as_ref().is_some_and(|object| object.native_id == native_id)
                 };
-                let owner = |it: &Row| OtherOwner {
-                    row: it.id.clone(),
+                let owner = |other: &Row| OtherOwner {
+                    row: other.id.clone(),
                     native_id: native_id.clone(),
-                    name: format!("`{}`", it.label),
+                    name: format!("`{}`", other.label),
                     is_certain: true,
                 };
                 let found = Ok(self.rows.values().filter(has_it).map(owner).collect());
