@@ -36,8 +36,8 @@ impl Operation {
             return None;
         }
         let computed = Object { sent: with_values(&object.sent, &prepared.same_values), ..object.clone() };
-        let with_new_secrecy = with_declared_secrecy(&computed, &as_planned(prepared), &self.key);
-        (!same(&with_new_secrecy.comparable(), &object.sent.comparable())).then_some(with_new_secrecy)
+        let adjusted = with_declared_secrecy(&computed, &as_planned(prepared), &self.key);
+        (!same(&adjusted.comparable(), &object.sent.comparable())).then_some(adjusted)
     }
 
     /// The outcome of a conditional step whose references have kept their values. One that has become secret is recorded so.
@@ -52,8 +52,8 @@ impl Operation {
     }
 
     fn changes_only_secrecy(&self, step: &Step, object: &Object, prepared: &ResolvedProperties) -> bool {
-        let with_new_secrecy = self.with_new_secrecy(step, object, prepared);
-        with_new_secrecy.is_some_and(|before| same(&before.comparable(), &prepared.sent.comparable()))
+        let adjusted = self.with_new_secrecy(step, object, prepared);
+        adjusted.is_some_and(|before| same(&before.comparable(), &prepared.sent.comparable()))
     }
 
     /// Completes the outcome of a step that leaves a row its object.

@@ -94,8 +94,7 @@ impl Operation {
                 return false;
             };
             self.pinned(&object.type_name).is_some_and(|pinned| {
-                let of_type = (&*pinned.schema, &pinned.capabilities, pinned.abilities);
-                is_null_output(of_type, (&object.sent, &object.echo), &bound.reference)
+                is_null_output(&pinned.schema, &pinned.capabilities, pinned.abilities, &object.sent, &object.echo, &bound.reference)
             })
         };
         let nulled = |leaf: &InputLeaf| match leaf {

@@ -294,9 +294,9 @@ impl Operation {
             ignored.map(|(ignored, pinned)| ignored.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent));
         let now = compared.as_ref().unwrap_or(&prepared.sent);
         // Nor is a value that has only become secret.
-        let with_new_secrecy =
+        let adjusted =
             if step.action == Action::Update { None } else { self.with_new_secrecy(step, object, prepared) };
-        references_changed(inputs, now, with_new_secrecy.as_ref().unwrap_or(&object.sent), |bound| {
+        references_changed(inputs, now, adjusted.as_ref().unwrap_or(&object.sent), |bound| {
             listed.iter().any(|(on, path)| {
                 let named = self.plan.step(*on).is_some_and(|other| other.row == bound.row);
                 named && bound.reference.path == *path
@@ -415,14 +415,14 @@ impl Operation {
         let failed = |failure| Outcome::Failed { failure };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| failed(not_pinned(step)))?;
         let desired = as_planned(&prepared);
-        let mut with_new_secrecy = Cow::Borrowed(object);
+        let mut adjusted = Cow::Borrowed(object);
         if pinned.capabilities.secrets == SecretKeeping::Ledger {
-            with_new_secrecy = prepared.with_same_values(&pinned.schema, object);
-            if let Some(sent) = with_fixed_secrecy(&pinned.schema, &with_new_secrecy, &desired, &self.key) {
-                with_new_secrecy.to_mut().sent = sent;
+            adjusted = prepared.with_same_values(&pinned.schema, object);
+            if let Some(sent) = with_fixed_secrecy(&pinned.schema, &adjusted, &desired, &self.key) {
+                adjusted.to_mut().sent = sent;
             }
         }
-        let object = &*with_new_secrecy;
+        let object = &*adjusted;
         let unready = row.is_unready().then(|| Object { certainty: Certainty::Uncertain, ..object.clone() });
         let quiet = prepared.observed.as_ref().and_then(|seen| self.without_ignored_changes(step, seen));
         let verdict = diff(&Comparison {

@@ -235,7 +235,8 @@ fn change(case: &mut Case, at: usize) {
     }
 }
 
-fn report(what: &str, count: usize, (took, plan): &(Duration, Plan)) {
+fn report(what: &str, count: usize, timed: &(Duration, Plan)) {
+let (took, plan) = timed;
     let busy = plan.steps.iter().filter(|step| step.action.name() != "no-op").count();
     println!(
         "{count:>7} resources, {what:<22} {:>9.2} ms, {busy} steps that do something",

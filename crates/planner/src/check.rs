@@ -237,10 +237,12 @@ impl<'p> Checker<'p> {
         }
     }
 
+    /// The step `on`, if it exists and comes before `step`.
     fn before(&self, step: &Step, on: StepId) -> Option<&'p Step> {
-        self.plan.step(on).filter(|_| on < step.id)
+    if on < step.id { self.plan.step(on) } else { None }
     }
 
+    /// Whether a step's condition names earlier steps that are able to meet it.
     fn can_hold(&self, step: &Step) -> bool {
         match &step.when {
             Condition::Always => true,

@@ -47,9 +47,12 @@ pub fn matched_rows(request: &PlanRequest<'_>) -> Vec<Option<usize>> {
 
 /// Resolves a reference to a row from the ledger alone; `None` if the value is secret or not stored.
 pub fn referred_value(row: &Row, reference: &Ref) -> Option<Json> {
-    let object = row.current.as_ref().filter(|_| reference.visibility == Visibility::Clear)?;
+    if reference.visibility != Visibility::Clear {
+    return None;
+    }
+    let object = row.current.as_ref()?;
     let property = |path: &Path| {
-        let answered = object.echo.at(path).filter(|_| !omits_secret(&object.echo, path));
+        let answered = if omits_secret(&object.echo, path) { None } else { object.echo.at(path) };
         in_clear(answered.or_else(|| object.sent.at(path))?)
     };
     let value = match &reference.path {
@@ -62,12 +65,11 @@ pub fn referred_value(row: &Row, reference: &Ref) -> Option<Json> {
 
 /// Like [`referred_value`], as the operand of a formula.
 pub fn referred_operand(row: &Row, reference: &Ref) -> Operand {
-    let clear = row.current.as_ref().filter(|_| reference.visibility == Visibility::Clear);
-    let (Some(object), RefPath::Property(path)) = (clear, &reference.path) else {
-        return referred_value(row, reference).map_or(Operand::Pending, Operand::Known);
-    };
-    if omits_secret(&object.echo, path) {
-        return referred_value(row, reference).map_or(Operand::Pending, Operand::Known);
+    let known_or_pending = || referred_value(row, reference).map_or(Operand::Pending, Operand::Known);
+    let Some(object) = &row.current else { return known_or_pending() };
+    let RefPath::Property(path) = &reference.path else { return known_or_pending() };
+    if reference.visibility != Visibility::Clear || omits_secret(&object.echo, path) {
+    return known_or_pending();
     }
     let observed = object.observed.as_ref().map(|(seen, _)| seen);
     let mut places = std::iter::once(&object.echo).chain(observed).chain([&object.sent]);

@@ -30,7 +30,7 @@ impl ObjectName {
         };
         paths.sort_unstable();
         paths.dedup();
-        let sent = |path: &Path| Some(object.sent.at(path).map_or(Json::Null, |it| it.comparable()));
+        let sent = |path: &Path| Some(object.sent.at(path).map_or(Json::Null, |value| value.comparable()));
         Some(Self { values: Self::values_at(&paths, sent)?, paths, is_unique })
     }
 
@@ -54,7 +54,7 @@ pub(crate) fn unique_paths(rules: &dyn TypeRules) -> &[Path] {
 /// The properties that make up a native id such as `namespace/name`, if it ends with the type's identifier.
 fn identifying(rules: &dyn TypeRules, object: &Object) -> Option<Vec<Path>> {
     let id = object.native_id.as_str();
-    let sent = |path: &Path| object.sent.at(path).map_or(Json::Null, |it| it.comparable());
+    let sent = |path: &Path| object.sent.at(path).map_or(Json::Null, |value| value.comparable());
     if !ends_id(sent(rules.identity().first()?).as_str()?, id) {
         return None;
     }
@@ -96,7 +96,10 @@ fn spelling(text: &str, sent: &[(&str, &str)]) -> Option<Vec<Path>> {
 fn joined(id: &str, sent: &Stored) -> Option<Vec<Path>> {
     /// The rest of an id that starts with a value.
     fn after<'a>(id: &'a str, value: &str) -> Option<&'a str> {
-        let rest = id.strip_prefix(value).filter(|_| !value.is_empty())?;
+        if value.is_empty() {
+        return None;
+        }
+        let rest = id.strip_prefix(value)?;
         if rest.is_empty() { Some(rest) } else { rest.strip_prefix('_') }
     }
     let named = strings(sent);

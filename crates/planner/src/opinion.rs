@@ -201,8 +201,11 @@ pub(crate) fn overlap(left: &Path, right: &Path) -> bool {
 /// Whether a reference names an output that the provider omitted from its response because it is null.
 /// Secrets may be omitted too, with any value that repeats one, so a response that lacks a sent secret must say which.
 pub fn is_null_output(
-    (schema, capabilities, abilities): (&Schema, &TypeCapabilities, TypeAbilities),
-    (sent, answered): (&Stored, &Stored),
+    schema: &Schema,
+    capabilities: &TypeCapabilities,
+    abilities: TypeAbilities,
+    sent: &Stored,
+    answered: &Stored,
     reference: &Ref,
 ) -> bool {
     let name = match &reference.path {
@@ -220,7 +223,7 @@ pub fn is_null_output(
         && !is_private(hint(schema, name))
         && names_its_secrets(sent, answered)
         && !omits_secret(answered, &Path::of([name]))
-        && [sent, answered].iter().all(|it| View::of(*it).member(name).is_none())
+        && [sent, answered].iter().all(|state| View::of(*state).member(name).is_none())
 }
 
 /// Whether a response shows where all of its secrets are.

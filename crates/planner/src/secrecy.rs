@@ -16,7 +16,7 @@ use std::cell::OnceCell;
 
 /// The schema's secrecy rule for one path.
 #[derive(Clone, Copy)]
-enum Rule<'s> {
+enum SecrecyRule<'s> {
     /// The object of all properties.
     Root(&'s Schema),
     /// Not secret, but keys below it may be.
@@ -29,7 +29,7 @@ enum Rule<'s> {
     Whole,
 }
 
-impl<'s> Rule<'s> {
+impl<'s> SecrecyRule<'s> {
     fn at(schema: &'s Schema, path: &Path) -> Self {
         path.segments().iter().fold(Self::Root(schema), |rule, segment| match segment {
             Segment::Key(name) => rule.key(name),
@@ -39,7 +39,7 @@ impl<'s> Rule<'s> {
 
     fn key(self, name: &str) -> Self {
         match self {
-            Self::Root(schema) => match schema.property(name).map(|it| (&it.hint, it.within.as_deref())) {
+            Self::Root(schema) => match schema.property(name).map(|property| (&property.hint, property.within.as_deref())) {
                 Some((hint, within)) if hint.opaque || hint.write_only && within.is_none() => Self::Whole,
                 Some((hint, Some(within))) => Self::of(hint.write_only, within),
                 _ => Self::Shown,
@@ -63,7 +63,7 @@ impl<'s> Rule<'s> {
 
 /// Whether a path is at or below a write-only key of a plugin's type.
 pub fn is_write_only(schema: &Schema, path: &Path) -> bool {
-    matches!(Rule::at(schema, path), Rule::Strings)
+    matches!(SecrecyRule::at(schema, path), SecrecyRule::Strings)
 }
 
 /// The secrets that the schema implies in a value at `at`, by their paths from that value.
@@ -102,9 +102,9 @@ impl<'s> Secrecy<'s> {
         }
     }
 
-    fn rule(&self, path: &Path) -> Rule<'_> {
-        match Rule::at(self.schema, path) {
-            Rule::Strings if self.identity.iter().any(|it| it.contains(path)) => Rule::Shown,
+    fn rule(&self, path: &Path) -> SecrecyRule<'_> {
+        match SecrecyRule::at(self.schema, path) {
+            SecrecyRule::Strings if self.identity.iter().any(|identifying| identifying.contains(path)) => SecrecyRule::Shown,
             rule => rule,
         }
     }
@@ -112,8 +112,8 @@ impl<'s> Secrecy<'s> {
     /// Whether a string at `path` is secret.
     pub(crate) fn hides_strings(&self, path: &Path) -> bool {
         match self.rule(path) {
-            Rule::Whole => true,
-            Rule::Strings => !self.is_not_secret(path),
+            SecrecyRule::Whole => true,
+            SecrecyRule::Strings => !self.is_not_secret(path),
             _ => false,
         }
     }
@@ -152,11 +152,11 @@ impl<'s> Secrecy<'s> {
     /// Such a value is in plaintext at its source, so it is not worth hiding for a nested write-only key.
     pub(crate) fn hides_reference(&self, path: &Path, value: Option<&Json>) -> bool {
         match self.rule(path) {
-            Rule::Whole => true,
-            Rule::Strings if !self.is_nested(path) && self.is_not_secret(path) => {
+            SecrecyRule::Whole => true,
+            SecrecyRule::Strings if !self.is_nested(path) && self.is_not_secret(path) => {
                 self.stays_secret(path, value)
             }
-            Rule::Strings if !self.is_nested(path) => {
+            SecrecyRule::Strings if !self.is_nested(path) => {
                 value.is_none_or(|value| value.is_string() || self.was_secret(&self.forms(path), value))
             }
             _ => false,
@@ -171,9 +171,9 @@ impl<'s> Secrecy<'s> {
             None => !self.forms(path).clear.is_empty(),
         };
         match self.rule(path) {
-            Rule::Whole => true,
-            Rule::Strings if self.is_not_secret(path) => self.stays_secret(path, text),
-            Rule::Strings => !was_clear(),
+            SecrecyRule::Whole => true,
+            SecrecyRule::Strings if self.is_not_secret(path) => self.stays_secret(path, text),
+            SecrecyRule::Strings => !was_clear(),
             _ => false,
         }
     }
@@ -188,17 +188,17 @@ impl<'s> Secrecy<'s> {
     fn collect(
         &self,
         value: &Json,
-        rule: Rule<'_>,
+        rule: SecrecyRule<'_>,
         path: &mut Path,
         forms: &OnceCell<StoredForms>,
         found: &mut Vec<Path>,
     ) {
         match rule {
             _ if value.is_null() => return,
-            Rule::Shown => return,
-            Rule::Whole => return found.push(path.clone()),
-            Rule::Strings if self.identity.contains(path) => return,
-            Rule::Strings => {
+            SecrecyRule::Shown => return,
+            SecrecyRule::Whole => return found.push(path.clone()),
+            SecrecyRule::Strings if self.identity.contains(path) => return,
+            SecrecyRule::Strings => {
                 let forms = forms.get_or_init(|| self.forms(path));
                 let is_hidden =
                     || value.is_string() && !forms.clear.contains(value) && !self.is_not_secret(path);
@@ -206,7 +206,7 @@ impl<'s> Secrecy<'s> {
                     return found.push(path.clone());
                 }
             }
-            Rule::Root(_) | Rule::Within(_) => {}
+            SecrecyRule::Root(_) | SecrecyRule::Within(_) => {}
         }
         for (index, item) in value.as_array().into_iter().flatten().enumerate() {
             path.push(Segment::Index(index));
@@ -216,7 +216,7 @@ impl<'s> Secrecy<'s> {
         for (name, member) in value.as_object().into_iter().flatten() {
             let inner = rule.key(name);
             let own = OnceCell::new();
-            if !matches!(inner, Rule::Shown) {
+            if !matches!(inner, SecrecyRule::Shown) {
                 // Stored forms are cached per top-level property, so each one starts with an empty cell.
                 let forms = if path.is_root() { &own } else { forms };
                 path.push(Segment::Key(name.as_str().into()));
@@ -232,8 +232,7 @@ impl<'s> Secrecy<'s> {
     }
 
     fn was_secret(&self, forms: &StoredForms, value: &Json) -> bool {
-        let key = self.stored.map(|(_, key)| key).filter(|_| !forms.digests.is_empty());
-        key.is_some_and(|key| forms.digests.contains(&digest_of(key, value)))
+        !forms.digests.is_empty() && self.stored.is_some_and(|(_, key)| forms.digests.contains(&digest_of(key, value)))
     }
 
     /// The stored forms of the property that contains `path`. Positions are ignored, because a set may be
@@ -280,7 +279,7 @@ mod tests {
             ("users", plugin(users)),
             ("custom", write_only(PropertySchema::new(Kind::Any, ""))),
         ];
-        let properties = properties.into_iter().map(|(name, it)| (name.into(), it)).collect();
+        let properties = properties.into_iter().map(|(name, property)| (name.into(), property)).collect();
         Schema { type_name: "A::B::C".into(), doc: "".into(), properties }
     }
 
@@ -293,7 +292,7 @@ mod tests {
         let key = key();
         let identity = [Path::of(["name"])];
         let not_secret = [Path::of(["template"]), Path::of(["setup", "*", "notes"])];
-        let stored = stored.map(|it| (it, &key));
+        let stored = stored.map(|sent| (sent, &key));
         let secrecy = Secrecy { schema: &schema, identity: &identity, not_secret: &not_secret, stored };
         secrecy.secrets_in(value, &Path::root()).iter().map(ToString::to_string).collect()
     }
@@ -347,7 +346,8 @@ mod tests {
         assert_eq!(secrets(&declared(), Some(&stored)), ["setup", "force", "custom"]);
 
         let mut changed = declared();
-        (changed["force"], changed["setup"]["size"]) = (json!(false), json!(4));
+        changed["force"] = json!(false);
+        changed["setup"]["size"] = json!(4);
         changed["users"][1]["password"] = json!("three");
         assert_eq!(secrets(&changed, Some(&stored)), ["setup.keys[0]", "custom", "users[1].password"]);
     }

@@ -1,7 +1,10 @@
-//! Small rules that many crates share.
+//! Small utilities that many crates share: back-off, durations, wildcards, shell quoting, and the syntax of ids and
+//! addresses.
+//!
+//! Despite its name, this crate has nothing to do with plan rules. The name is released, and so cannot change.
 //!
 //! **Architecture invariant:** this crate has no dependencies, does no I/O and reads no clock. Nearly every crate is
-//! rebuilt when it changes, so a rule that only one crate needs stays in that crate.
+//! rebuilt when it changes, so a utility that only one crate needs stays in that crate.
 
 mod backoff;
 mod duration;

@@ -132,7 +132,8 @@ fn key(rest: &mut &str) -> Option<AddressKey> {
     let Some(quoted) = inside.strip_prefix('"') else {
         let (digits, after) = inside.split_once(']')?;
         *rest = after;
-        return digits.parse().ok().filter(|_| !digits.starts_with('+')).map(AddressKey::Index);
+        // `parse` would accept a leading plus sign.
+        return if digits.starts_with('+') { None } else { digits.parse().ok().map(AddressKey::Index) };
     };
     let mut name = String::new();
     let mut characters = quoted.chars();

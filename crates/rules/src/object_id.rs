@@ -51,11 +51,11 @@ mod tests {
     fn a_value_is_in_an_id_only_as_a_whole_part() {
         let id = "arn:aws:ecs:eu-west-1:1:service/shop/web-2";
         assert_eq!(
-            ["shop", "web-2", "web", "2", ""].map(|it| is_in_id(it, id)),
+            ["shop", "web-2", "web", "2", ""].map(|value| is_in_id(value, id)),
             [true, true, false, false, false]
         );
         assert_eq!(
-            ["shop", "web-2", id, "2", ""].map(|it| ends_id(it, id)),
+            ["shop", "web-2", id, "2", ""].map(|value| ends_id(value, id)),
             [false, true, true, false, false]
         );
     }

@@ -32,7 +32,7 @@ pub fn pasted_text_hint(text: &str) -> Option<String> {
 
 /// A pasted space in the indentation or next to punctuation. Between words it is probably meant.
 fn misplaced_space(line: &str) -> Option<char> {
-    line.char_indices().filter(|(_, it)| is_pasted_space(*it)).find_map(|(at, space)| {
+    line.char_indices().filter(|(_, character)| is_pasted_space(*character)).find_map(|(at, space)| {
         let before = line[..at].trim_end();
         let after = line[at..].trim_start_matches(is_pasted_space);
         let is_syntax = matches!(before.trim_start(), "" | "-")

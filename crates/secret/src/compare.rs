@@ -1,4 +1,4 @@
-//! Comparing bytes without telling, by the time taken, where they differ.
+//! Constant-time comparison of bytes.
 
 use subtle::ConstantTimeEq;
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{InstanceKey, KeyId, constant_time_eq, hex};
 
-/// What an instance key makes of a value: equal for equal values, and of no use without the key.
+/// A MAC of a value under the instance key: equal for equal values, and useless without the key.
 ///
 /// Serialised as `{"key_id": "…", "mac": "…"}` in hexadecimal. `==` takes constant time over the
 /// MAC. Digests under two keys differ even for one value, so compare `key_id` first to tell a
@@ -31,7 +31,7 @@ impl InstanceKey {
 }
 
 impl Digest {
-    /// The MAC in hexadecimal: what a value that was digested can be found by.
+    /// The MAC in hexadecimal, for looking a value up by its digest.
     pub fn hex(&self) -> String {
         hex(&self.mac)
     }

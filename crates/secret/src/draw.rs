@@ -1,12 +1,11 @@
-//! Numbers by chance, each as likely as the others.
+//! Uniformly distributed random numbers.
 
 /// A source of random numbers.
 pub trait Draw {
     /// The next number.
     fn next(&mut self) -> u64;
 
-    /// A number below a bound, each as likely as the others; 0, if there is none. Numbers that would make the first ones
-    /// likelier are drawn again.
+    /// A uniformly random number below `bound`; 0 if `bound` is 0. It uses rejection sampling to avoid modulo bias.
     fn below(&mut self, bound: u64) -> u64 {
         let bound = bound.max(1);
         let surplus = (u64::MAX % bound + 1) % bound;
@@ -18,13 +17,13 @@ pub trait Draw {
         }
     }
 
-    /// A place in something of so many places.
+    /// A uniformly random index below `places`.
     fn place(&mut self, places: usize) -> usize {
         let drawn = self.below(u64::try_from(places).unwrap_or(u64::MAX));
         usize::try_from(drawn).unwrap_or(0)
     }
 
-    /// Brings items into an order by chance, each as likely as the others.
+    /// Shuffles items uniformly (Fisher–Yates).
     fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             items.swap(last, self.place(last + 1));

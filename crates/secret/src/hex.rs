@@ -13,7 +13,7 @@ pub enum HexError {
         /// How many bytes the text has.
         found: usize,
     },
-    /// A character is no hexadecimal digit.
+    /// A character is not a hexadecimal digit.
     #[error("the character at byte {position} is not a hexadecimal digit")]
     Digit {
         /// Where it stands, counted from 0.
@@ -45,7 +45,7 @@ pub(crate) fn decode<const N: usize>(text: impl AsRef<[u8]>) -> Result<[u8; N], 
     Ok(bytes)
 }
 
-/// What one digit of either case stands for.
+/// The value of a hexadecimal digit of either case.
 pub(crate) fn digit_value(character: u8) -> Option<u8> {
     match character {
         b'0'..=b'9' => Some(character - b'0'),

@@ -1,4 +1,4 @@
-//! The instance key and the subkeys drawn from it, one for each use.
+//! The *instance key*, which is the root key of one installation, and the subkeys derived from it for each use.
 
 use std::{fmt, sync::Arc};
 
@@ -111,7 +111,7 @@ impl InstanceKey {
         mac_of_parts(&self.0.sign, &[purpose])
     }
 
-    /// Names a piece of work: the same parts always give the same token, other parts another one.
+    /// Derives an idempotency token: the same parts always give the same token, other parts another one.
     ///
     /// HMAC-SHA-256 over the parts, each preceded by its length as eight bytes, most significant
     /// first, so that `["ab", "c"]` and `["a", "bc"]` differ.

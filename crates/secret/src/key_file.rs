@@ -1,4 +1,4 @@
-//! The file an instance key lives in. Unix only: what protects it is the file's mode.
+//! Loads and creates the instance key's file. Unix only, because the file's mode is all that protects it.
 
 use std::{
     fs::File,
@@ -21,7 +21,7 @@ pub enum KeyError {
     /// A text is not a key.
     #[error("an instance key is 64 hexadecimal characters")]
     Malformed {
-        /// What is wrong with the text.
+        /// The problem with the text.
         source: HexError,
     },
     /// A file's content is not a key.
@@ -29,7 +29,7 @@ pub enum KeyError {
     MalformedFile {
         /// The key file.
         path: PathBuf,
-        /// What is wrong with its content.
+        /// The problem with its content.
         source: HexError,
     },
     /// The key file is open to other users of the machine, who may have read it.
@@ -45,7 +45,7 @@ pub enum KeyError {
     Read {
         /// The key file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The operating system's error.
         source: io::Error,
     },
     /// There is no key file and none can be made.
@@ -53,13 +53,13 @@ pub enum KeyError {
     Create {
         /// The key file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The operating system's error.
         source: io::Error,
     },
 }
 
 impl KeyError {
-    /// What the person who sees the error can do, to print after `hint:`.
+    /// The suggested fix, to print after `hint:`.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Exposed { path, .. } => Some(format!(

@@ -1,4 +1,4 @@
-//! Taking known secrets out of text that is about to be logged, stored or shown.
+//! Removes known secrets from text that is about to be logged, stored or shown.
 
 mod spelling;
 
@@ -9,13 +9,13 @@ use serde_json::Value;
 use self::spelling::{Spelling, spellings_of};
 use crate::Secret;
 
-/// What stands in a redacted text where a secret stood.
+/// The text that replaces a secret.
 const REPLACEMENT: &str = "(secret)";
 
 /// The shortest value searched for, in bytes.
 const SHORTEST: usize = 6;
 
-/// Visits every string in a JSON value: what can be searched for of a secret.
+/// Visits every string in a JSON value. These are the parts of a secret that can be searched for.
 pub fn for_each_text<'v>(value: &'v Value, visit: &mut dyn FnMut(&'v str)) {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
@@ -35,7 +35,7 @@ pub fn for_each_text<'v>(value: &'v Value, visit: &mut dyn FnMut(&'v str)) {
 ///
 /// **Values shorter than 6 bytes are not searched for**: they occur in texts by chance, and
 /// replacing them would mangle every message. Nor are numbers and object keys in JSON, or a secret
-/// cut in two. Redaction is the last net, not a licence to put secrets in texts.
+/// cut in two. Redaction is a last resort, not a licence to put secrets in texts.
 ///
 /// ```
 /// use formwork_secret::{Redactor, Secret};

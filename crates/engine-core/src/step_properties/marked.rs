@@ -4,7 +4,7 @@ use super::Resolver;
 use formwork_core_model::{
     BoundRef, InputLeaf, InputPart, Inputs, Json, Path, Ref, Stored, digest_of, digest_of_part, omits_secret,
 };
-use formwork_planner::{Ingredient, Recipe, is_create_only};
+use formwork_planner::{DerivationOperand, Derivation, is_create_only};
 
 impl Resolver<'_, '_> {
     /// The values of `resolved` that differ from the last sent ones only because an operand's secrecy has changed.
@@ -27,10 +27,10 @@ impl Resolver<'_, '_> {
                 return;
             }
             let of_parts = |parts: &[InputPart]| parts.iter().map(|part| self.ingredient(part)).collect();
-            let (recipe, ingredients): (Recipe<'_>, Vec<Ingredient>) = match leaf {
-                InputLeaf::Ref(bound) => (Recipe::Reference, vec![self.referred_ingredient(bound)]),
-                InputLeaf::Template(parts) => (Recipe::Text, of_parts(parts)),
-                InputLeaf::Formula(formula, parts) => (Recipe::Formula(formula), of_parts(parts)),
+            let (recipe, ingredients): (Derivation<'_>, Vec<DerivationOperand>) = match leaf {
+                InputLeaf::Ref(bound) => (Derivation::Reference, vec![self.referred_ingredient(bound)]),
+                InputLeaf::Template(parts) => (Derivation::Text, of_parts(parts)),
+                InputLeaf::Formula(formula, parts) => (Derivation::Formula(formula), of_parts(parts)),
                 InputLeaf::Secret { .. } | InputLeaf::Kept(_) => return,
             };
             if recipe.yields(&ingredients, &sent, None, self.key) {
@@ -40,30 +40,30 @@ impl Resolver<'_, '_> {
         found
     }
 
-    fn ingredient(&self, part: &InputPart) -> Ingredient {
+    fn ingredient(&self, part: &InputPart) -> DerivationOperand {
         match part {
-            InputPart::Text(text) => Ingredient::public(Json::from(&**text), None),
-            InputPart::Secret { digest, .. } => Ingredient::secret(*digest, None),
+            InputPart::Text(text) => DerivationOperand::public(Json::from(&**text), None),
+            InputPart::Secret { digest, .. } => DerivationOperand::secret(*digest, None),
             InputPart::Ref(bound) => self.referred_ingredient(bound),
         }
     }
 
-    fn referred_ingredient(&self, bound: &BoundRef) -> Ingredient {
+    fn referred_ingredient(&self, bound: &BoundRef) -> DerivationOperand {
         if let Ok(value) = self.value(bound, None) {
             let digest = bound.reference.json.as_ref().and_then(|part| {
                 let reference = Ref { json: None, ..Ref::clone(&bound.reference) }.into();
                 let whole = self.value(&BoundRef { row: bound.row.clone(), reference }, None).ok()?;
                 Some(digest_of_part(self.key, digest_of(self.key, &whole), part))
             });
-            return Ingredient::public(value, digest);
+            return DerivationOperand::public(value, digest);
         }
-        let Some((output, digest)) = self.secret_output(bound) else { return Ingredient::MISSING };
+        let Some((output, digest)) = self.secret_output(bound) else { return DerivationOperand::MISSING };
         // A collection with a secret member is recognised by its members.
         let object = (self.rows)(&bound.row).and_then(|row| row.current.as_ref());
         let collection = object
             .filter(|object| output.json.is_none() && !omits_secret(&object.echo, &output.path))
             .and_then(|object| object.echo.at(&output.path))
             .filter(|value| matches!(value, Stored::Array(_) | Stored::Object(_)));
-        Ingredient::secret(digest, collection)
+        DerivationOperand::secret(digest, collection)
     }
 }

@@ -1,4 +1,7 @@
-//! The inverse of the change rule: the smallest edits that make a declaration match the observed state.
+//! Finds the smallest edits that make a declaration match the observed state, and so *absorb* its drift.
+//!
+//! This is the inverse of the *change rule* ([`diff`](super::diff)), which finds the changes that make an object match
+//! its declaration.
 
 use super::compare::{Sameness, Secrets, compare_property, entity_key};
 use super::compare_hinted::{
@@ -40,7 +43,7 @@ pub fn unabsorbed(
         if View::of(&object.sent).member(name).is_none() {
             return unabsorbed_appearance(schema, name, observed, declared);
         }
-        let [before, live] = [&object.echo, observed].map(|it| it.at(&change.path).map(|it| it.comparable()));
+        let [before, live] = [&object.echo, observed].map(|state| state.at(&change.path).map(|value| value.comparable()));
         if live.is_some_and(|live| {
             let wanted = declared.at(&change.path).unwrap_or_default().masked();
             keeps_changes(&before.unwrap_or_default(), &live, &wanted)
@@ -110,7 +113,7 @@ fn differs(rules: CompareRules<'_>, declared: DeclaredView<'_>, seen: ObservedVi
 
 /// The comparison rules for a member of a value, or for an element if `name` is `None`.
 fn within<'s>(rules: CompareRules<'s>, name: Option<&str>) -> CompareRules<'s> {
-    let hints = rules.hints.filter(|_| *rules.method != UpdateMethod::Atomic);
+    let hints = if *rules.method == UpdateMethod::Atomic { None } else { rules.hints };
     let hints = hints.map(|hints| name.map_or(hints, |name| hints.key(name)));
     CompareRules { method: hints.map_or(&UpdateMethod::Array, |hints| &hints.hint.update_method), hints }
 }
@@ -135,6 +138,7 @@ fn declarable(rules: CompareRules<'_>, seen: ObservedView<'_>) -> Json {
     }
 }
 
+/// Collects the edits while a declared and an observed value are walked side by side.
 #[derive(Default)]
 struct Amendments(Vec<Amendment>);
 
@@ -143,6 +147,7 @@ impl Amendments {
         self.0.push(Amendment { path, op });
     }
 
+    /// Adds the edits for one value, if it differs.
     fn value(
         &mut self,
         rules: CompareRules<'_>,
@@ -155,6 +160,7 @@ impl Amendments {
         }
     }
 
+    /// Adds the edits for a value that is known to differ.
     fn different(
         &mut self,
         rules: CompareRules<'_>,
@@ -175,6 +181,7 @@ impl Amendments {
         }
     }
 
+    /// Diffs an object, member by member.
     fn object(
         &mut self,
         rules: CompareRules<'_>,
@@ -214,7 +221,8 @@ impl Amendments {
         let mut new = &new[..];
         while let Some((lost, gained)) = next_common(rules, old, new) {
             self.exchange(rules, path, &old[..lost], &new[..gained], old[lost].0);
-            (old, new) = (&old[lost + 1..], &new[gained + 1..]);
+            old = &old[lost + 1..];
+            new = &new[gained + 1..];
         }
         self.exchange(rules, path, old, new, end);
     }

@@ -16,7 +16,7 @@ pub(crate) enum Member<'a> {
 
 /// The declared properties in the order of their declaration.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Bag<'a>(pub(crate) Vec<(Cow<'a, str>, Member<'a>)>);
+pub(crate) struct DeclaredProperties<'a>(pub(crate) Vec<(Cow<'a, str>, Member<'a>)>);
 
 impl Member<'_> {
     pub(crate) fn view(&self) -> View<'_, PlannedLeaf> {
@@ -53,7 +53,7 @@ impl Member<'_> {
     }
 }
 
-impl<'a> Bag<'a> {
+impl<'a> DeclaredProperties<'a> {
     /// The members of a value; empty if it is not an object.
     pub(crate) fn of(properties: &'a Planned) -> Self {
         match properties {

@@ -1,6 +1,6 @@
-//! Three-valued comparison of two values of any phase.
+//! Compares two values (declared, sent or observed) as same, different or not yet known.
 
-use super::view::{Facet, View};
+use super::view::{ComparableLeaf, View};
 use formwork_core_model::{Json, Path, Segment, UpdateMethod, canonical, same};
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(crate) enum Secrets {
 }
 
 /// Compares two values of one property.
-pub(crate) fn compare_property<A: Facet, B: Facet>(
+pub(crate) fn compare_property<A: ComparableLeaf, B: ComparableLeaf>(
     method: &UpdateMethod,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -42,16 +42,16 @@ pub(crate) fn compare_property<A: Facet, B: Facet>(
 }
 
 /// Compares structurally, like [`same`] but for values with leaves.
-pub(crate) fn compare<A: Facet, B: Facet>(
+pub(crate) fn compare<A: ComparableLeaf, B: ComparableLeaf>(
     left: View<'_, A>,
     right: View<'_, B>,
     secrets: Secrets,
 ) -> Sameness {
     match (left, right) {
-        (View::Json(left), View::Json(right)) => verdict(same(left, right)),
+        (View::Json(left), View::Json(right)) => same_if(same(left, right)),
         (View::Unknown, _) | (_, View::Unknown) => Sameness::Unknown,
-        (View::Digest(left), View::Digest(right)) => verdict(left == right),
-        (View::Digest(_), _) | (_, View::Digest(_)) => verdict(secrets == Secrets::Hidden),
+        (View::Digest(left), View::Digest(right)) => same_if(left == right),
+        (View::Digest(_), _) | (_, View::Digest(_)) => same_if(secrets == Secrets::Hidden),
         _ => match (left.item_count(), right.item_count(), left.member_count(), right.member_count()) {
             (Some(count), Some(other), ..) if count == other => {
                 worst(left.items().zip(right.items()).map(|(left, right)| compare(left, right, secrets)))
@@ -62,8 +62,8 @@ pub(crate) fn compare<A: Facet, B: Facet>(
     }
 }
 
-fn compare_objects<A: Facet, B: Facet>(left: View<'_, A>, right: View<'_, B>, secrets: Secrets) -> Sameness {
-    let absent = |hidden: bool| verdict(hidden && secrets == Secrets::Hidden);
+fn compare_objects<A: ComparableLeaf, B: ComparableLeaf>(left: View<'_, A>, right: View<'_, B>, secrets: Secrets) -> Sameness {
+    let absent = |hidden: bool| same_if(hidden && secrets == Secrets::Hidden);
     let shared = worst(left.members().map(|(name, member)| match right.member(name) {
         Some(other) => compare(member, other, secrets),
         None => absent(member.is_hidden()),
@@ -77,7 +77,7 @@ fn compare_objects<A: Facet, B: Facet>(left: View<'_, A>, right: View<'_, B>, se
 
 /// Compares two arrays as multisets. If a side may omit secrets and either contains one, they are compared by
 /// position instead.
-fn compare_sets<A: Facet, B: Facet>(left: View<'_, A>, right: View<'_, B>, secrets: Secrets) -> Sameness {
+fn compare_sets<A: ComparableLeaf, B: ComparableLeaf>(left: View<'_, A>, right: View<'_, B>, secrets: Secrets) -> Sameness {
     if left.item_count() != right.item_count() {
         return Sameness::Different;
     }
@@ -96,7 +96,7 @@ fn compare_sets<A: Facet, B: Facet>(left: View<'_, A>, right: View<'_, B>, secre
 }
 
 /// Counts the known elements by their canonical form, and the unknown ones.
-fn tally<L: Facet>(set: View<'_, L>) -> (BTreeMap<String, usize>, usize) {
+fn tally<L: ComparableLeaf>(set: View<'_, L>) -> (BTreeMap<String, usize>, usize) {
     let mut known = BTreeMap::new();
     let mut open = 0;
     for item in set.items() {
@@ -110,7 +110,7 @@ fn tally<L: Facet>(set: View<'_, L>) -> (BTreeMap<String, usize>, usize) {
 
 /// Compares two arrays as entities keyed by a field. Falls back to multisets if a key is missing or
 /// duplicated.
-fn compare_entities<A: Facet, B: Facet>(
+fn compare_entities<A: ComparableLeaf, B: ComparableLeaf>(
     index: &Path,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -119,9 +119,8 @@ fn compare_entities<A: Facet, B: Facet>(
     if left.item_count() != right.item_count() {
         return Sameness::Different;
     }
-    let (Some(entities), Some(others)) = (by_index(index, left), by_index(index, right)) else {
-        return compare_sets(left, right, secrets);
-    };
+    let Some(entities) = by_index(index, left) else { return compare_sets(left, right, secrets) };
+    let Some(others) = by_index(index, right) else { return compare_sets(left, right, secrets) };
     worst(entities.into_iter().map(|(key, entity)| match others.get(&key) {
         Some(other) => compare(entity, *other, secrets),
         None => Sameness::Different,
@@ -129,7 +128,7 @@ fn compare_entities<A: Facet, B: Facet>(
 }
 
 /// The entities of a set by key; `None` if a key is missing or duplicated.
-pub(crate) fn by_index<'a, L: Facet>(
+pub(crate) fn by_index<'a, L: ComparableLeaf>(
     index: &Path,
     set: View<'a, L>,
 ) -> Option<BTreeMap<String, View<'a, L>>> {
@@ -140,7 +139,7 @@ pub(crate) fn by_index<'a, L: Facet>(
 }
 
 /// The key that identifies an entity within its set, in canonical form.
-pub(crate) fn entity_key<L: Facet>(index: &Path, entity: View<'_, L>) -> Option<String> {
+pub(crate) fn entity_key<L: ComparableLeaf>(index: &Path, entity: View<'_, L>) -> Option<String> {
     let key = index.segments().iter().try_fold(entity, |view, segment| match segment {
         Segment::Key(name) => view.member(name),
         Segment::Index(at) => view.items().nth(*at),
@@ -148,7 +147,7 @@ pub(crate) fn entity_key<L: Facet>(index: &Path, entity: View<'_, L>) -> Option<
     key.comparable().filter(|key| !matches!(key, Json::Null)).map(|key| canonical(&key))
 }
 
-pub(crate) fn verdict(same: bool) -> Sameness {
+pub(crate) fn same_if(same: bool) -> Sameness {
     if same { Sameness::Same } else { Sameness::Different }
 }
 

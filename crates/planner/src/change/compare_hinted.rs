@@ -1,9 +1,9 @@
 //! Compares values using the hints of nested keys. This is the counterpart of [`compare`] for types that have hints
 //! inside their properties.
 
-use super::compare::{Sameness, Secrets, by_index, compare, verdict, worst};
+use super::compare::{Sameness, Secrets, by_index, compare, same_if, worst};
 use super::rule::is_private;
-use super::view::{Facet, View};
+use super::view::{ComparableLeaf, View};
 use formwork_core_model::{
     FieldHint, Json, NestedHints, NestedKey, PropertySchema, Stored, UpdateMethod, canonical,
 };
@@ -79,7 +79,7 @@ impl<'d> CompareOptions<'d> {
 }
 
 /// Compares two values of one property or nested key.
-pub(crate) fn compare_hinted<A: Facet, B: Facet>(
+pub(crate) fn compare_hinted<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -89,7 +89,7 @@ pub(crate) fn compare_hinted<A: Facet, B: Facet>(
         && let (View::Json(left), View::Json(right)) = (left, right)
         && (left.is_string() || right.is_string())
     {
-        return verdict(json_text(left) == json_text(right));
+        return same_if(json_text(left) == json_text(right));
     }
     if hints.hint.update_method == UpdateMethod::Atomic {
         return compare(left, right, options.secrets());
@@ -131,7 +131,7 @@ fn json_text(value: &Json) -> String {
     serde_json::from_str(text).map_or_else(|_| text.clone(), |parsed: Json| canonical(&parsed))
 }
 
-fn compare_objects<A: Facet, B: Facet>(
+fn compare_objects<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -144,7 +144,7 @@ fn compare_objects<A: Facet, B: Facet>(
             _ if options.skips(key) => Sameness::Same,
             Some(other) => compare_hinted(key, member, other, options),
             None if matches!(member, View::Unknown) => Sameness::Unknown,
-            None => verdict(hides && member.is_hidden()),
+            None => same_if(hides && member.is_hidden()),
         }
     }));
     if shared == Sameness::Different {
@@ -155,12 +155,12 @@ fn compare_objects<A: Facet, B: Facet>(
         let key = hints.key(name);
         // The provider may choose the value of a key that is not declared.
         let chosen = !hides && key.hint.has_provider_default;
-        verdict(chosen || options.skips(key) || hides && member.is_hidden())
+        same_if(chosen || options.skips(key) || hides && member.is_hidden())
     })))
 }
 
 /// Compares two arrays as multisets: each element needs its own partner that is equal under the hints.
-fn compare_bags<A: Facet, B: Facet>(
+fn compare_bags<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -219,7 +219,7 @@ pub(crate) const MAX_PAIRED: usize = 200;
 pub(crate) type IndexedItems<'v, L> = Vec<(usize, View<'v, L>)>;
 
 /// The elements of each multiset that have no exact match in the other, in order.
-pub(crate) fn unequal<'l, 'r, A: Facet, B: Facet>(
+pub(crate) fn unequal<'l, 'r, A: ComparableLeaf, B: ComparableLeaf>(
     left: View<'l, A>,
     right: View<'r, B>,
 ) -> (IndexedItems<'l, A>, IndexedItems<'r, B>) {
@@ -288,7 +288,7 @@ fn find_partner(
 }
 
 /// Collects the nested keys that a value declares.
-pub(crate) fn declared_keys<L: Facet>(hints: Hints<'_>, value: View<'_, L>, into: &mut DeclaredKeys) {
+pub(crate) fn declared_keys<L: ComparableLeaf>(hints: Hints<'_>, value: View<'_, L>, into: &mut DeclaredKeys) {
     value.items().for_each(|item| declared_keys(hints, item, into));
     for (name, member) in value.members() {
         let key = hints.key(name);

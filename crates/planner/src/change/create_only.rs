@@ -3,13 +3,13 @@
 use super::compare::{Sameness, entity_key};
 use super::compare_hinted::{CompareOptions, Hints, MAX_PAIRED, compare_hinted, pair_up, unequal};
 use super::rule::is_private;
-use super::view::{Facet, View};
+use super::view::{ComparableLeaf, View};
 use formwork_core_model::{FieldHint, Path, Segment, UpdateMethod, canonical};
 use rustc_hash::FxHashMap;
 
 /// A change of a nested key that cannot change in place.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FixedChange {
+pub(crate) struct CreateOnlyChange {
     /// Its path within the declared property.
     pub(crate) path: Path,
     /// Its path within the previous value, whose array indices may differ.
@@ -25,28 +25,29 @@ pub(crate) fn is_fixed(hint: &FieldHint) -> bool {
 
 /// Finds the create-only keys that differ between two values. Adding or removing a whole object does not
 /// count as a change to its keys.
-pub(crate) fn fixed_changes<A: Facet, B: Facet>(
+pub(crate) fn find_create_only_changes<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
     options: CompareOptions<'_>,
-) -> Vec<FixedChange> {
-    let mut finder = Finder { options, found: Vec::new(), path: Path::root(), before: Path::root() };
+) -> Vec<CreateOnlyChange> {
+    let mut finder = CreateOnlyFinder { options, found: Vec::new(), path: Path::root(), before: Path::root() };
     if hints.within.has(&is_fixed) {
         finder.value(hints, left, right);
     }
     finder.found
 }
 
-struct Finder<'d> {
+/// Walks two values side by side. `path` and `before` are the current position in each.
+struct CreateOnlyFinder<'d> {
     options: CompareOptions<'d>,
-    found: Vec<FixedChange>,
+    found: Vec<CreateOnlyChange>,
     path: Path,
     before: Path,
 }
 
-impl Finder<'_> {
-    fn value<A: Facet, B: Facet>(&mut self, hints: Hints<'_>, left: View<'_, A>, right: View<'_, B>) {
+impl CreateOnlyFinder<'_> {
+    fn value<A: ComparableLeaf, B: ComparableLeaf>(&mut self, hints: Hints<'_>, left: View<'_, A>, right: View<'_, B>) {
         if hints.hint.update_method == UpdateMethod::Atomic {
             return;
         }
@@ -72,7 +73,7 @@ impl Finder<'_> {
         }
     }
 
-    fn member<A: Facet, B: Facet>(
+    fn member<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         key: Hints<'_>,
         left: Option<View<'_, A>>,
@@ -85,7 +86,7 @@ impl Finder<'_> {
             _ => Sameness::Different,
         };
         if key.hint.create_only && answer != Sameness::Same {
-            self.found.push(FixedChange {
+            self.found.push(CreateOnlyChange {
                 path: self.path.clone(),
                 before: self.before.clone(),
                 certain: answer == Sameness::Different,
@@ -93,11 +94,10 @@ impl Finder<'_> {
         }
     }
 
-    fn elements<A: Facet, B: Facet>(&mut self, hints: Hints<'_>, left: View<'_, A>, right: View<'_, B>) {
+    fn elements<A: ComparableLeaf, B: ComparableLeaf>(&mut self, hints: Hints<'_>, left: View<'_, A>, right: View<'_, B>) {
         for (at, other) in pairs(hints, left, right, self.options) {
-            let (Some(left), Some(right)) = (left.items().nth(at), right.items().nth(other)) else {
-                continue;
-            };
+            let Some(left) = left.items().nth(at) else { continue };
+            let Some(right) = right.items().nth(other) else { continue };
             self.at(Segment::Index(at), Segment::Index(other), |finder| finder.value(hints, left, right));
         }
     }
@@ -113,7 +113,7 @@ impl Finder<'_> {
 
 /// Pairs the elements of two arrays that represent the same item: by index, by entity key, or, in a set, by
 /// all keys that are not create-only.
-fn pairs<A: Facet, B: Facet>(
+fn pairs<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -139,7 +139,7 @@ fn pairs<A: Facet, B: Facet>(
 }
 
 /// Pairs the elements of two multisets that differ only in create-only keys.
-fn bag_pairs<A: Facet, B: Facet>(
+fn bag_pairs<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -158,7 +158,7 @@ fn bag_pairs<A: Facet, B: Facet>(
 }
 
 /// Whether the nested keys that are never read back are equal in both values; `false` if any is unknown.
-pub(crate) fn same_private_parts<A: Facet, B: Facet>(
+pub(crate) fn same_private_parts<A: ComparableLeaf, B: ComparableLeaf>(
     hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
@@ -171,14 +171,14 @@ pub(crate) fn same_private_parts<A: Facet, B: Facet>(
 }
 
 /// The paths and values of the nested keys that are never read back; `None` if any is unknown.
-fn private_parts<L: Facet>(hints: Hints<'_>, value: View<'_, L>) -> Option<Vec<(Path, String)>> {
+fn private_parts<L: ComparableLeaf>(hints: Hints<'_>, value: View<'_, L>) -> Option<Vec<(Path, String)>> {
     let mut parts = Vec::new();
     collect_private(hints, value, &mut Path::root(), &mut parts)?;
     parts.sort();
     Some(parts)
 }
 
-fn collect_private<L: Facet>(
+fn collect_private<L: ComparableLeaf>(
     hints: Hints<'_>,
     value: View<'_, L>,
     path: &mut Path,

@@ -18,7 +18,7 @@ pub fn declared_fingerprint(observed: &Stored, sent: &Stored) -> String {
 /// Whether each guarded property has the value that the plan saw, or already the value that the step would
 /// send.
 pub fn moved_only_as_declared(sent: &Stored, planned: &Stored, observed: &Stored, sending: &Stored) -> bool {
-    let [planned, observed, sending] = [planned, observed, sending].map(|it| guarded(it, sent));
+    let [planned, observed, sending] = [planned, observed, sending].map(|state| guarded(state, sent));
     let mut names = View::<StoredLeaf>::of(sent).members().map(|(name, _)| name);
     names.all(|name| same(&observed[name], &planned[name]) || same(&observed[name], &sending[name]))
 }
@@ -49,12 +49,12 @@ pub fn observed_as_declared(object: &Object, observed: &Stored) -> Stored {
         observed.members().unwrap_or_default().into_iter().collect::<indexmap::IndexMap<_, _>>();
     let all_sent = object.sent.comparable();
     let [all_before, all_now] =
-        [&object.echo, observed].map(|it| without_ignored(it.comparable(), &all_sent));
+        [&object.echo, observed].map(|state| without_ignored(state.comparable(), &all_sent));
     for (name, _) in View::<StoredLeaf>::of(&object.sent).members() {
-        let [echo, seen] = [&object.echo, observed].map(|it| property_of(it, name));
+        let [echo, seen] = [&object.echo, observed].map(|state| property_of(state, name));
         let declared = &all_sent[name];
         let before = &all_before[name];
-        let [was, is] = [before, &all_now[name]].map(|it| narrowed(it, &[declared], Some(&[before])));
+        let [was, is] = [before, &all_now[name]].map(|returned| narrowed(returned, &[declared], Some(&[before])));
         let value = if same(&was.unwrap_or_default(), is.as_ref().unwrap_or(&Json::Null)) {
             echo
         } else {
@@ -86,14 +86,17 @@ pub(super) fn without_ignored(properties: Json, sent: &Json) -> Json {
 fn narrowed(value: &Json, sent: &[&Json], echo: Option<&[&Json]>) -> Option<Json> {
     let kept = match value {
         // A secret, or a value that was declared whole as one.
-        Json::Object(_) if sent.iter().chain([&value]).any(|it| is_digest(it)) => value.clone(),
+        Json::Object(_) if sent.iter().chain([&value]).any(|candidate| is_digest(candidate)) => value.clone(),
         Json::Object(members) => {
             let kept = members.iter().filter_map(|(name, member)| {
                 let sent = members_named(sent, name);
                 let echo = echo.map(|echo| members_named(echo, name));
                 let counts =
-                    !sent.is_empty() || echo.as_ref().is_some_and(|echo| echo.iter().all(|it| is_empty(it)));
-                Some((name.clone(), narrowed(member, &sent, echo.as_deref()).filter(|_| counts)?))
+                    !sent.is_empty() || echo.as_ref().is_some_and(|echo| echo.iter().all(|returned| is_empty(returned)));
+                if !counts {
+                return None;
+                }
+                Some((name.clone(), narrowed(member, &sent, echo.as_deref())?))
             });
             Json::Object(kept.collect())
         }
@@ -114,7 +117,7 @@ fn declarable(value: &Json, sent: &[&Json], echo: &[&Json]) -> Json {
             let kept = members.iter().filter_map(|(name, member)| {
                 let sent = members_named(sent, name);
                 let echo = members_named(echo, name);
-                let is_added = !is_empty(member) && echo.iter().all(|it| is_empty(it));
+                let is_added = !is_empty(member) && echo.iter().all(|returned| is_empty(returned));
                 (!sent.is_empty() || is_added).then(|| (name.clone(), declarable(member, &sent, &echo)))
             });
             Json::Object(kept.collect())

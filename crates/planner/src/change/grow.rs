@@ -35,12 +35,12 @@ pub(crate) fn lift<L: Lifted>(stored: &Stored) -> Tree<L> {
 
 /// The rules for merging one value.
 #[derive(Clone, Copy)]
-pub(crate) struct Growth<'s> {
+pub(crate) struct MergeRules<'s> {
     method: &'s UpdateMethod,
     hints: Option<Hints<'s>>,
 }
 
-impl<'s> Growth<'s> {
+impl<'s> MergeRules<'s> {
     /// The rules for a property.
     pub(crate) fn of(schema: &'s Schema, name: &str) -> Self {
         let hints = schema.property(name).and_then(Hints::of);
@@ -67,7 +67,7 @@ pub(crate) fn grow<L: Lifted>(
     base: &Stored,
     desired: &Planned,
     carry: &Tree<L>,
-    growth: Growth<'_>,
+    growth: MergeRules<'_>,
 ) -> Tree<L> {
     if *growth.method == UpdateMethod::Atomic {
         return carry.clone();
@@ -85,7 +85,7 @@ fn grow_object<L: Lifted>(
     base: Vec<(std::sync::Arc<str>, Stored)>,
     desired: &IndexMap<std::sync::Arc<str>, Planned>,
     carry: &IndexMap<std::sync::Arc<str>, Tree<L>>,
-    growth: Growth<'_>,
+    growth: MergeRules<'_>,
 ) -> Tree<L> {
     let mut grown = IndexMap::new();
     for (name, value) in base {
@@ -105,7 +105,7 @@ fn grow_array<L: Lifted>(
     base: &[Stored],
     desired: &[Planned],
     carry: &[Tree<L>],
-    growth: Growth<'_>,
+    growth: MergeRules<'_>,
 ) -> Tree<L> {
     let mut taken = vec![false; desired.len()];
     let mut grown = Vec::with_capacity(base.len() + carry.len());
@@ -126,7 +126,7 @@ fn grow_array<L: Lifted>(
     Tree::array(grown)
 }
 
-fn is_same_element(item: &Stored, wanted: &Planned, growth: Growth<'_>) -> bool {
+fn is_same_element(item: &Stored, wanted: &Planned, growth: MergeRules<'_>) -> bool {
     if let UpdateMethod::EntitySet(index) = growth.method {
         let key = entity_key(&index.0, View::of(item));
         return key.is_some() && key == entity_key(&index.0, View::of(wanted));

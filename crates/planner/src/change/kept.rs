@@ -10,7 +10,7 @@ pub(super) fn keeps_changes(before: &Json, live: &Json, declared: &Json) -> bool
     }
     match (before, live, declared) {
         (Json::Object(_) | Json::Null, Json::Object(members), Json::Object(_)) => {
-            let mut names = members.keys().chain(before.as_object().into_iter().flat_map(|it| it.keys()));
+            let mut names = members.keys().chain(before.as_object().into_iter().flat_map(|earlier| earlier.keys()));
             names.all(|name| keeps_changes(&before[name], &live[name], &declared[name]))
         }
         (Json::Array(before), Json::Array(live), Json::Array(declared)) => {
@@ -35,13 +35,13 @@ fn keeps_members(before: &[Json], live: &[Json], declared: &[Json]) -> bool {
     if [before, live, declared].iter().any(|list| list.len() > MAX_PAIRED) {
         return false;
     }
-    let has = |list: &[Json], item: &Json| list.iter().any(|it| same(it, item));
+    let has = |list: &[Json], item: &Json| list.iter().any(|other| same(other, item));
     let common = |list: &[Json], other: &[Json]| -> Json {
-        list.iter().filter(|it| has(other, it)).cloned().collect()
+        list.iter().filter(|item| has(other, item)).cloned().collect()
     };
     same(&common(before, live), &common(live, before))
-        && live.iter().all(|it| has(before, it) || has(declared, it))
-        && before.iter().all(|it| has(live, it) || !has(declared, it))
+        && live.iter().all(|item| has(before, item) || has(declared, item))
+        && before.iter().all(|item| has(live, item) || !has(declared, item))
 }
 
 #[cfg(test)]

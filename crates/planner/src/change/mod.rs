@@ -32,14 +32,14 @@ pub use ignored::IgnoredChanges;
 pub use ignored::co_owned::{differ_only_in_foreign, with_foreign, without_foreign, without_system_members};
 pub use marking::{is_create_only, newly_secret, with_declared_secrecy, with_fixed_secrecy, with_values};
 pub use omitted::{appeared, unset_properties, with_appeared};
-pub use recipe::{Ingredient, Recipe};
+pub use recipe::{DerivationOperand, Derivation};
 pub use reverted::UndeclaredChanges;
 pub use shared::without_shared;
 pub use unready::until_ready;
 
-pub(crate) use bag::{Bag, Member};
-pub(crate) use grow::{Growth, Lifted, grow, lift};
-pub(crate) use rule::{Subject, grown, growth_base, hint, is_always_sent, is_private, judge};
+pub(crate) use bag::{DeclaredProperties, Member};
+pub(crate) use grow::{MergeRules, Lifted, grow, lift};
+pub(crate) use rule::{ExistingObject, grown, growth_base, hint, is_always_sent, is_private, judge};
 pub(crate) use unread::{has_unread, taken_as_given};
 pub(crate) use view::View;
 
@@ -108,8 +108,8 @@ pub fn diff(comparison: &Comparison<'_>) -> Verdict {
     let Some(object) = comparison.object else {
         return rule::all_new(comparison.desired, comparison.schema);
     };
-    let subject = Subject::of(comparison, object);
-    let bag = Bag::of(comparison.desired);
+    let subject = ExistingObject::of(comparison, object);
+    let bag = DeclaredProperties::of(comparison.desired);
     if subject.ownership == Ownership::Additive {
         return judge(&subject, &grown(&subject, bag));
     }

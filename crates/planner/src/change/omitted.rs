@@ -69,9 +69,8 @@ pub fn with_appeared(schema: &Schema, object: &Object, observed: &Stored, sent: 
     }
     for (name, value) in sent.members().unwrap_or_default() {
         let Some(property) = schema.property(&name) else { continue };
-        let (Some(within), Some(seen)) = (property.within.as_deref(), property_of(observed, &name)) else {
-            continue;
-        };
+        let Some(within) = property.within.as_deref() else { continue };
+        let Some(seen) = property_of(observed, &name) else { continue };
         if is_watched(&property.hint) {
             let echo = property_of(&object.echo, &name).unwrap_or_default();
             add_new_keys(&Path::root().key(name), within, [&value, &echo, &seen], &mut added);

@@ -1,12 +1,12 @@
 //! The change rule for a type whose provider plans: the verdict is derived from the provider's opinion.
 
 use super::Verdict;
-use super::bag::Bag;
+use super::bag::DeclaredProperties;
 use super::changed_secrets::changed_secrets;
 use super::declared::observed_as_declared;
 use super::drift::drift;
 use super::grow::property_of;
-use super::rule::Subject;
+use super::rule::ExistingObject;
 use crate::opinion::{Opinion, ProviderChange, overlap};
 use formwork_core_model::group::OUTPUTS;
 use formwork_core_model::{
@@ -18,8 +18,8 @@ use formwork_core_model::{
 /// `with_last_values` is the opinion on the same declaration with each unknown reference set to its current
 /// value. If that opinion has no changes, the verdict depends entirely on those references.
 pub(crate) fn verdict(
-    subject: &Subject<'_>,
-    bag: &Bag<'_>,
+    subject: &ExistingObject<'_>,
+    bag: &DeclaredProperties<'_>,
     key: &InstanceKey,
     opinion: &Opinion,
     with_last_values: Option<&Opinion>,
@@ -27,7 +27,7 @@ pub(crate) fn verdict(
     let declared = bag.to_planned();
     let drifted = drifted(subject);
     if opinion.changes.is_empty() && opinion.replace_paths.is_empty() {
-        let is_as_sent = declared.comparable().is_some_and(|it| same(&it, &subject.object.sent.comparable()));
+        let is_as_sent = declared.comparable().is_some_and(|comparable| same(&comparable, &subject.object.sent.comparable()));
         let is_known = is_as_sent && drifted.is_empty() && subject.certainty == Certainty::Certain;
         return if is_known { Verdict::NoOp } else { Verdict::Record };
     }
@@ -105,12 +105,12 @@ pub(crate) fn unchanged(opinion: &Opinion) -> impl Iterator<Item = Path> {
 
 /// Turns a replacement into an update if a dry run accepted every change that would force it.
 pub(crate) fn in_place_if_accepted(verdict: Verdict, opinion: &Opinion) -> Verdict {
-    let is_accepted = |change: &PatchOp| opinion.changes.iter().any(|it| it.path.contains(&change.path));
+    let is_accepted = |change: &PatchOp| opinion.changes.iter().any(|accepted| accepted.path.contains(&change.path));
     match verdict {
         Verdict::Replace { mut patch, .. }
             if opinion.problems.is_empty()
                 && opinion.replace_paths.is_empty()
-                && patch.iter().filter(|it| it.immutable).all(is_accepted) =>
+                && patch.iter().filter(|change| change.immutable).all(is_accepted) =>
         {
             for change in &mut patch {
                 change.immutable = false;
@@ -122,8 +122,8 @@ pub(crate) fn in_place_if_accepted(verdict: Verdict, opinion: &Opinion) -> Verdi
 }
 
 /// The declared properties that have drifted.
-fn drifted(subject: &Subject<'_>) -> Vec<Path> {
-    let Subject { schema, capabilities, object, .. } = *subject;
+fn drifted(subject: &ExistingObject<'_>) -> Vec<Path> {
+    let ExistingObject { schema, capabilities, object, .. } = *subject;
     let Some(observed) = subject.observed.filter(|observed| **observed != object.echo) else {
         return Vec::new();
     };
@@ -135,7 +135,7 @@ fn drifted(subject: &Subject<'_>) -> Vec<Path> {
 
 /// The old and the new value of a change. Secrets and unknown values are shown as they are declared.
 fn values(
-    subject: &Subject<'_>,
+    subject: &ExistingObject<'_>,
     declared: &Planned,
     key: &InstanceKey,
     change: &ProviderChange,
@@ -172,9 +172,9 @@ fn values(
 }
 
 /// The unknown references in the changed properties or, if they have none, in all properties.
-fn waits_for(bag: &Bag<'_>, patch: &[PatchOp]) -> Vec<Ref> {
+fn waits_for(bag: &DeclaredProperties<'_>, patch: &[PatchOp]) -> Vec<Ref> {
     let mut waits = Vec::new();
-    for (_, member) in bag.0.iter().filter(|(name, _)| patch.iter().any(|it| property_name(&it.path) == name))
+    for (_, member) in bag.0.iter().filter(|(name, _)| patch.iter().any(|change| property_name(&change.path) == name))
     {
         member.collect_waits(&mut waits);
     }

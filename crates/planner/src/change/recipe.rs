@@ -19,7 +19,7 @@ const MAX_VARIATIONS: usize = 512;
 
 /// The way in which a value is made from its operands.
 #[derive(Clone, Copy)]
-pub enum Recipe<'a> {
+pub enum Derivation<'a> {
     /// It is its only operand.
     Reference,
     /// The operands are joined.
@@ -28,9 +28,9 @@ pub enum Recipe<'a> {
     Formula(&'a Formula),
 }
 
-/// An operand of a [`Recipe`].
+/// An operand of a [`Derivation`].
 #[derive(Clone)]
-pub struct Ingredient {
+pub struct DerivationOperand {
     /// Its value, with a digest for each secret whose plaintext is not at hand; `None` if it is missing.
     pub value: Option<Stored>,
     /// The digest that it compares as while it is secret, if that is not the digest of its value.
@@ -39,7 +39,7 @@ pub struct Ingredient {
     pub is_secret: bool,
 }
 
-impl Ingredient {
+impl DerivationOperand {
     /// A part of a resource that has no such value.
     pub const MISSING: Self = Self { value: None, digest: None, is_secret: false };
 
@@ -63,11 +63,11 @@ impl Ingredient {
     }
 }
 
-impl Recipe<'_> {
+impl Derivation<'_> {
     /// Whether it yields the value that was `sent`. `returned` is the digest of that value in the provider's response.
     pub fn yields(
         self,
-        ingredients: &[Ingredient],
+        ingredients: &[DerivationOperand],
         sent: &Stored,
         returned: Option<Digest>,
         key: &InstanceKey,
@@ -77,8 +77,8 @@ impl Recipe<'_> {
             Self::Text => Term::Call(Function::Text, (0..ingredients.len()).map(Term::Operand).collect()),
             Self::Formula(formula) => formula.term().clone(),
         };
-        let operands = ingredients.iter().map(Ingredient::operand).collect();
-        let mut search = Search { ingredients, operands, key, guesses: MAX_GUESSES, found: 0 };
+        let operands = ingredients.iter().map(DerivationOperand::operand).collect();
+        let mut search = PlaintextSearch { ingredients, operands, key, guesses: MAX_GUESSES, found: 0 };
         if let Stored::Leaf(leaf) = sent
             && let Some(digest) = leaf.digest()
         {
@@ -92,9 +92,9 @@ impl Recipe<'_> {
     }
 
     /// Whether it had a digest while other operands or literals were secret.
-    fn had_other_secrets(self, ingredients: &[Ingredient], digest: Digest, key: &InstanceKey) -> bool {
-        let had = |recipe: Recipe<'_>, mut ingredients: Vec<Ingredient>| {
-            for Ingredient { value, digest, .. } in &mut ingredients {
+    fn had_other_secrets(self, ingredients: &[DerivationOperand], digest: Digest, key: &InstanceKey) -> bool {
+        let had = |recipe: Derivation<'_>, mut ingredients: Vec<DerivationOperand>| {
+            for DerivationOperand { value, digest, .. } in &mut ingredients {
                 *digest = digest.or_else(|| Some(digest_of(key, value.as_ref()?.as_plain()?)));
             }
             variations(&ingredients)
@@ -106,12 +106,12 @@ impl Recipe<'_> {
         [false, true].into_iter().any(|opens| {
             let mut all = ingredients.to_vec();
             let term = without_literals(formula.term(), opens, &mut all);
-            Formula::new(term).is_some_and(|formula| had(Recipe::Formula(&formula), all))
+            Formula::new(term).is_some_and(|formula| had(Derivation::Formula(&formula), all))
         })
     }
 
     /// The digest that it has if the operands with the `varied` digests have the other secrecy.
-    fn digest(self, ingredients: &[Ingredient], varied: &[Digest], key: &InstanceKey) -> Option<Digest> {
+    fn digest(self, ingredients: &[DerivationOperand], varied: &[Digest], key: &InstanceKey) -> Option<Digest> {
         let mut operands = Vec::new();
         let mut secrets = Vec::new();
         let mut pieces = Vec::new();
@@ -142,7 +142,7 @@ impl Recipe<'_> {
 }
 
 /// A term whose literals are operands, which are added to `ingredients`. With `opens`, so is each member of a collection.
-fn without_literals(term: &Term, opens: bool, ingredients: &mut Vec<Ingredient>) -> Term {
+fn without_literals(term: &Term, opens: bool, ingredients: &mut Vec<DerivationOperand>) -> Term {
     let literal = |value: &Json| Term::Literal(value.clone());
     let (function, arguments) = match term {
         Term::Operand(_) => return term.clone(),
@@ -155,7 +155,7 @@ fn without_literals(term: &Term, opens: bool, ingredients: &mut Vec<Ingredient>)
             (Function::Object, pairs.collect())
         }
         Term::Literal(value) => {
-            ingredients.push(Ingredient::public(value.clone(), None));
+            ingredients.push(DerivationOperand::public(value.clone(), None));
             return Term::Operand(ingredients.len() - 1);
         }
     };
@@ -167,7 +167,7 @@ fn without_literals(term: &Term, opens: bool, ingredients: &mut Vec<Ingredient>)
 }
 
 /// The sets of operands, by their digests, that may have had the other secrecy. The smallest come first.
-fn variations(ingredients: &[Ingredient]) -> Vec<Vec<Digest>> {
+fn variations(ingredients: &[DerivationOperand]) -> Vec<Vec<Digest>> {
     let mut digests = Vec::new();
     for ingredient in ingredients {
         if let (Some(Stored::Plain(_)), Some(digest)) = (&ingredient.value, ingredient.digest)
@@ -191,8 +191,8 @@ fn variations(ingredients: &[Ingredient]) -> Vec<Vec<Digest>> {
 }
 
 /// The search of a result for the plaintexts of its secret operands.
-struct Search<'a> {
-    ingredients: &'a [Ingredient],
+struct PlaintextSearch<'a> {
+    ingredients: &'a [DerivationOperand],
     /// The operands, with the plaintexts that were found.
     operands: Vec<Operand>,
     key: &'a InstanceKey,
@@ -202,7 +202,7 @@ struct Search<'a> {
     found: usize,
 }
 
-impl Search<'_> {
+impl PlaintextSearch<'_> {
     fn value(&self, term: &Term) -> Option<Json> {
         Formula::new(term.clone())?.evaluate(&self.operands).ok()?
     }
@@ -378,12 +378,12 @@ mod tests {
         InstanceKey::from_bytes([7; 32])
     }
 
-    fn secret(value: &Json) -> Ingredient {
-        Ingredient::secret(digest_of(&key(), value), None)
+    fn secret(value: &Json) -> DerivationOperand {
+        DerivationOperand::secret(digest_of(&key(), value), None)
     }
 
-    fn public(value: &Json) -> Ingredient {
-        Ingredient::public(value.clone(), None)
+    fn public(value: &Json) -> DerivationOperand {
+        DerivationOperand::public(value.clone(), None)
     }
 
     fn call<const N: usize>(function: Function, arguments: [Term; N]) -> Term {
@@ -396,9 +396,9 @@ mod tests {
 
     #[test]
     fn a_text_is_recognised_by_the_digests_of_its_secret_parts() {
-        let text = |text: &str| Ingredient::public(text.into(), None);
+        let text = |text: &str| DerivationOperand::public(text.into(), None);
         let parts = [text("v-"), secret(&json!("é-b")), text("-"), secret(&json!(12)), secret(&json!("c"))];
-        let yields = |sent: &str| Recipe::Text.yields(&parts, &Stored::Plain(sent.into()), None, &key());
+        let yields = |sent: &str| Derivation::Text.yields(&parts, &Stored::Plain(sent.into()), None, &key());
         assert!(yields("v-é-b-12c"));
         for other in ["v-é-x-12c", "v-é-b-12", "v-é-b-12cc", ""] {
             assert!(!yields(other), "{other}");
@@ -421,7 +421,7 @@ mod tests {
             json,
         ] {
             let formula = Formula::new(term).unwrap();
-            let recipe = Recipe::Formula(&formula);
+            let recipe = Derivation::Formula(&formula);
             let clear = formula.evaluate(&values.clone().map(Operand::Known)).unwrap().unwrap();
             let clear = Stored::Plain(clear);
             let marked = values.each_ref().map(secret);
@@ -447,7 +447,7 @@ mod tests {
             let login = Term::Literal(json!({ "password": password }));
             let formula = Formula::new(call(Function::Array, [Term::Operand(0), login])).unwrap();
             assert_eq!(
-                Recipe::Formula(&formula).yields(&[public(&json!("host"))], &sent, None, &key()),
+                Derivation::Formula(&formula).yields(&[public(&json!("host"))], &sent, None, &key()),
                 is_same
             );
         }

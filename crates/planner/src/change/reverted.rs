@@ -64,7 +64,10 @@ impl<'a> UndeclaredChanges<'a> {
     /// The objects of a group that have changed. After a run that did not finish, such changes may be its own.
     pub fn of_group(object: &'a Object, observed: &Stored) -> Option<Self> {
         let [before, live] = states(object, observed)?;
-        let objects = before[RESOURCES].as_object().filter(|_| object.certainty == Certainty::Certain)?;
+        if object.certainty != Certainty::Certain {
+        return None;
+        }
+        let objects = before[RESOURCES].as_object()?;
         let secrets = changed_inner_secrets(&object.echo, observed);
         let is_changed = |address: &&String| {
             let path = Path::of([RESOURCES, address.as_str()]);
@@ -72,7 +75,7 @@ impl<'a> UndeclaredChanges<'a> {
                 || differs(&before, &live, &path)
                 || secrets.iter().any(|secret| path.contains(secret))
         };
-        let names: Vec<Arc<str>> = objects.keys().filter(is_changed).map(|it| it.as_str().into()).collect();
+        let names: Vec<Arc<str>> = objects.keys().filter(is_changed).map(|address| address.as_str().into()).collect();
         (!names.is_empty()).then_some(Self { object, is_group: true, names, before, live, secrets })
     }
 
@@ -113,19 +116,19 @@ impl<'a> UndeclaredChanges<'a> {
         let sent = self.object.sent.comparable();
         let shown = declared.masked();
         let is_unasked = |change: &&PatchOp| {
-            let now = declared.at(&change.path).map_or(Some(Json::Null), |it| it.comparable());
+            let now = declared.at(&change.path).map_or(Some(Json::Null), |value| value.comparable());
             change.after.as_ref().is_none_or(Planned::is_known)
                 && now.is_some_and(|now| same(&now, change.path.get(&sent).unwrap_or(&Json::Null)))
         };
         let property = |name: &Arc<str>| {
-            let mut changes = patch.iter().filter(|it| self.is_changed_at(name, &it.path)).filter(is_unasked);
+            let mut changes = patch.iter().filter(|change| self.is_changed_at(name, &change.path)).filter(is_unasked);
             if self.is_group {
                 // No edit of a group's inputs is known to keep a change inside it.
                 let kept =
                     DriftedProperty { name: Arc::clone(name), conflict: false, amendments: Vec::new() };
                 return changes.next().map(|_| kept);
             }
-            let mut amendments: Vec<_> = changes.map(|it| self.amendment(&shown, &it.path)).collect();
+            let mut amendments: Vec<_> = changes.map(|change| self.amendment(&shown, &change.path)).collect();
             amendments.dedup();
             (!amendments.is_empty()).then(|| DriftedProperty {
                 name: Arc::clone(name),
@@ -175,7 +178,7 @@ fn states(object: &Object, observed: &Stored) -> Option<[Json; 2]> {
 
 /// Whether two states differ at a path. As for declared values, null equals empty.
 fn differs(before: &Json, live: &Json, path: &Path) -> bool {
-    let [was, is] = [before, live].map(|it| without(path.get(it).unwrap_or(&Json::Null), is_empty));
+    let [was, is] = [before, live].map(|state| without(path.get(state).unwrap_or(&Json::Null), is_empty));
     !(same(&was, &is) || is_empty(&was) && is_empty(&is))
 }
 
@@ -206,7 +209,7 @@ mod tests {
     /// The edits for a patch that sets `path` to `after`, where `None` stands for a computed value.
     fn edits([sent, declared, echo, live]: [Json; 4], path: Path, after: Option<Json>) -> Json {
         let properties =
-            ["days", "log", "lifecycle"].map(|it| (it.into(), PropertySchema::new(Kind::Any, "")));
+            ["days", "log", "lifecycle"].map(|name| (name.into(), PropertySchema::new(Kind::Any, "")));
         let schema = Schema { type_name: "T".into(), doc: "".into(), properties: properties.into() };
         let object = Object {
             native_id: "id".into(),
@@ -225,9 +228,9 @@ mod tests {
         let after = Some(after.map_or(computed, Planned::Plain));
         let patch = [PatchOp { path, before: None, after, drift: false, immutable: false, place: None }];
         let found = UndeclaredChanges::of(&schema, &TypeCapabilities::of_plugin(), &object, &live.into());
-        let reverted = found.map(|it| it.reverted_by(&patch, &declared.into())).unwrap_or_default();
-        let shown = |it: Amendment| (it.path.to_string(), json!(it.op));
-        reverted.into_iter().flat_map(|it| it.amendments).map(shown).collect()
+        let reverted = found.map(|changes| changes.reverted_by(&patch, &declared.into())).unwrap_or_default();
+        let shown = |amendment: Amendment| (amendment.path.to_string(), json!(amendment.op));
+        reverted.into_iter().flat_map(|property| property.amendments).map(shown).collect()
     }
 
     #[test]

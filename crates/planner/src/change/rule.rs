@@ -1,15 +1,15 @@
-//! The change rule, property by property.
+//! The change rule: decides, property by property, whether an object needs an update, a replacement or nothing.
 //!
 //! A declared property has *changed* if it differs from the last sent value. It has *drifted* if the observed
 //! value differs from the provider's response to the last write. It is *already there* if the observed value
 //! matches the declaration.
 
-use super::bag::{Bag, Member};
+use super::bag::{DeclaredProperties, Member};
 use super::changed_secrets::changed_secrets;
 use super::compare::{Sameness, Secrets, compare_property};
 use super::compare_hinted::{CompareOptions, DeclaredKeys, Hints, Operands, compare_hinted, declared_keys};
-use super::create_only::{FixedChange, fixed_changes, is_fixed, same_private_parts};
-use super::grow::{Growth, grow, property_of};
+use super::create_only::{CreateOnlyChange, find_create_only_changes, is_fixed, same_private_parts};
+use super::grow::{MergeRules, grow, property_of};
 use super::ignored::co_owned::{own_parts, without_foreign};
 use super::omitted::appeared;
 use super::unread::WithoutUnread;
@@ -25,7 +25,7 @@ use std::sync::LazyLock;
 
 /// The existing object and its type's rules: all inputs of a comparison except the declaration.
 #[derive(Clone, Copy)]
-pub(crate) struct Subject<'a> {
+pub(crate) struct ExistingObject<'a> {
     pub(crate) schema: &'a Schema,
     pub(crate) capabilities: &'a TypeCapabilities,
     pub(crate) ownership: Ownership,
@@ -37,19 +37,24 @@ pub(crate) struct Subject<'a> {
     pub(crate) adopts: bool,
 }
 
-impl<'a> Subject<'a> {
-    /// The subject of a public comparison.
+impl<'a> ExistingObject<'a> {
+    /// Takes the inputs from a public [`Comparison`].
     pub(crate) fn of(comparison: &Comparison<'a>, object: &'a Object) -> Self {
         Self {
             schema: comparison.schema,
             capabilities: comparison.capabilities,
             ownership: comparison.ownership,
             object,
-            observed: comparison.observed.filter(|_| comparison.capabilities.read),
+            observed: if comparison.capabilities.read { comparison.observed } else { None },
             certainty: object.certainty,
             adopts: false,
-        }
-    }
+                    }
+                }
+            
+            /// The observed properties, unless a read may leave out the property that has this hint.
+            fn observed_unless_private(&self, hint: &FieldHint) -> Option<&'a Stored> {
+            if is_private(hint) { None } else { self.observed }
+            }
 }
 
 /// The hints of a property, or the defaults if the schema does not have it.
@@ -69,10 +74,10 @@ pub(crate) fn is_always_sent(hint: &FieldHint, capabilities: &TypeCapabilities) 
 }
 
 /// Applies the change rule to an object and its declared properties.
-pub(crate) fn judge(subject: &Subject<'_>, bag: &Bag<'_>) -> Verdict {
+pub(crate) fn judge(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Verdict {
     let own = own_parts(subject.schema, subject.object, subject.observed, || bag.to_planned());
     let subject = &match &own {
-        Some((object, observed)) => Subject { object, observed: observed.as_ref(), ..*subject },
+        Some((object, observed)) => ExistingObject { object, observed: observed.as_ref(), ..*subject },
         None => *subject,
     };
     if subject.certainty == Certainty::Tainted {
@@ -83,7 +88,7 @@ pub(crate) fn judge(subject: &Subject<'_>, bag: &Bag<'_>) -> Verdict {
         return verdict;
     }
     let Some(rest) = WithoutUnread::of(subject, bag) else { return verdict };
-    let mut verdict = judge_all(&Subject { object: &rest.object, ..*subject }, &rest.bag);
+    let mut verdict = judge_all(&ExistingObject { object: &rest.object, ..*subject }, &rest.bag);
     if verdict == Verdict::NoOp && rest.takes_values {
         return Verdict::Record;
     }
@@ -105,8 +110,8 @@ fn patch_of(verdict: &mut Verdict) -> &mut [PatchOp] {
 }
 
 /// The change rule, for which a value that only one side has always differs.
-fn judge_all(subject: &Subject<'_>, bag: &Bag<'_>) -> Verdict {
-    let mut findings = Findings::default();
+fn judge_all(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Verdict {
+    let mut findings = PropertyFindings::default();
     for (place, (name, member)) in bag.0.iter().enumerate() {
         findings.check_declared(subject, place, name, member);
     }
@@ -122,19 +127,19 @@ fn judge_all(subject: &Subject<'_>, bag: &Bag<'_>) -> Verdict {
 }
 
 /// Merges the declared properties into the existing ones, for `Ownership::Additive`.
-pub(crate) fn grown<'a>(subject: &Subject<'_>, bag: Bag<'a>) -> Bag<'a> {
+pub(crate) fn grown<'a>(subject: &ExistingObject<'_>, bag: DeclaredProperties<'a>) -> DeclaredProperties<'a> {
     let grow_member = |(name, member): (Cow<'a, str>, Member<'a>)| {
         let Some(base) = growth_base(subject, &name) else { return (name, member) };
         let desired = member.to_planned();
-        let value = grow(&base, &desired, &desired, Growth::of(subject.schema, &name));
+        let value = grow(&base, &desired, &desired, MergeRules::of(subject.schema, &name));
         (name, Member::Planned(Cow::Owned(value)))
     };
-    Bag(bag.0.into_iter().map(grow_member).collect())
+    DeclaredProperties(bag.0.into_iter().map(grow_member).collect())
 }
 
 /// The value that an additive property is merged into: the observed one or, without an observation, the sent
 /// one.
-pub(crate) fn growth_base(subject: &Subject<'_>, name: &str) -> Option<Stored> {
+pub(crate) fn growth_base(subject: &ExistingObject<'_>, name: &str) -> Option<Stored> {
     if is_private(hint(subject.schema, name)) {
         return None;
     }
@@ -143,13 +148,14 @@ pub(crate) fn growth_base(subject: &Subject<'_>, name: &str) -> Option<Stored> {
 }
 
 /// One change for each declared property, for an object that is recreated.
-fn full_patch(subject: &Subject<'_>, bag: &Bag<'_>) -> Vec<PatchOp> {
+fn full_patch(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Vec<PatchOp> {
     bag.0.iter().map(|(name, member)| operation(subject, name, Some(member), false)).collect()
 }
 
-fn operation(subject: &Subject<'_>, name: &str, after: Option<&Member<'_>>, drift: bool) -> PatchOp {
+/// The change that sets a property to `after`, or removes it.
+fn operation(subject: &ExistingObject<'_>, name: &str, after: Option<&Member<'_>>, drift: bool) -> PatchOp {
     let hint = hint(subject.schema, name);
-    let seen = subject.observed.filter(|_| !is_private(hint));
+    let seen = subject.observed_unless_private(hint);
     PatchOp {
         path: Path::of([name]),
         before: property_of(seen.unwrap_or(&subject.object.sent), name),
@@ -162,7 +168,7 @@ fn operation(subject: &Subject<'_>, name: &str, after: Option<&Member<'_>>, drif
 
 /// The accumulated results of comparing the properties.
 #[derive(Default)]
-struct Findings {
+struct PropertyFindings {
     patch: Vec<PatchOp>,
     /// Whether something changes regardless of the unknown values.
     definite: bool,
@@ -175,8 +181,9 @@ struct Findings {
     immutable_unknown: bool,
 }
 
-impl Findings {
-    fn check_declared(&mut self, subject: &Subject<'_>, place: usize, name: &str, member: &Member<'_>) {
+impl PropertyFindings {
+    /// Compares one declared property with its sent and observed values. `place` is its position in the declaration.
+    fn check_declared(&mut self, subject: &ExistingObject<'_>, place: usize, name: &str, member: &Member<'_>) {
         let property = subject.schema.property(name);
         let hint = property.map_or_else(|| hint(subject.schema, name), |property| &property.hint);
         let rules = CompareRules { method: &hint.update_method, hints: property.and_then(Hints::of) };
@@ -188,7 +195,7 @@ impl Findings {
         } else {
             compare_declared(rules, Operands::Sent, view, sent, place, name)
         };
-        let seen = subject.observed.filter(|_| !is_private(hint));
+        let seen = subject.observed_unless_private(hint);
         let drifted = seen.is_some_and(|seen| has_drifted(rules, subject.object, seen, place, name));
         if changed == Sameness::Same && !drifted {
             // A read cannot show whether an uncertain update wrote a secret or write-only value, so send it
@@ -200,7 +207,7 @@ impl Findings {
             }
             return;
         }
-        let there = !always && seen.is_some_and(|seen| is_there(rules, view, (sent, seen), place, name));
+        let there = !always && seen.is_some_and(|seen| is_already_there(rules, view, sent, seen, place, name));
         if there {
             self.recorded = true;
             return;
@@ -213,7 +220,7 @@ impl Findings {
             self.immutable_unknown |= hint.create_only;
         }
         let fixed = match rules.hints.filter(|hints| !hint.create_only && hints.within.has(&is_fixed)) {
-            Some(hints) => create_only_changes(hints, subject, view, name, drifted.then_some(seen).flatten()),
+            Some(hints) => create_only_changes(hints, subject, view, name, if drifted { seen } else { None }),
             None => CreateOnlyChanges::default(),
         };
         self.add_create_only(subject, name, member, &fixed, drift);
@@ -230,7 +237,7 @@ impl Findings {
     /// Adds the nested changes that force a replacement, each under its own path.
     fn add_create_only(
         &mut self,
-        subject: &Subject<'_>,
+        subject: &ExistingObject<'_>,
         name: &str,
         member: &Member<'_>,
         fixed: &CreateOnlyChanges,
@@ -255,7 +262,7 @@ impl Findings {
         }
     }
 
-    fn change(&mut self, subject: &Subject<'_>, name: &str, member: &Member<'_>, drift: bool) {
+    fn change(&mut self, subject: &ExistingObject<'_>, name: &str, member: &Member<'_>, drift: bool) {
         let operation = operation(subject, name, Some(member), drift);
         self.add_definite(operation);
     }
@@ -269,12 +276,12 @@ impl Findings {
     }
 
     /// Sends the properties again whose secrets were changed outside.
-    fn restore_secrets(&mut self, subject: &Subject<'_>, bag: &Bag<'_>) {
+    fn restore_secrets(&mut self, subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) {
         let Some(observed) = subject.observed else { return };
         for changed in changed_secrets(subject.schema, subject.object, observed) {
             for (name, member) in &bag.0 {
                 let property = Path::of([&**name]);
-                if property.contains(&changed.path) && self.patch.iter().all(|it| it.path != property) {
+                if property.contains(&changed.path) && self.patch.iter().all(|change| change.path != property) {
                     self.change(subject, name, member, true);
                 }
             }
@@ -282,7 +289,7 @@ impl Findings {
     }
 
     /// Removes the properties that were sent and are no longer declared, unless they have a provider default.
-    fn remove_undeclared(&mut self, subject: &Subject<'_>, bag: &Bag<'_>) {
+    fn remove_undeclared(&mut self, subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) {
         let declared: FxHashSet<&str> = bag.0.iter().map(|(name, _)| &**name).collect();
         for (name, _) in View::<StoredLeaf>::of(&subject.object.sent).members() {
             if declared.contains(name) {
@@ -295,7 +302,7 @@ impl Findings {
             if hint.has_provider_default || is_output {
                 continue;
             }
-            let seen = subject.observed.filter(|_| !is_private(hint));
+            let seen = subject.observed_unless_private(hint);
             if seen.is_some_and(|seen| {
                 matches!(View::of(seen).member(name), None | Some(View::Json(Json::Null)))
             }) {
@@ -307,7 +314,7 @@ impl Findings {
     }
 
     /// Removes the values that have appeared in omitted properties.
-    fn remove_appeared(&mut self, subject: &Subject<'_>, bag: &Bag<'_>) {
+    fn remove_appeared(&mut self, subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) {
         let Some(observed) = subject.observed else { return };
         for name in appeared(subject.schema, subject.object, observed) {
             if bag.0.iter().all(|(declared, _)| **declared != **name) {
@@ -318,13 +325,14 @@ impl Findings {
 
     /// Sends every updatable property again, because the last update's outcome is unknown and there is no
     /// observation.
-    fn resend(&mut self, subject: &Subject<'_>, bag: &Bag<'_>) {
+    fn resend(&mut self, subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) {
         let all = bag.0.iter().filter(|(name, _)| !hint(subject.schema, name).create_only);
         self.patch = all.map(|(name, member)| operation(subject, name, Some(member), true)).collect();
         self.definite = true;
     }
 
-    fn conclude(self, subject: &Subject<'_>) -> Verdict {
+    /// Turns the findings into the least drastic verdict that covers them all.
+    fn conclude(self, subject: &ExistingObject<'_>) -> Verdict {
         let refuses = matches!(subject.capabilities.on_immutable, ImmutableRule::Refuse { .. });
         if self.definite && !self.because.is_empty() && !refuses {
             return Verdict::Replace { patch: self.patch, because: self.because };
@@ -354,7 +362,7 @@ pub(crate) struct CompareRules<'s> {
 /// Nested changes of a property that force a replacement.
 #[derive(Default)]
 struct CreateOnlyChanges {
-    changes: Vec<FixedChange>,
+    changes: Vec<CreateOnlyChange>,
     /// Whether these are the property's only changes.
     is_all: bool,
 }
@@ -363,16 +371,16 @@ struct CreateOnlyChanges {
 /// drifted, from a drifted one.
 fn create_only_changes(
     hints: Hints<'_>,
-    subject: &Subject<'_>,
+    subject: &ExistingObject<'_>,
     declared: View<'_, PlannedLeaf>,
     name: &str,
     drifted: Option<&Stored>,
 ) -> CreateOnlyChanges {
     let part = |of| View::of(of).member(name);
     let mut fixed = CreateOnlyChanges { changes: Vec::new(), is_all: true };
-    let mut add = |other: View<'_, StoredLeaf>, operands, counts: &dyn Fn(&FixedChange) -> bool| {
+    let mut add = |other: View<'_, StoredLeaf>, operands, counts: &dyn Fn(&CreateOnlyChange) -> bool| {
         let options = CompareOptions::new(operands);
-        for change in fixed_changes(hints, declared, other, options) {
+        for change in find_create_only_changes(hints, declared, other, options) {
             if counts(&change) && fixed.changes.iter().all(|known| known.path != change.path) {
                 fixed.changes.push(change);
             }
@@ -387,7 +395,7 @@ fn create_only_changes(
     if let (Some(seen), Some(echo)) = (drifted.and_then(part), part(&subject.object.echo)) {
         // A difference that the provider's response already had is normalisation, not drift.
         let declared = declared_in(hints, part(&subject.object.sent));
-        let outside = fixed_changes(hints, echo, seen, CompareOptions::new(Operands::Drift(&declared)));
+        let outside = find_create_only_changes(hints, echo, seen, CompareOptions::new(Operands::Drift(&declared)));
         add(seen, Operands::Seen, &|change| outside.iter().any(|other| other.before == change.before));
     }
     fixed.is_all &= !fixed.changes.is_empty();
@@ -413,10 +421,11 @@ fn compare_declared(
 
 /// Whether the observed property matches the declaration. Its parts that are never read back must match the
 /// sent value.
-fn is_there(
+fn is_already_there(
     rules: CompareRules<'_>,
     declared: View<'_, PlannedLeaf>,
-    (sent, seen): (&Stored, &Stored),
+    sent: &Stored,
+    seen: &Stored,
     place: usize,
     name: &str,
 ) -> bool {
@@ -471,5 +480,5 @@ pub(crate) fn all_new(desired: &Planned, schema: &Schema) -> Verdict {
         immutable: hint(schema, name).create_only,
         place: None,
     };
-    Verdict::Update { patch: Bag::of(desired).0.iter().map(operation).collect() }
+    Verdict::Update { patch: DeclaredProperties::of(desired).0.iter().map(operation).collect() }
 }

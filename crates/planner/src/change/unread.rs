@@ -3,23 +3,23 @@
 //! Only two declarations can show that such a value has changed. If it was never sent, as after an import, or is left out,
 //! nothing is known to differ, and the object is not replaced for it.
 
-use super::bag::Bag;
+use super::bag::DeclaredProperties;
 use super::ignored::edited;
-use super::rule::Subject;
-use super::view::{Facet, View};
+use super::rule::ExistingObject;
+use super::view::{ComparableLeaf, View};
 use formwork_core_model::{FieldHint, NestedHints, NestedKey, Object, Path, Schema};
 
 /// The inputs of a comparison without the values that only one of them has.
 pub(super) struct WithoutUnread {
     pub(super) object: Object,
-    pub(super) bag: Bag<'static>,
+    pub(super) bag: DeclaredProperties<'static>,
     /// Whether a declared value is among them, which the row must then record.
     pub(super) takes_values: bool,
 }
 
 impl WithoutUnread {
     /// `None` if there is no such value.
-    pub(super) fn of(subject: &Subject<'_>, bag: &Bag<'_>) -> Option<Self> {
+    pub(super) fn of(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Option<Self> {
         let declared = bag.to_planned();
         let sent = &subject.object.sent;
         let taken = one_sided(subject.schema, subject.adopts, View::of(&declared), View::of(sent));
@@ -32,14 +32,14 @@ impl WithoutUnread {
         let sent = edited(sent, left_out.into_iter().map(|path| (path, None)).collect());
         Some(Self {
             object: Object { sent, ..subject.object.clone() },
-            bag: Bag::owning(&declared),
+            bag: DeclaredProperties::owning(&declared),
             takes_values,
         })
     }
 }
 
 /// The paths of the declared values that are taken as given.
-pub(crate) fn taken_as_given(subject: &Subject<'_>, bag: &Bag<'_>) -> Vec<Path> {
+pub(crate) fn taken_as_given(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Vec<Path> {
     let declared = bag.to_planned();
     one_sided(subject.schema, subject.adopts, View::of(&declared), View::of(&subject.object.sent))
 }
@@ -47,20 +47,20 @@ pub(crate) fn taken_as_given(subject: &Subject<'_>, bag: &Bag<'_>) -> Vec<Path> 
 /// Whether a type has a write-only value that is create-only too.
 pub(crate) fn has_unread(schema: &Schema) -> bool {
     schema.properties.values().any(|property| {
-        let place = Place::default().enter(&property.hint);
+        let place = InheritedHints::default().enter(&property.hint);
         property.within.as_deref().is_some_and(|within| place.leads_to_unread(within))
     })
 }
 
 /// The hints that hold at a path, from its own key and those around it.
 #[derive(Clone, Copy, Default)]
-struct Place {
+struct InheritedHints {
     is_fixed: bool,
     is_write_only: bool,
     is_opaque: bool,
 }
 
-impl Place {
+impl InheritedHints {
     fn enter(self, hint: &FieldHint) -> Self {
         Self {
             is_fixed: self.is_fixed || hint.create_only,
@@ -77,35 +77,36 @@ impl Place {
 }
 
 /// The paths, in order, of such values that `own` has and `other` lacks.
-fn one_sided<A: Facet, B: Facet>(
+fn one_sided<A: ComparableLeaf, B: ComparableLeaf>(
     schema: &Schema,
     adopts: bool,
     own: View<'_, A>,
     other: View<'_, B>,
 ) -> Vec<Path> {
-    let mut search = Search { adopts, found: Vec::new() };
+    let mut search = OneSidedSearch { adopts, found: Vec::new() };
     for (name, value) in own.members() {
         let Some(property) = schema.property(name) else { continue };
         // Only the types of plugins have nested hints. The others say themselves what a change of such a value means.
         let Some(within) = property.within.as_deref() else { continue };
         let others = Vec::from_iter(other.member(name));
-        search.value(&Path::of([name]), (Place::default().enter(&property.hint), within), value, &others);
+        search.value(&Path::of([name]), InheritedHints::default().enter(&property.hint), within, value, &others);
     }
     search.found
 }
 
-struct Search {
+struct OneSidedSearch {
     /// Whether the sent properties are those of an import's read.
     adopts: bool,
     found: Vec<Path>,
 }
 
-impl Search {
+impl OneSidedSearch {
     /// `others` are the counterparts of a value. The elements of lists cannot be paired, so one has all of the other list.
-    fn value<A: Facet, B: Facet>(
+    fn value<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         path: &Path,
-        (place, within): (Place, &NestedHints),
+        place: InheritedHints,
+        within: &NestedHints,
         own: View<'_, A>,
         others: &[View<'_, B>],
     ) {
@@ -126,8 +127,10 @@ impl Search {
         {
             return;
         }
-        for (index, item) in own.items().enumerate().filter(|_| !items.is_empty()) {
-            self.value(&path.index(index), (place, within), item, &items);
+        if !items.is_empty() {
+        for (index, item) in own.items().enumerate() {
+        self.value(&path.index(index), place, within, item, &items);
+        }
         }
         let known = self.found.len();
         let mut whole = 0;
@@ -135,7 +138,7 @@ impl Search {
             let NestedKey { hint, within } = within.key(name);
             let others: Vec<_> = others.iter().filter_map(|other| other.member(name)).collect();
             let inner = path.key(name);
-            self.value(&inner, (place.enter(hint), within), member, &others);
+            self.value(&inner, place.enter(hint), within, member, &others);
             whole += usize::from(self.found.last() == Some(&inner));
         }
         // A read leaves out an object that has only such keys.

@@ -1,13 +1,14 @@
-//! A borrowed view of a value of any phase, so that comparisons need no clones.
+//! A borrowed view of a planned or a stored value, so that comparisons need no clones. A *leaf* is a part of such a
+//! value that is not plain JSON: a secret, a reference or an unknown.
 
 use formwork_core_model::{Digest, Json, Leaf, PlannedLeaf, StoredLeaf, Tree};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
 /// A leaf type that can be compared.
-pub(crate) trait Facet: Leaf {
+pub(crate) trait ComparableLeaf: Leaf {
     /// The form in which this leaf is compared.
-    fn facet(&self) -> LeafView<'_>;
+    fn as_view(&self) -> LeafView<'_>;
 }
 
 /// The form in which a leaf is compared.
@@ -17,8 +18,8 @@ pub(crate) enum LeafView<'a> {
     Unknown,
 }
 
-impl Facet for PlannedLeaf {
-    fn facet(&self) -> LeafView<'_> {
+impl ComparableLeaf for PlannedLeaf {
+    fn as_view(&self) -> LeafView<'_> {
         match self {
             Self::Unknown { .. } => LeafView::Unknown,
             Self::Secret(digest) | Self::Kept(digest) => LeafView::Digest(*digest),
@@ -26,8 +27,8 @@ impl Facet for PlannedLeaf {
     }
 }
 
-impl Facet for StoredLeaf {
-    fn facet(&self) -> LeafView<'_> {
+impl ComparableLeaf for StoredLeaf {
+    fn as_view(&self) -> LeafView<'_> {
         match self {
             // A reference is unchanged if it resolves to what was sent.
             Self::Resolved { sent, .. } => LeafView::Json(sent),
@@ -60,14 +61,14 @@ impl<L> Clone for View<'_, L> {
 
 impl<L> Copy for View<'_, L> {}
 
-impl<'a, L: Facet> View<'a, L> {
+impl<'a, L: ComparableLeaf> View<'a, L> {
     /// The view of a tree.
     pub(crate) fn of(tree: &'a Tree<L>) -> Self {
         match tree {
             Tree::Plain(value) => Self::Json(value),
             Tree::Array(items) => Self::Array(items),
             Tree::Object(members) => Self::Object(members),
-            Tree::Leaf(leaf) => match leaf.facet() {
+            Tree::Leaf(leaf) => match leaf.as_view() {
                 LeafView::Json(value) => Self::Json(value),
                 LeafView::Digest(digest) => Self::Digest(digest),
                 LeafView::Unknown => Self::Unknown,
@@ -178,7 +179,7 @@ pub(crate) enum Members<'a, L> {
     None,
 }
 
-impl<'a, L: Facet> Iterator for Members<'a, L> {
+impl<'a, L: ComparableLeaf> Iterator for Members<'a, L> {
     type Item = (&'a str, View<'a, L>);
 
     fn next(&mut self) -> Option<Self::Item> {

@@ -37,7 +37,7 @@ impl Acyclic {
         let all: Vec<_> =
             known.chain(edges.iter().copied()).map(|(from, to)| (narrow(from), narrow(to))).collect();
         let component = components(&Csr::new(self.targets.len(), &all));
-        let mut search = Search {
+        let mut search = ReachabilitySearch {
             seen_in: vec![0; component.len()],
             followed: vec![0; component.len()],
             component,
@@ -55,7 +55,7 @@ impl Acyclic {
     }
 }
 
-struct Search {
+struct ReachabilitySearch {
     /// The strongly connected component of each node, counting both existing and candidate edges.
     component: Vec<u32>,
     /// The last round that saw each node.
@@ -65,7 +65,8 @@ struct Search {
     followed: Vec<usize>,
 }
 
-impl Search {
+impl ReachabilitySearch {
+    /// Whether there is a path from `start` to `end`. Also `true` once the search has exceeded its limit.
     fn may_reach(&mut self, graph: &Acyclic, start: usize, end: usize) -> bool {
         self.round += 1;
         let mut open = vec![start];

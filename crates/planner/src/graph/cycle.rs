@@ -13,7 +13,7 @@ const MAX_VISITS: usize = 20_000_000;
 /// Searches breadth-first from each node in turn. That node is then removed, along with every node that
 /// cannot be on a cycle without it, so a simple ring is searched only once.
 pub(crate) fn shortest_cycle(dependencies: &Csr, stuck: &Stuck) -> Vec<u32> {
-    let mut search = Search::new(dependencies, &stuck.0);
+    let mut search = CycleSearch::new(dependencies, &stuck.0);
     let mut best: Vec<u32> = Vec::new();
     for start in 0..dependencies.len() {
         if !search.alive[start] {
@@ -32,7 +32,7 @@ pub(crate) fn shortest_cycle(dependencies: &Csr, stuck: &Stuck) -> Vec<u32> {
     best
 }
 
-struct Search<'a> {
+struct CycleSearch<'a> {
     forward: &'a Csr,
     backward: Csr,
     alive: Vec<bool>,
@@ -45,7 +45,7 @@ struct Search<'a> {
     visits: usize,
 }
 
-impl<'a> Search<'a> {
+impl<'a> CycleSearch<'a> {
     fn new(forward: &'a Csr, stuck: &[bool]) -> Self {
         let backward = forward.reversed();
         let live = |targets: &[u32]| narrow(targets.iter().filter(|node| stuck[**node as usize]).count());

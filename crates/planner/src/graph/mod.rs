@@ -61,8 +61,8 @@ pub fn order(nodes: &[GraphNode<'_>], source: &SourceMap) -> Result<Order, Diagn
                 Some(&to) if to as usize == at => found.push(self_reference(node.label, &edge.path, source)),
                 Some(&to) => edges.push((narrow(at), to)),
                 None => {
-                    let suggest = found.error_count() < MAX_SUGGESTIONS;
-                    let labels = nodes.iter().map(|node| node.label.as_str()).filter(|_| suggest);
+                    let candidates = if found.error_count() < MAX_SUGGESTIONS { nodes } else { &[] };
+                    let labels = candidates.iter().map(|node| node.label.as_str());
                     found.push(unknown_reference(edge.to.as_str(), labels, &edge.path, source));
                 }
             }

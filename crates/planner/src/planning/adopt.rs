@@ -4,10 +4,10 @@
 //! is then compared like any other, and a difference from the declaration becomes an update. If it does not exist, it is
 //! created only where the declaration determines its id.
 
-use super::case::Case;
-use super::cause::{about, declaration_place};
-use super::draft::{Draft, Identity};
-use super::request_index::{Seen, matches_target};
+use super::case::DeclaredResource;
+use super::cause::{cause_about, declaration_place};
+use super::draft::{PlanDraft, NativeIdEffect};
+use super::request_index::{ReadResult, matches_target};
 use super::resolve::SecretSource;
 use super::tiers::text_at;
 use crate::{Import, ImportKey};
@@ -27,23 +27,23 @@ pub fn adopted_certainty(step: &Step) -> Certainty {
     if is_tainted { Certainty::Tainted } else { Certainty::Certain }
 }
 
-impl<'a> Draft<'_, 'a> {
+impl<'a> PlanDraft<'_, 'a> {
     /// Plans a resource that has an `import`. Returns `false` if it has none, or already manages the object
     /// and is planned like any other resource.
-    pub(crate) fn plan_import(&mut self, case: &Case<'_, 'a>) -> bool {
+    pub(crate) fn plan_import(&mut self, case: &DeclaredResource<'_, 'a>) -> bool {
         let Some(native_id) = &case.resource().import else { return false };
         let found = self.world.request.imports.get(&ImportKey::new(case.resource(), native_id));
         match case.object() {
             Some(object) if object.native_id != *native_id => {
                 let why = format!("already manages `{}`", object.native_id);
-                self.refuse_import(case, native_id, &why, Some(Remedy::RemoveImport));
+                self.reject_import(case, native_id, &why, Some(Remedy::RemoveImport));
             }
             // The declaration was not recorded if the operation that adopted the object ended just after that.
             Some(object) if matches!(found, Some(Import::Adopted)) => {
                 self.record_as_it_is(case, object, object.sent != object.echo);
             }
-            Some(_) if matches!(case.seen, Seen::Gone) => {
-                self.refuse_import(
+            Some(_) if matches!(case.seen, ReadResult::Gone) => {
+                self.reject_import(
                     case,
                     native_id,
                     "no longer has that object, which was deleted outside Formwork",
@@ -51,7 +51,7 @@ impl<'a> Draft<'_, 'a> {
                 );
             }
             Some(_) => match found {
-                Some(Import::Refused(why)) => self.refuse_import(case, native_id, why, None),
+                Some(Import::Refused(why)) => self.reject_import(case, native_id, why, None),
                 _ => return false,
             },
             None if (case.is_resolving() || matches!(found, Some(Import::Gone(_))))
@@ -61,20 +61,20 @@ impl<'a> Draft<'_, 'a> {
             }
             None => match self.importable(case, native_id) {
                 Ok(row) => self.adopt(case, native_id, row),
-                Err(why) => self.refuse_import(case, native_id, &why, None),
+                Err(why) => self.reject_import(case, native_id, &why, None),
             },
         }
         true
     }
 
     /// Whether creating a resource makes the very object that it imports.
-    fn declares_id(&self, case: &Case<'_, '_>, native_id: &NativeId) -> bool {
+    fn declares_id(&self, case: &DeclaredResource<'_, '_>, native_id: &NativeId) -> bool {
         let rules = self.world.kind(case.node.kind).rules.as_deref();
-        rules.is_some_and(|it| it.declares_id(native_id, &|path| text_at(&case.resource().properties, path)))
+        rules.is_some_and(|rules| rules.declares_id(native_id, &|path| text_at(&case.resource().properties, path)))
     }
 
     /// The row as it will be after the import, or the reason why the import is not possible.
-    fn importable(&self, case: &Case<'_, 'a>, native_id: &'a NativeId) -> Result<&'a Row, String> {
+    fn importable(&self, case: &DeclaredResource<'_, 'a>, native_id: &'a NativeId) -> Result<&'a Row, String> {
         let type_name = &case.resource().type_name;
         if case.is_resolving() {
             return Err("has an earlier create whose outcome is unknown: resolve that first".to_owned());
@@ -99,11 +99,11 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    fn adopt(&mut self, case: &Case<'_, 'a>, native_id: &'a NativeId, row: &'a Row) {
+    fn adopt(&mut self, case: &DeclaredResource<'_, 'a>, native_id: &'a NativeId, row: &'a Row) {
         let Some((object, (seen, _))) =
             row.current.as_ref().and_then(|object| Some((object, object.observed.as_ref()?)))
         else {
-            return self.refuse_import(case, native_id, "was not read", None);
+            return self.reject_import(case, native_id, "was not read", None);
         };
         self.adopted.insert(ImportKey::new(case.resource(), native_id), case.index);
         let mut step = self.step(case, Action::Adopt { native_id: native_id.clone() });
@@ -122,43 +122,43 @@ impl<'a> Draft<'_, 'a> {
             OnFailure::Continue => Undo::Nothing,
         };
         step.before = Some(seen.clone());
-        step.cause = about(self.world, case.resource(), &format!("takes over `{native_id}`"));
+        step.cause = cause_about(self.world, case.resource(), &format!("takes over `{native_id}`"));
         if object.certainty == Certainty::Tainted {
             step.metadata = tainted_mark();
         }
-        self.push_with_outcome(case, step, Identity::Stays, false);
+        self.push_with_outcome(case, step, NativeIdEffect::Stays, false);
         let key = ImportKey::new(case.resource(), native_id);
         if matches!(self.world.request.imports.get(&key), Some(Import::AsItIs(_))) {
             return self.record_as_it_is(case, object, false);
         }
-        let Case { index, node, schema, capabilities, .. } = *case;
-        let adopted = Case {
+        let DeclaredResource { index, node, schema, capabilities, .. } = *case;
+        let adopted = DeclaredResource {
             index,
             node,
             schema,
             capabilities,
             row: Some(row),
-            seen: Seen::Present(seen),
+            seen: ReadResult::Present(seen),
             adopts: true,
         };
         self.compare(&adopted, row, object);
     }
 
     /// Records the declaration of an adopted object as sent, without comparing the two, unless that was done before.
-    fn record_as_it_is(&mut self, case: &Case<'_, 'a>, object: &'a Object, is_done: bool) {
+    fn record_as_it_is(&mut self, case: &DeclaredResource<'_, 'a>, object: &'a Object, is_done: bool) {
         let mut step = self.step(case, if is_done { Action::NoOp } else { Action::Record });
         if !is_done {
             let (bag, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
             step.before = Some(object.echo.clone());
             step.after = Some(bag.to_planned());
             step.inputs = Some(inputs);
-            step.cause = about(self.world, case.resource(), "is adopted as it is");
+            step.cause = cause_about(self.world, case.resource(), "is adopted as it is");
         }
-        self.push_with_outcome(case, step, Identity::Stays, true);
+        self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
     }
 
     /// Reports an import that would require a replacement. An imported object is never replaced.
-    pub(crate) fn refuse_replacing(&mut self, case: &Case<'_, '_>, patch: &[PatchOp]) {
+    pub(crate) fn reject_replacing(&mut self, case: &DeclaredResource<'_, '_>, patch: &[PatchOp]) {
         let Some(native_id) = &case.resource().import else { return };
         let fixed: Vec<String> = (patch.iter().filter(|change| change.immutable))
             .map(|change| format!("`{}`", change.path))
@@ -170,12 +170,12 @@ impl<'a> Draft<'_, 'a> {
         };
         let remedy =
             if case.resource().handling.found { Remedy::MatchOrRelabel } else { Remedy::MatchOrRemoveImport };
-        self.refuse_import(case, native_id, &why, Some(remedy));
+        self.reject_import(case, native_id, &why, Some(remedy));
     }
 
-    fn refuse_import(
+    fn reject_import(
         &mut self,
-        case: &Case<'_, '_>,
+        case: &DeclaredResource<'_, '_>,
         native_id: &NativeId,
         why: &str,
         remedy: Option<Remedy>,

@@ -3,11 +3,13 @@
 //! A label that gets the name of another resource's object either renames its own object or takes over the other. If
 //! the type would replace the object, pairing by name deletes nothing that pairing by label keeps, so the name decides.
 //! If it would rename the object, the wrong reading deletes an object or skips the rename.
+//!
+//! A *parting* is a declaration that matching by name has separated from the row with its label.
 
 use super::cause::declaration_place;
-use super::draft::Draft;
+use super::draft::PlanDraft;
 use super::links::Links;
-use super::matching::Unchecked;
+use super::matching::UncheckedMove;
 use super::move_step::stack_key;
 use super::request_index::RequestIndex;
 use crate::{Opinions, Question};
@@ -59,9 +61,9 @@ impl RequestIndex<'_> {
             (None, taker) => taker.map(|taker| (taker, parting.row)),
         };
         // A template's alias cannot be a logical id that is still in use.
-        let by_name = match alias.filter(|_| self.stack(node.stack).matching != Matching::Label) {
-            Some((label, row)) => format!("set `alias = \"{}\"` on `{label}`", self.full_alias(row)),
-            None => format!("give `{label}` a logical id that is not in use"),
+        let by_name = match alias {
+        Some((label, row)) if self.stack(node.stack).matching != Matching::Label => format!("set `alias = \"{}\"` on `{label}`", self.full_alias(row)),
+        _ => format!("give `{label}` a logical id that is not in use"),
         };
         let hint = format!(
             "to rename, free each name in one apply and use it in the next; a swap needs a temporary name. To leave \
@@ -105,7 +107,7 @@ impl RequestIndex<'_> {
 
 /// Rejects the guessed partings whose objects a plan by labels would update in place. For a provider that plans, only
 /// its answers to that plan's `questions` tell.
-pub(super) fn refuse_possible_renames(
+pub(super) fn reject_possible_renames(
     world: &RequestIndex<'_>,
     opinions: &Opinions,
     questions: &mut Vec<Question>,
@@ -118,9 +120,9 @@ pub(super) fn refuse_possible_renames(
     // The plan by labels is never applied, so its own errors do not count.
     let mut unreported = Diagnostics::default();
     let staying: FxHashSet<usize> = guessed.iter().map(|parting| parting.node).collect();
-    let by_labels = RequestIndex::build(world.request, Unchecked::Impossible, staying);
+    let by_labels = RequestIndex::build(world.request, UncheckedMove::Impossible, staying);
     let Some(links) = Links::new(&by_labels, &mut unreported) else { return };
-    let mut draft = Draft::new(&by_labels, &links, opinions, &mut unreported);
+    let mut draft = PlanDraft::new(&by_labels, &links, opinions, &mut unreported);
     draft.add_resolves();
     for node in &links.order {
         draft.declare(*node);

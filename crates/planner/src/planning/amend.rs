@@ -1,18 +1,21 @@
 //! Changes to a declaration that affect no property, and so update only the ledger.
 
-use super::case::Case;
-use super::cause::about;
-use super::draft::{Draft, Identity};
+use super::case::DeclaredResource;
+use super::cause::cause_about;
+use super::draft::{PlanDraft, NativeIdEffect};
 use formwork_core_model::{Action, Json, Object, Row, RowId, RowRef, same};
 use std::collections::BTreeSet;
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Adds the step that gives a row its new label. The resource's other steps follow it.
-    pub(crate) fn rename(&mut self, case: &Case<'_, '_>) {
-        let Some(row) = case.row.filter(|_| case.is_renamed()) else { return };
+    pub(crate) fn rename(&mut self, case: &DeclaredResource<'_, '_>) {
+        let Some(row) = case.row else { return };
+        if !case.is_renamed() {
+        return;
+        }
         let mut step = self.step(case, Action::Rename { from: row.label.clone() });
-        step.cause = about(self.world, case.resource(), &format!("is renamed from `{}`", row.label));
-        self.push_with_outcome(case, step, Identity::Stays, true);
+        step.cause = cause_about(self.world, case.resource(), &format!("is renamed from `{}`", row.label));
+        self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
     }
 
     /// The rows that a declared resource refers to directly, including explicit dependencies. They are
@@ -32,7 +35,8 @@ impl Draft<'_, '_> {
     /// properties, because only a digest is stored of a secret string that was built from references.
     fn source_row(&self, node: u32) -> Option<&Row> {
         let node = self.world.node(node);
-        node.row.filter(|_| node.resource.handling.follows.is_some()).map(|row| &self.world.request.rows[row])
+        let is_derived = node.resource.handling.follows.is_some();
+        if is_derived { node.row.map(|row| &self.world.request.rows[row]) } else { None }
     }
 
     /// Whether the plan removes a row. A resource that is derived from its row then loses its dependency on it.
@@ -44,7 +48,7 @@ impl Draft<'_, '_> {
     }
 
     /// Describes each change that only the ledger must record; empty if there is none.
-    pub(crate) fn amendments(&self, case: &Case<'_, '_>, row: &Row, object: &Object) -> Vec<String> {
+    pub(crate) fn amendments(&self, case: &DeclaredResource<'_, '_>, row: &Row, object: &Object) -> Vec<String> {
         let resource = case.resource();
         let label = &resource.label;
         let mut changed = Vec::new();
@@ -69,7 +73,7 @@ impl Draft<'_, '_> {
     }
 
     /// Whether a resource depends on the same rows as before.
-    pub(super) fn keeps_references(&self, case: &Case<'_, '_>, row: &Row) -> bool {
+    pub(super) fn keeps_references(&self, case: &DeclaredResource<'_, '_>, row: &Row) -> bool {
         match self.source_row(case.index) {
             Some(source) => !source.references.iter().any(|id| self.is_leaving(id)),
             None => self.same_references(case.index, row),

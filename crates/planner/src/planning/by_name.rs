@@ -67,18 +67,22 @@ impl RequestIndex<'_> {
             && (row.label != resource.label || row.stack != self.stack(node.stack).id);
         let stays = is_aliased || self.has_aliased_row(index) || self.staying.contains(&index);
         let may_leave = self.removes(node.stack) && !stays && row.type_name == resource.type_name;
-        let name = node.row.filter(|_| may_leave).and_then(|row| self.name_of(row));
-        name.is_some_and(|name| self.declared_name(index, &name.paths).is_some_and(|it| it != name.values))
+        let name = if may_leave { node.row.and_then(|row| self.name_of(row)) } else { None };
+        name.is_some_and(|name| self.declared_name(index, &name.paths).is_some_and(|declared| declared != name.values))
     }
 
+    /// Indexes by name the rows that the `seeking` declarations may take. `yielding` are their own current rows.
     fn offers(&self, seeking: &[usize], yielding: &FxHashSet<usize>) -> Offers {
         let types: FxHashSet<&TypeName> =
             seeking.iter().map(|node| &self.nodes[*node].resource.type_name).collect();
         let mut offers = Offers::default();
         for (at, row) in self.request.rows.iter().enumerate() {
             let is_offered =
-                types.contains(&row.type_name) && (yielding.contains(&at) || self.is_given_away(at));
-            let Some(name) = is_offered.then(|| self.name_of(at)).flatten() else { continue };
+                types.contains(&row.type_name) && (yielding.contains(&at) || self.is_claimable(at));
+            if !is_offered {
+            continue;
+            }
+            let Some(name) = self.name_of(at) else { continue };
             let sets = offers.entry(row.type_name.clone()).or_default();
             if sets.len() < MAX_PATH_SETS && sets.iter().all(|(paths, _)| *paths != name.paths) {
                 sets.push((name.paths.clone(), RowsByName::default()));
@@ -117,7 +121,10 @@ impl RequestIndex<'_> {
     /// The name of a row's object. A row with an open call has none, since that call may change its object.
     pub(super) fn name_of(&self, row: usize) -> Option<ObjectName> {
         let row = &self.request.rows[row];
-        let object = row.current.as_ref().filter(|_| row.intent.is_none())?;
+        if row.intent.is_some() {
+        return None;
+        }
+        let object = row.current.as_ref()?;
         ObjectName::of(self.kind(self.kind_of(&object.type_name)?).rules.as_deref()?, object)
     }
 

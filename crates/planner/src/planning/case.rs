@@ -1,6 +1,6 @@
 //! A declared resource with its row and the observation of its object.
 
-use super::request_index::{Node, Seen};
+use super::request_index::{Node, ReadResult};
 use super::resolve::SecretSource;
 use crate::change::{IgnoredChanges, Verdict, declared_fingerprint, until_ready};
 use formwork_core_model::{
@@ -9,19 +9,19 @@ use formwork_core_model::{
 };
 
 /// A declared resource with everything that is needed to plan it.
-pub(crate) struct Case<'w, 'a> {
+pub(crate) struct DeclaredResource<'w, 'a> {
     /// The index of its node.
     pub(crate) index: u32,
     pub(crate) node: &'w Node<'a>,
     pub(crate) schema: &'w Schema,
     pub(crate) capabilities: &'w TypeCapabilities,
     pub(crate) row: Option<&'a Row>,
-    pub(crate) seen: Seen<'a>,
+    pub(crate) seen: ReadResult<'a>,
     /// Whether an earlier step adopts its object.
     pub(crate) adopts: bool,
 }
 
-impl<'a> Case<'_, 'a> {
+impl<'a> DeclaredResource<'_, 'a> {
     pub(crate) fn resource(&self) -> &'a ResourceDesired {
         self.node.resource
     }
@@ -73,7 +73,7 @@ impl<'a> Case<'_, 'a> {
     /// The observed properties, unless the type cannot be read or an open intent makes them unreliable.
     pub(crate) fn observed(&self) -> Option<&'a Stored> {
         match self.seen {
-            Seen::Present(properties) if self.capabilities.read && !self.is_resolving() => Some(properties),
+            ReadResult::Present(properties) if self.capabilities.read && !self.is_resolving() => Some(properties),
             _ => None,
         }
     }
@@ -95,7 +95,7 @@ impl<'a> Case<'_, 'a> {
     }
 
     /// The source, if any, of secrets that are stored only as digests.
-    pub(crate) fn keeping(&self) -> SecretSource {
+    pub(crate) fn secret_source(&self) -> SecretSource {
         match self.capabilities.secrets {
             SecretKeeping::Provider => SecretSource::Provider,
             SecretKeeping::Ledger => SecretSource::Lost,

@@ -1,7 +1,7 @@
 //! Explains why a step is in a plan, as a chain from the effect back to the change that started it.
 
-use super::case::Case;
-use super::draft::Draft;
+use super::case::DeclaredResource;
+use super::draft::PlanDraft;
 use super::request_index::{Referent, RequestIndex};
 use crate::change::{hint, is_always_sent};
 use formwork_core_model::generator::GENERATION;
@@ -22,7 +22,11 @@ pub(crate) fn link(text: impl Into<String>, place: Option<Place>) -> CauseLink {
 
 /// The source location of a resource's declaration.
 pub(crate) fn declaration_place(world: &RequestIndex<'_>, resource: &ResourceDesired) -> Option<Place> {
-    world.request.desired.source_map.key_place(&resource.path).filter(|_| resource.handling.follows.is_none())
+    // A resource that was rebuilt from its row is not in the source.
+    if resource.handling.follows.is_some() {
+    return None;
+    }
+    world.request.desired.source_map.key_place(&resource.path)
 }
 
 /// The source location of a resource's property.
@@ -31,12 +35,14 @@ pub(crate) fn property_place(
     resource: &ResourceDesired,
     path: &Path,
 ) -> Option<Place> {
-    let place = world.request.desired.source_map.place(&resource.properties_path.join(path));
-    place.filter(|_| resource.handling.follows.is_none())
+    if resource.handling.follows.is_some() {
+    return None;
+    }
+    world.request.desired.source_map.place(&resource.properties_path.join(path))
 }
 
 /// A one-link cause at a resource's declaration. `what` continues a sentence that begins with the label.
-pub(crate) fn about(world: &RequestIndex<'_>, resource: &ResourceDesired, what: &str) -> Cause {
+pub(crate) fn cause_about(world: &RequestIndex<'_>, resource: &ResourceDesired, what: &str) -> Cause {
     Cause::of(format!("`{}` {what}", resource.label), declaration_place(world, resource))
 }
 
@@ -45,9 +51,9 @@ pub(crate) fn setting_links(amendments: Vec<String>, place: Option<&Place>) -> V
     amendments.into_iter().map(|text| link(text, place.cloned()).with_kind(CauseKind::Setting)).collect()
 }
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// One link for each change to a resource, with its source location.
-    pub(crate) fn change_links(&self, case: &Case<'_, '_>, patch: &[PatchOp]) -> Vec<CauseLink> {
+    pub(crate) fn change_links(&self, case: &DeclaredResource<'_, '_>, patch: &[PatchOp]) -> Vec<CauseLink> {
         let label = &case.resource().label;
         let mut links = Vec::with_capacity(patch.len());
         // A group's run saves what it did, so its outcome is known even if it failed.
@@ -66,7 +72,7 @@ impl Draft<'_, '_> {
                 continue;
             }
             if case.is_group()
-                && [RESOURCES, OUTPUTS, UNSAVED].iter().any(|it| Path::of([*it]).contains(&operation.path))
+                && [RESOURCES, OUTPUTS, UNSAVED].iter().any(|key| Path::of([*key]).contains(&operation.path))
             {
                 // So are the changes inside a group.
                 continue;
@@ -105,7 +111,7 @@ impl Draft<'_, '_> {
     }
 
     /// The shortened cause of the step that a reference waits for: its first links and its root.
-    fn inherited(&self, case: &Case<'_, '_>, reference: &Ref) -> Vec<CauseLink> {
+    fn inherited(&self, case: &DeclaredResource<'_, '_>, reference: &Ref) -> Vec<CauseLink> {
         let Referent::Node(node) = self.world.find(case.node.stack, &reference.to) else { return Vec::new() };
         let Some(planned_outcome) = self.planned_outcomes[node as usize] else { return Vec::new() };
         let links = &self.steps[planned_outcome.step.index()].cause.0;

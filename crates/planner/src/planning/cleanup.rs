@@ -1,7 +1,7 @@
-//! Deposed objects: their deletion comes last.
+//! Plans *cleanups*: the deletes of objects that a replacement has superseded (*deposed*). They run last.
 
 use super::declare::existing;
-use super::draft::{CleanupDraft, Draft, blank};
+use super::draft::{CleanupDraft, PlanDraft, blank_step};
 use formwork_core_model::{Action, Condition, DeletionPolicy, NativeId, OperationKind, Row, Step};
 
 /// The wave of deletions: after all creations and updates of the stack.
@@ -9,13 +9,13 @@ pub(crate) const DELETES: u32 = 1;
 /// The wave of cleanups. It follows all deletes, except those of objects that a deposed object refers to.
 pub(crate) const CLEANUPS: u32 = 2;
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// The step that deletes a deposed object.
     pub(crate) fn cleanup(&mut self, draft: CleanupDraft) -> Step {
         let row = &self.world.request.rows[draft.row];
         self.pin_name(&draft.type_name);
         let action = Action::Cleanup { native_id: draft.native_id };
-        let mut step = blank(&row.stack, &row.label, existing(row), draft.type_name, draft.target, action);
+        let mut step = blank_step(&row.stack, &row.label, existing(row), draft.type_name, draft.target, action);
         if let Condition::Replaced(on) = draft.when {
             step.after_steps.push(on);
         }

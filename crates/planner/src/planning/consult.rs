@@ -3,15 +3,15 @@
 //! Until a question is answered the plan assumes that the resource stays as it is, so that one round of questions
 //! settles a plan without changes.
 
-use super::case::Case;
+use super::case::DeclaredResource;
 use super::cause::declaration_place;
-use super::draft::Draft;
+use super::draft::PlanDraft;
 use super::links::for_each_ref;
-use super::marking::Marking;
+use super::marking::SecrecyChanges;
 use super::request_index::Referent;
 use super::resolve::{Resolver, SecretSource, Sources};
 use crate::ProviderValue;
-use crate::change::{Bag, Subject, Verdict, grown, provider};
+use crate::change::{DeclaredProperties, ExistingObject, Verdict, grown, provider};
 use crate::opinion::{
     GroupReads, Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue,
 };
@@ -34,7 +34,7 @@ pub(crate) struct Consultation<'w> {
     /// By declared resource: the opinion on its update or on its new group, or the values of its data source.
     pub(crate) foreseen: FxHashMap<u32, &'w Opinion>,
     /// By declared resource: the values that its declaration makes secret.
-    pub(crate) marked: FxHashMap<u32, Marking>,
+    pub(crate) marked: FxHashMap<u32, SecrecyChanges>,
     /// By declared resource: the secret outputs that its dry run has found to stay.
     pub(crate) unchanged: FxHashMap<u32, Vec<Path>>,
     /// The answers that the plan relies on, by declared resource.
@@ -78,26 +78,26 @@ pub(crate) enum QuestionState<'w> {
 
 /// Which values the references in a question have.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Values {
+pub(crate) enum ReferenceValues {
     /// The values that they will have after the earlier steps.
     Planned,
     /// Their current values.
     Present,
 }
 
-impl<'w, 'a> Draft<'w, 'a> {
+impl<'w, 'a> PlanDraft<'w, 'a> {
     /// Asks the provider to check a create, if the type supports plans or dry runs. Returns the objects that a group
     /// would create, as a patch.
     pub(crate) fn consult_create(
         &mut self,
-        case: &Case<'_, 'a>,
-        bag: &Bag<'_>,
+        case: &DeclaredResource<'_, 'a>,
+        bag: &DeclaredProperties<'_>,
         previous: Option<&'a Stored>,
     ) -> Vec<PatchOp> {
         if !(case.node.abilities.plans || case.node.abilities.dry_runs) {
             return Vec::new();
         }
-        let asked = self.ask(case, bag.to_planned(), None, (previous, Values::Planned));
+        let asked = self.ask(case, bag.to_planned(), None, previous, ReferenceValues::Planned);
         let is_new_group = case.is_group() && case.object().is_none() && !case.is_resolving();
         match self.rely_on(case, asked) {
             QuestionState::Answered(opinion) if case.is_group() => {
@@ -118,9 +118,9 @@ impl<'w, 'a> Draft<'w, 'a> {
     /// change rule.
     pub(crate) fn consult(
         &mut self,
-        case: &Case<'_, 'a>,
-        subject: &Subject<'_>,
-        bag: &Bag<'_>,
+        case: &DeclaredResource<'_, 'a>,
+        subject: &ExistingObject<'_>,
+        bag: &DeclaredProperties<'_>,
         own: Verdict,
     ) -> Verdict {
         let abilities = case.node.abilities;
@@ -141,7 +141,7 @@ impl<'w, 'a> Draft<'w, 'a> {
         let planned = case.as_updated(bag.to_planned(), object);
         let previous = case.object().map(|object| &object.sent);
         let is_known = planned.is_known();
-        let asked = self.ask(case, planned, prior, (previous, Values::Planned));
+        let asked = self.ask(case, planned, prior, previous, ReferenceValues::Planned);
         if !abilities.plans && matches!(own, Verdict::Replace { .. }) {
             return self.replace_unless_accepted(case, asked, own);
         }
@@ -160,13 +160,13 @@ impl<'w, 'a> Draft<'w, 'a> {
         // changes.
         let mut with_last_values = None;
         if !is_known && !opinion.changes.is_empty() {
-            let (present, _) = self.resolve_quietly(case.index, previous, Values::Present);
+            let (present, _) = self.resolve_quietly(case.index, previous, ReferenceValues::Present);
             let present =
                 if subject.ownership == Ownership::Additive { grown(subject, present) } else { present };
             let present = case.as_updated(present.to_planned(), object);
             if present.is_known()
                 && let QuestionState::Answered(last) =
-                    self.ask(case, present, prior, (previous, Values::Present))
+                    self.ask(case, present, prior, previous, ReferenceValues::Present)
             {
                 with_last_values =
                     Some(last).filter(|last| last.failure.is_none() && last.problems.is_empty());
@@ -188,8 +188,8 @@ impl<'w, 'a> Draft<'w, 'a> {
     /// The verdict on an update that was tried. The dry run may have named what it leaves unchanged.
     fn after_dry_run(
         &mut self,
-        case: &Case<'_, '_>,
-        subject: &Subject<'_>,
+        case: &DeclaredResource<'_, '_>,
+        subject: &ExistingObject<'_>,
         patch: Vec<PatchOp>,
         opinion: &Opinion,
     ) -> Verdict {
@@ -214,7 +214,7 @@ impl<'w, 'a> Draft<'w, 'a> {
     }
 
     /// Whether a [trusted](Opinions::trusted) resource would be sent what it was sent last.
-    fn is_trusted_as_sent(&self, case: &Case<'_, '_>, bag: &Bag<'_>, sent: &Stored) -> bool {
+    fn is_trusted_as_sent(&self, case: &DeclaredResource<'_, '_>, bag: &DeclaredProperties<'_>, sent: &Stored) -> bool {
         if !case.row.is_some_and(|row| self.consultation.opinions.trusted.contains(&row.id)) {
             return false;
         }
@@ -239,16 +239,16 @@ impl<'w, 'a> Draft<'w, 'a> {
     }
 
     /// Whether a change of create-only properties is tried as an update first.
-    fn may_try_in_place(&self, case: &Case<'_, '_>) -> bool {
+    fn may_try_in_place(&self, case: &DeclaredResource<'_, '_>) -> bool {
         case.resource().handling.fixed.is_empty()
-            && self.world.kind(case.node.kind).rules.as_ref().is_some_and(|it| it.tries_create_only())
+            && self.world.kind(case.node.kind).rules.as_ref().is_some_and(|rules| rules.tries_create_only())
     }
 
     /// Turns a replacement into an update if its dry run was accepted. A rejection is the expected answer, and is not
     /// reported.
     fn replace_unless_accepted(
         &mut self,
-        case: &Case<'_, '_>,
+        case: &DeclaredResource<'_, '_>,
         asked: QuestionState<'w>,
         own: Verdict,
     ) -> Verdict {
@@ -262,7 +262,7 @@ impl<'w, 'a> Draft<'w, 'a> {
     }
 
     /// Whether a dry run has asked for a whole new object, as it does for one that has removed itself, or may still do so.
-    pub(super) fn may_have_expired(&self, case: &Case<'_, '_>) -> bool {
+    pub(super) fn may_have_expired(&self, case: &DeclaredResource<'_, '_>) -> bool {
         let mut opinions = self.consultation.relied_on.iter().filter(|(index, _)| *index == case.index);
         !self.consultation.questions.is_empty()
             || opinions.any(|(_, opinion)| opinion.replace_paths.iter().any(Path::is_root))
@@ -270,7 +270,7 @@ impl<'w, 'a> Draft<'w, 'a> {
 
     /// Whether an observed value that others refer to differs from the stored one, which their steps would be
     /// sent.
-    fn has_new_outputs(&mut self, case: &Case<'_, '_>, subject: &Subject<'_>) -> bool {
+    fn has_new_outputs(&mut self, case: &DeclaredResource<'_, '_>, subject: &ExistingObject<'_>) -> bool {
         let echo = &subject.object.echo;
         let Some(observed) = subject.observed.filter(|observed| *observed != echo) else { return false };
         let world = self.world;
@@ -315,10 +315,11 @@ impl<'w, 'a> Draft<'w, 'a> {
     /// Looks up the answer to a question, and notes the question if there is none.
     pub(crate) fn ask(
         &mut self,
-        case: &Case<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
         planned: Planned,
         object: Option<(&NativeId, &Stored)>,
-        (previous, values): (Option<&'a Stored>, Values),
+        previous: Option<&'a Stored>,
+        values: ReferenceValues,
     ) -> QuestionState<'w> {
         let Some((target, target_mark)) = self.question_target(case) else {
             return QuestionState::Impossible;
@@ -373,7 +374,7 @@ impl<'w, 'a> Draft<'w, 'a> {
     }
 
     /// Records that the plan relies on an answer, so that its problems and warnings are reported.
-    pub(crate) fn rely_on(&mut self, case: &Case<'_, '_>, asked: QuestionState<'w>) -> QuestionState<'w> {
+    pub(crate) fn rely_on(&mut self, case: &DeclaredResource<'_, '_>, asked: QuestionState<'w>) -> QuestionState<'w> {
         let is_ignored = self.consultation.opinions.ignores_dry_runs
             && !case.node.abilities.plans
             && case.node.abilities.dry_runs;
@@ -386,18 +387,18 @@ impl<'w, 'a> Draft<'w, 'a> {
     }
 
     /// Whether an earlier step changes a resource that this one depends on, other than its target.
-    pub(crate) fn has_pending_dependencies(&self, case: &Case<'_, '_>) -> bool {
+    pub(crate) fn has_pending_dependencies(&self, case: &DeclaredResource<'_, '_>) -> bool {
         let target =
             case.resource().target.as_ref().map(|name| self.world.find_target(case.node.stack, name));
         let mut dependencies = self.links.nodes.of(case.index as usize).iter();
         dependencies.any(|on| {
             target != Some(Referent::Node(*on))
-                && self.planned_outcomes[*on as usize].is_some_and(|it| !it.settled)
+                && self.planned_outcomes[*on as usize].is_some_and(|outcome| !outcome.settled)
         })
     }
 
     /// Whether an earlier step changes a resource that this one names in `dependsOn`.
-    fn has_pending_depends_on(&self, case: &Case<'_, '_>) -> bool {
+    fn has_pending_depends_on(&self, case: &DeclaredResource<'_, '_>) -> bool {
         let resource = case.resource();
         let mut named =
             resource.dependencies().map(|(on, _)| on).chain(resource.handling.awaited.iter().cloned());
@@ -456,11 +457,8 @@ impl<'w, 'a> Draft<'w, 'a> {
             });
             let schema = self.types.get(&step.type_name).map(|pinned| &pinned.schema);
             for change in opinion.changes.iter().filter(|change| !change.secret && !change.unknown) {
-                let (Some(first @ Segment::Key(name)), Some(value)) =
-                    (change.path.segments().first(), &change.after)
-                else {
-                    continue;
-                };
+                let Some(first @ Segment::Key(name)) = change.path.segments().first() else { continue };
+                let Some(value) = &change.after else { continue };
                 // An output may be the checksum of a secret.
                 let is_output = schema.is_none_or(|schema| schema.property(name).is_none());
                 let may_reveal = secrets.contains(first) || is_output && !secrets.is_empty();
@@ -476,9 +474,9 @@ impl<'w, 'a> Draft<'w, 'a> {
     }
 
     /// The target for a question, and a fingerprint of its declaration if the plan changes it.
-    fn question_target(&mut self, case: &Case<'_, '_>) -> Option<MarkedTarget> {
+    fn question_target(&mut self, case: &DeclaredResource<'_, '_>) -> Option<MarkedTarget> {
         let name = case.resource().target.clone().unwrap_or_else(|| TargetName::from(""));
-        let changes = |node: u32| self.planned_outcomes[node as usize].is_some_and(|it| !it.settled);
+        let changes = |node: u32| self.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled);
         let node = match self.world.find_target(case.node.stack, &name) {
             Referent::Node(node) if changes(node) => node,
             _ => return Some((Arc::new(QuestionTarget { name, declared: None }), Vec::new())),
@@ -487,10 +485,10 @@ impl<'w, 'a> Draft<'w, 'a> {
             return known.clone();
         }
         let previous = self.world.object_of(node).map(|(object, _)| &object.sent);
-        let planned = self.resolve_quietly(node, previous, Values::Planned).0.to_planned();
+        let planned = self.resolve_quietly(node, previous, ReferenceValues::Planned).0.to_planned();
         let target = (planned.is_known() && !self.consultation.opinions.restricted).then(|| {
             let mark = self.world.request.key.token(&[&serde_json::to_vec(&planned).unwrap_or_default()]);
-            let declared = Some(self.question_value(node, planned, previous, Values::Planned));
+            let declared = Some(self.question_value(node, planned, previous, ReferenceValues::Planned));
             (Arc::new(QuestionTarget { name, declared }), mark.to_vec())
         });
         self.consultation.targets.insert(node, target.clone());
@@ -502,7 +500,7 @@ impl<'w, 'a> Draft<'w, 'a> {
         node: u32,
         planned: Planned,
         previous: Option<&'a Stored>,
-        values: Values,
+        values: ReferenceValues,
     ) -> QuestionValue {
         let mut has_secrets = false;
         planned.for_each_leaf(&mut |_, leaf| has_secrets |= !matches!(leaf, PlannedLeaf::Unknown { .. }));
@@ -521,17 +519,16 @@ impl<'w, 'a> Draft<'w, 'a> {
         &self,
         index: u32,
         previous: Option<&'a Stored>,
-        values: Values,
-    ) -> (Bag<'a>, Sources) {
+        values: ReferenceValues,
+    ) -> (DeclaredProperties<'a>, Sources) {
         let node = self.world.node(index);
         let sources = Sources::default();
         let entry = self.world.kind(node.kind);
-        let (Some(schema), Some(capabilities)) = (entry.schema(), entry.capabilities()) else {
-            return (Bag::default(), sources);
-        };
+        let Some(schema) = entry.schema() else { return (DeclaredProperties::default(), sources) };
+        let Some(capabilities) = entry.capabilities() else { return (DeclaredProperties::default(), sources) };
         let row = self.world.row_of(Referent::Node(index));
-        let seen = super::request_index::Seen::NotRead;
-        let case = Case { index, node, schema, capabilities, row, seen, adopts: false };
+        let seen = super::request_index::ReadResult::NotRead;
+        let case = DeclaredResource { index, node, schema, capabilities, row, seen, adopts: false };
         let mut resolver = Resolver {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,
@@ -545,7 +542,7 @@ impl<'w, 'a> Draft<'w, 'a> {
             secrecy: self.world.secrecy(&case, previous),
             has_private: entry.has_private,
             previous,
-            keeping: SecretSource::MustSend,
+            secret_source: SecretSource::MustSend,
             found: &mut Diagnostics::default(),
         };
         let bag = resolver.bag();
@@ -561,7 +558,7 @@ impl<'w, 'a> Draft<'w, 'a> {
         let changing = self
             .steps
             .iter()
-            .filter(|it| matches!(it.action, Action::Create | Action::Update | Action::Replace));
+            .filter(|step| matches!(step.action, Action::Create | Action::Update | Action::Replace));
         let changed: FxHashSet<&TypeName> = changing.map(|step| &step.type_name).collect();
         let mut reports: indexmap::IndexMap<(bool, &str), (Diagnostic, Vec<u32>)> = indexmap::IndexMap::new();
         for (index, opinion) in &self.consultation.relied_on {
@@ -569,8 +566,8 @@ impl<'w, 'a> Draft<'w, 'a> {
             let resource = node.resource;
             let root = Path::root();
             let excused = opinion.unless_changed.iter().any(|name| changed.contains(name));
-            let problems =
-                opinion.problems.iter().filter(|_| !excused).map(|(path, text)| (true, path, text));
+            let problems = if excused { &[][..] } else { opinion.problems.as_slice() };
+            let problems = problems.iter().map(|(path, text)| (true, path, text));
             // A failed dry run is only a warning, because the generic change rule can plan the resource
             // without it.
             let failure = opinion.failure.iter().map(|text| (!node.abilities.dry_runs, &root, text));

@@ -2,8 +2,8 @@
 //!
 //! Their reference to the parent does not change, so the change rule sees no difference, but they are lost with it.
 
-use super::case::Case;
-use super::draft::Draft;
+use super::case::DeclaredResource;
+use super::draft::PlanDraft;
 use super::edges::dotted;
 use super::request_index::Referent;
 use formwork_core_model::{Expr, ExprLeaf, Label, LookupRule, TypeCapabilities};
@@ -13,11 +13,14 @@ pub(super) fn has_natural_key(capabilities: &TypeCapabilities) -> bool {
     matches!(capabilities.lookup, LookupRule::ByNativeId(_) | LookupRule::ByUnique(_))
 }
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// The label of a resource's parent, if the plan deletes that parent and then creates it again.
-    pub(super) fn recreated_parent(&self, case: &Case<'_, '_>) -> Option<Label> {
+    pub(super) fn recreated_parent(&self, case: &DeclaredResource<'_, '_>) -> Option<Label> {
         let world = self.world;
-        let parent = world.kind(case.node.kind).rules.as_deref().filter(|_| self.any_goes_first)?.parent()?;
+        if !self.any_goes_first {
+        return None;
+        }
+        let parent = world.kind(case.node.kind).rules.as_deref()?.parent()?;
         parent.list_parameters.iter().find_map(|mapping| {
             let Expr::Leaf(ExprLeaf::Ref(reference)) =
                 case.resource().properties.at(&dotted(&mapping.parameter))?

@@ -3,8 +3,8 @@
 //! They are written after the objects that they cover, and again when the plan adds one. These waits are not references,
 //! so no row records them.
 
-use super::case::Case;
-use super::draft::Draft;
+use super::case::DeclaredResource;
+use super::draft::PlanDraft;
 use super::links::Links;
 use super::request_index::RequestIndex;
 use super::tiers::text_at;
@@ -30,9 +30,9 @@ pub(super) fn covering_last(world: &RequestIndex<'_>, links: &Links) -> Vec<u32>
     early
 }
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Whether an earlier step gives an object more to cover.
-    pub(super) fn gains_coverage(&self, case: &Case<'_, '_>, object: &Object) -> bool {
+    pub(super) fn gains_coverage(&self, case: &DeclaredResource<'_, '_>, object: &Object) -> bool {
         let hints = self.world.request.hints.coverage(&object.type_name);
         if hints.is_empty() || case.adopts {
             return false;

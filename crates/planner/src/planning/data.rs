@@ -3,17 +3,17 @@
 //! One is read while planning if its inputs are known and nothing that it depends on changes. A `Record` step then stores
 //! exactly the values that the plan was made with. Otherwise a `Read` step reads it during the apply.
 
-use super::case::Case;
-use super::cause::{about, declaration_place};
-use super::consult::{QuestionState, Values};
-use super::draft::{Draft, Identity};
+use super::case::DeclaredResource;
+use super::cause::{cause_about, declaration_place};
+use super::consult::{QuestionState, ReferenceValues};
+use super::draft::{PlanDraft, NativeIdEffect};
 use super::resolve::SecretSource;
 use crate::opinion::data_id;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Object, same};
 
-impl<'a> Draft<'_, 'a> {
+impl<'a> PlanDraft<'_, 'a> {
     /// Plans a declared data source.
-    pub(crate) fn read_data(&mut self, case: &Case<'_, 'a>) {
+    pub(crate) fn read_data(&mut self, case: &DeclaredResource<'_, 'a>) {
         let resource = case.resource();
         if case.row.is_some_and(|row| self.has_objects(row)) {
             let text = format!("`{}` is a managed resource, and cannot become a data source", resource.label);
@@ -28,13 +28,13 @@ impl<'a> Draft<'_, 'a> {
         let planned = self.bag(case, previous, SecretSource::MustSend).to_planned();
         let target = resource.target.as_ref().map_or("", |name| name.as_str());
         let applied: Option<&Object> = case.object().filter(|object| {
-            let is_as_sent = planned.comparable().is_some_and(|it| same(&it, &object.sent.comparable()));
+            let is_as_sent = planned.comparable().is_some_and(|inputs| same(&inputs, &object.sent.comparable()));
             is_as_sent && object.type_name == resource.type_name && object.target.name.as_str() == target
         });
         // A caller who may only plan must not make the provider read with inputs that were never applied.
         let may_read = applied.is_some() || !self.consultation.opinions.restricted;
         let asked = if planned.is_known() && may_read && !self.has_pending_dependencies(case) {
-            self.ask(case, planned.clone(), None, (previous, Values::Planned))
+            self.ask(case, planned.clone(), None, previous, ReferenceValues::Planned)
         } else {
             QuestionState::Impossible
         };
@@ -53,11 +53,11 @@ impl<'a> Draft<'_, 'a> {
         let is_unchanged = |(row, object)| is_stored && self.amendments(case, row, object).is_empty();
         if case.row.zip(applied).is_some_and(is_unchanged) {
             let step = self.step(case, Action::NoOp);
-            self.push_with_outcome(case, step, Identity::Stays, true);
+            self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
             return;
         }
         let mut step = self.step(case, if values.is_some() { Action::Record } else { Action::Read });
-        step.cause = about(
+        step.cause = cause_about(
             self.world,
             resource,
             if values.is_some() { "was read" } else { "is read during the apply" },
@@ -65,7 +65,7 @@ impl<'a> Draft<'_, 'a> {
         step.before = values.cloned();
         step.after = Some(planned);
         step.inputs = Some(self.bind(case, previous, SecretSource::MustSend));
-        let identity = if values.is_some() { Identity::Stays } else { Identity::MayChange };
+        let identity = if values.is_some() { NativeIdEffect::Stays } else { NativeIdEffect::MayChange };
         self.push_with_outcome(case, step, identity, values.is_some());
     }
 

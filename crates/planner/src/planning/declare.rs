@@ -1,14 +1,16 @@
 //! Plans one declared resource: a create, update, replacement, record or no-op.
+//!
+//! A *record* step changes only the resource's *row*, its entry in the state, and calls no provider.
 
-use super::case::Case;
-use super::cause::{about, declaration_place, setting_links, unknown_refs};
-use super::consult::Values;
-use super::draft::{CleanupDraft, Draft, Identity, PlannedOutcome, blank};
+use super::case::DeclaredResource;
+use super::cause::{cause_about, declaration_place, setting_links, unknown_refs};
+use super::consult::ReferenceValues;
+use super::draft::{CleanupDraft, PlanDraft, NativeIdEffect, PlannedOutcome, blank_step};
 use super::in_place::{can_rename, renames};
 use super::inputs::Binder;
-use super::request_index::{Seen, is_tombstone};
+use super::request_index::{ReadResult, is_tombstone};
 use super::resolve::{Resolver, SecretSource};
-use crate::change::{Bag, Growth, Subject, Verdict, grow, grown, growth_base};
+use crate::change::{DeclaredProperties, MergeRules, ExistingObject, Verdict, grow, grown, growth_base};
 use formwork_core_model::{
     Action, Cause, CauseKind, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule,
     Inputs, Json, Object, OnFailure, Ownership, Patch, PatchOp, Path, Ref, Replacement, Row, RowId, RowRef,
@@ -16,25 +18,26 @@ use formwork_core_model::{
 };
 use formwork_core_model::{Planned, TargetName, generator};
 
-impl<'a> Draft<'_, 'a> {
+impl<'a> PlanDraft<'_, 'a> {
     /// Plans a declared resource. Its dependencies must have been planned already.
     pub(crate) fn declare(&mut self, index: u32) {
         let world = self.world;
         let node = world.node(index);
         let entry = world.kind(node.kind);
-        let (Some(schema), Some(capabilities)) = (entry.schema(), entry.capabilities()) else { return };
+        let Some(schema) = entry.schema() else { return };
+        let Some(capabilities) = entry.capabilities() else { return };
         self.pin(node.kind);
         let row = node.row.map(|row| &world.request.rows[row]);
-        let seen = node.row.map_or(Seen::NotRead, |row| world.seen[row]);
-        let case = Case { index, node, schema, capabilities, row, seen, adopts: false };
+        let seen = node.row.map_or(ReadResult::NotRead, |row| world.seen[row]);
+        let case = DeclaredResource { index, node, schema, capabilities, row, seen, adopts: false };
         self.queue_deposed_cleanups(&case);
-        self.refuse_embedded_references(&case);
+        self.reject_embedded_references(&case);
         // A move also renames the row.
         if !self.add_move(&case) {
             self.rename(&case);
         }
         if node.abilities.data_source {
-            self.refuse_ignoring(&case);
+            self.reject_ignoring(&case);
             return self.read_data(&case);
         }
         if self.plan_import(&case) {
@@ -42,7 +45,7 @@ impl<'a> Draft<'_, 'a> {
         }
         match (row, case.object()) {
             (Some(row), Some(object)) => match seen {
-                Seen::Gone => self.create(&case, CauseKind::Drift, "was deleted outside", Some(&object.sent)),
+                ReadResult::Gone => self.create(&case, CauseKind::Drift, "was deleted outside", Some(&object.sent)),
                 // The new target reaches the same object, so it is not replaced.
                 _ if node.row.is_some_and(|at| world.new_target(at).is_some()) => {
                     self.compare(&case, row, object);
@@ -71,8 +74,9 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// Queues the cleanup of objects that earlier operations left deposed.
-    fn queue_deposed_cleanups(&mut self, case: &Case<'_, 'a>) {
-        let (Some(at), Some(row)) = (case.node.row, case.row) else { return };
+    fn queue_deposed_cleanups(&mut self, case: &DeclaredResource<'_, 'a>) {
+        let Some(at) = case.node.row else { return };
+        let Some(row) = case.row else { return };
         for object in &row.deposed {
             self.cleanups.push(CleanupDraft {
                 node: Some(case.index),
@@ -83,20 +87,22 @@ impl<'a> Draft<'_, 'a> {
                 policy: disposal(case.policy_for(object)),
                 when: Condition::Always,
                 before: Some(object.sent.clone()),
-                cause: about(self.world, case.resource(), "was replaced by an earlier operation"),
+                cause: cause_about(self.world, case.resource(), "was replaced by an earlier operation"),
             });
         }
     }
 
+    /// Adds the step that creates a resource's object. `why` continues a sentence that begins with its label, and
+    /// `before` has the properties that were sent to an earlier object.
     pub(super) fn create(
         &mut self,
-        case: &Case<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
         kind: CauseKind,
         why: &str,
         before: Option<&'a Stored>,
     ) {
-        self.refuse_missing_previous(case, before);
-        self.refuse_incomplete(case);
+        self.reject_missing_previous(case, before);
+        self.reject_incomplete(case);
         let (bag, inputs) = self.resolved(case, before, SecretSource::MustSend);
         let inner = self.consult_create(case, &bag, before);
         let mut step = self.step(case, Action::Create);
@@ -113,12 +119,12 @@ impl<'a> Draft<'_, 'a> {
         step.inputs = Some(inputs);
         step.omit_repeated_inputs();
         step.undo = self.undo_of_create(case);
-        step.cause = about(self.world, case.resource(), why).with_kind(kind);
-        self.push_with_outcome(case, step, Identity::Changes, false);
+        step.cause = cause_about(self.world, case.resource(), why).with_kind(kind);
+        self.push_with_outcome(case, step, NativeIdEffect::Changes, false);
     }
 
     /// Rollback undoes only creates. An updated or replaced resource keeps its new state.
-    fn undo_of_create(&self, case: &Case<'_, '_>) -> Undo {
+    fn undo_of_create(&self, case: &DeclaredResource<'_, '_>) -> Undo {
         match (self.world.stack(case.node.stack).on_failure, case.resource().deletion_policy) {
             (OnFailure::Continue, _) => Undo::Nothing,
             (OnFailure::RollBack, DeletionPolicy::Delete) => Undo::DeleteCreated,
@@ -127,11 +133,11 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// Compares an existing object with its declaration, and adds the resulting steps.
-    pub(crate) fn compare(&mut self, case: &Case<'_, 'a>, row: &'a Row, object: &'a Object) {
+    pub(crate) fn compare(&mut self, case: &DeclaredResource<'_, 'a>, row: &'a Row, object: &'a Object) {
         self.warn_unread(case);
         let rows = self.world.request.rows;
         let unshared = case.observed().and_then(|seen| crate::without_shared(case.schema, row, seen, rows));
-        let subject = Subject {
+        let subject = ExistingObject {
             schema: case.schema,
             capabilities: case.capabilities,
             ownership: case
@@ -144,22 +150,22 @@ impl<'a> Draft<'_, 'a> {
             certainty: case.certainty(),
             adopts: case.adopts,
         };
-        let owned = |declared: Bag<'a>| match subject.ownership {
+        let owned = |declared: DeclaredProperties<'a>| match subject.ownership {
             Ownership::Additive => (grown(&subject, declared.clone()), Some(declared)),
             _ => (declared, None),
         };
         let errors = self.found.error_count();
-        let (mut bag, mut plain) = owned(self.bag(case, Some(&object.sent), case.keeping()));
+        let (mut bag, mut plain) = owned(self.bag(case, Some(&object.sent), case.secret_source()));
         let mut verdict = case.judge(&subject, &bag);
         // A write-once secret whose plaintext is lost cannot be sent again, so use the newly declared value.
-        let lacks = || case.keeping() == SecretSource::Lost && !kept_paths(&bag).is_empty();
+        let lacks = || case.secret_source() == SecretSource::Lost && !kept_paths(&bag).is_empty();
         if verdict != Verdict::NoOp && lacks() && self.found.error_count() == errors {
             (bag, plain) = owned(self.bag(case, Some(&object.sent), SecretSource::MustSend));
             verdict = case.judge(&subject, &bag);
         }
         // An ignored value that becomes secret is only recorded so: an update could overwrite the live one.
         let marked = self.with_ignored_secrets(case, &bag, subject.object);
-        let subject = Subject { object: marked.as_ref().unwrap_or(subject.object), ..subject };
+        let subject = ExistingObject { object: marked.as_ref().unwrap_or(subject.object), ..subject };
         if marked.is_some() {
             verdict = case.judge(&subject, &bag);
         }
@@ -183,7 +189,7 @@ impl<'a> Draft<'_, 'a> {
                 return;
             }
             let step = self.step(case, Action::NoOp);
-            self.push_with_outcome(case, step, Identity::Stays, true);
+            self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
             return;
         }
         // An ignored value may be from a reference that is no longer declared, and only a record with inputs drops that.
@@ -193,11 +199,11 @@ impl<'a> Draft<'_, 'a> {
         {
             return self.amend(case, amendments, &[]);
         }
-        let mut inputs = self.bind(case, Some(&object.sent), case.keeping());
+        let mut inputs = self.bind(case, Some(&object.sent), case.secret_source());
         if let Some(plain) = plain {
             inputs = grown_inputs(&subject, &plain, inputs);
         }
-        let change = Change { row, object, bag, declared, inputs };
+        let change = PendingChange { row, object, bag, declared, inputs };
         if !case.resource().handling.fixed.is_empty() {
             return self.replace_for_fixed_paths(case, change, verdict);
         }
@@ -209,7 +215,7 @@ impl<'a> Draft<'_, 'a> {
             | Verdict::Undetermined { patch, .. }
                 if case.adopts && patch.iter().any(|change| change.immutable) =>
             {
-                self.refuse_replacing(case, &patch);
+                self.reject_replacing(case, &patch);
             }
             Verdict::Update { patch } => self.update(case, change, patch),
             Verdict::Replace { patch, .. } => {
@@ -226,8 +232,9 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    fn warn_unread(&mut self, case: &Case<'_, '_>) {
-        let Seen::Failed(message) = case.seen else { return };
+    /// Warns if the read of a resource's object has failed.
+    fn warn_unread(&mut self, case: &DeclaredResource<'_, '_>) {
+        let ReadResult::Failed(message) = case.seen else { return };
         let label = &case.resource().label;
         let text =
             format!("`{label}` could not be read ({message}); planned from its last state in the ledger");
@@ -238,7 +245,7 @@ impl<'a> Draft<'_, 'a> {
 
     /// Adds a step that records changes other than properties. `besides` lists the rows that the object still
     /// refers to.
-    fn amend(&mut self, case: &Case<'_, 'a>, amendments: Vec<String>, besides: &[RowId]) {
+    fn amend(&mut self, case: &DeclaredResource<'_, 'a>, amendments: Vec<String>, besides: &[RowId]) {
         let mut step = self.step(case, Action::Record);
         for row in besides.iter().cloned().map(RowRef::Existing) {
             if !step.references.contains(&row) {
@@ -246,22 +253,23 @@ impl<'a> Draft<'_, 'a> {
             }
         }
         step.cause = Cause(setting_links(amendments, step.place.as_ref()));
-        self.push_with_outcome(case, step, Identity::Stays, true);
+        self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
     }
 
     /// Adds a step that stores the observed state (`before`) of an object that already matches its
     /// declaration.
-    fn record(&mut self, case: &Case<'_, 'a>, change: Change<'a>, amendments: Vec<String>) {
+    fn record(&mut self, case: &DeclaredResource<'_, 'a>, change: PendingChange<'a>, amendments: Vec<String>) {
         let mut step = self.step(case, Action::Record);
         let text = format!("`{}` is already as declared", case.resource().label);
         step.cause = Cause::of(text, step.place.clone());
         step.cause.0.extend(setting_links(amendments, step.place.as_ref()));
         step.guard = case.unchanged(change.row, change.object);
         change.fill(case, &mut step);
-        self.push_with_outcome(case, step, Identity::Stays, true);
+        self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
     }
 
-    fn update(&mut self, case: &Case<'_, 'a>, change: Change<'a>, patch: Vec<PatchOp>) {
+    /// Plans an update that is certainly needed, or a replacement if a reference forces one.
+    fn update(&mut self, case: &DeclaredResource<'_, 'a>, change: PendingChange<'a>, patch: Vec<PatchOp>) {
         // The update is certain, but a create-only property may still be unknown. If it refers to an object
         // that is certainly recreated, this one is replaced too. Otherwise the engine decides at run time
         // whether the update is possible.
@@ -283,8 +291,8 @@ impl<'a> Draft<'_, 'a> {
     /// Adds a conditional step for an object that changes only if its unknown references do.
     fn change_conditionally(
         &mut self,
-        case: &Case<'_, 'a>,
-        change: Change<'a>,
+        case: &DeclaredResource<'_, 'a>,
+        change: PendingChange<'a>,
         patch: Vec<PatchOp>,
         waits_for: &[Ref],
         may_replace: bool,
@@ -322,14 +330,15 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
+    /// Adds an update under a condition, and a cleanup if the update may turn out to replace the object.
     fn update_when(
         &mut self,
-        case: &Case<'_, 'a>,
-        change: Change<'a>,
+        case: &DeclaredResource<'_, 'a>,
+        change: PendingChange<'a>,
         mut patch: Vec<PatchOp>,
         when: Condition,
     ) {
-        self.refuse_removed_content(case, &change.bag, &patch);
+        self.reject_removed_content(case, &change.bag, &patch);
         self.locate(case.resource(), &mut patch);
         let mut step = self.step(case, Action::Update);
         step.cause = Cause(self.change_links(case, &patch));
@@ -341,7 +350,7 @@ impl<'a> Draft<'_, 'a> {
             } else {
                 "is changed by its provider"
             };
-            step.cause = about(self.world, case.resource(), why);
+            step.cause = cause_about(self.world, case.resource(), why);
         }
         step.guard = case.unchanged(change.row, change.object);
         step.when = when;
@@ -354,11 +363,11 @@ impl<'a> Draft<'_, 'a> {
         let discovered = case.capabilities.replacement == Replacement::Discovered
             && !can_rename(case.schema, case.capabilities);
         let identity = if discovered || case.is_resolving() {
-            Identity::MayChange
+            NativeIdEffect::MayChange
         } else if renames(&step, case.schema, case.capabilities) {
-            Identity::Renamed
+            NativeIdEffect::Renamed
         } else {
-            Identity::Stays
+            NativeIdEffect::Stays
         };
         let step = self.push_with_outcome(case, step, identity, false);
         if discovered {
@@ -367,7 +376,7 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// The steps that the references wait for, each with the path that is referred to.
-    fn awaited(&self, case: &Case<'_, '_>, waits_for: &[Ref]) -> Vec<(StepId, formwork_core_model::RefPath)> {
+    fn awaited(&self, case: &DeclaredResource<'_, '_>, waits_for: &[Ref]) -> Vec<(StepId, formwork_core_model::RefPath)> {
         let mut awaited = Vec::with_capacity(waits_for.len());
         for reference in waits_for {
             let entry = self
@@ -380,7 +389,8 @@ impl<'a> Draft<'_, 'a> {
         awaited
     }
 
-    pub(crate) fn planned_outcome_of(&self, case: &Case<'_, '_>, reference: &Ref) -> Option<PlannedOutcome> {
+    /// The planned outcome of the declared resource that a reference names.
+    pub(crate) fn planned_outcome_of(&self, case: &DeclaredResource<'_, '_>, reference: &Ref) -> Option<PlannedOutcome> {
         match self.world.find(case.node.stack, &reference.to) {
             super::request_index::Referent::Node(node) => self.planned_outcomes[node as usize],
             _ => None,
@@ -391,7 +401,7 @@ impl<'a> Draft<'_, 'a> {
     /// object. The delete then cannot wait to learn whether the reference changes.
     fn deletes_before_reference_is_known(
         &self,
-        case: &Case<'_, '_>,
+        case: &DeclaredResource<'_, '_>,
         object: &Object,
         patch: &[PatchOp],
     ) -> bool {
@@ -402,13 +412,13 @@ impl<'a> Draft<'_, 'a> {
 
     /// Whether a create-only property holds the id of a referenced object, and will refer to a newly created
     /// one.
-    fn holds_id_of_recreated(&self, case: &Case<'_, '_>, row: &Row, patch: &[PatchOp]) -> bool {
+    fn holds_id_of_recreated(&self, case: &DeclaredResource<'_, '_>, row: &Row, patch: &[PatchOp]) -> bool {
         let world = self.world;
         let referred = || row.references.iter().filter_map(|id| world.row_index.get(id));
         let objects = || referred().filter_map(|at| world.request.rows[*at].current.as_ref());
         patch.iter().filter(|operation| operation.immutable).any(|operation| {
             let named = operation.before.as_ref().map(Stored::comparable);
-            let anew = unknown_refs(operation).into_iter().any(|it| self.surely_changes(case, it));
+            let anew = unknown_refs(operation).into_iter().any(|reference| self.surely_changes(case, reference));
             anew && objects().any(|object| named == Some(Json::from(object.native_id.as_str())))
         })
     }
@@ -416,7 +426,7 @@ impl<'a> Draft<'_, 'a> {
     /// Whether a create-only property refers to a resource whose planned outcome satisfies `is_such`.
     pub(crate) fn has_create_only_ref(
         &self,
-        case: &Case<'_, '_>,
+        case: &DeclaredResource<'_, '_>,
         patch: &[PatchOp],
         is_such: impl Fn(PlannedOutcome) -> bool,
     ) -> bool {
@@ -426,68 +436,70 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// Whether a reference points to a resource that certainly gets a new object.
-    fn surely_changes(&self, case: &Case<'_, '_>, reference: &Ref) -> bool {
+    fn surely_changes(&self, case: &DeclaredResource<'_, '_>, reference: &Ref) -> bool {
         self.planned_outcome_of(case, reference)
-            .is_some_and(|planned_outcome| planned_outcome.identity == Identity::Changes)
+            .is_some_and(|planned_outcome| planned_outcome.identity == NativeIdEffect::Changes)
     }
 
     /// Resolves a declaration into the properties to compare and the inputs to send.
     pub(crate) fn resolved(
         &mut self,
-        case: &Case<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
         previous: Option<&'a Stored>,
-        keeping: SecretSource,
-    ) -> (Bag<'a>, Inputs) {
-        (self.bag(case, previous, keeping), self.bind(case, previous, keeping))
+        secret_source: SecretSource,
+    ) -> (DeclaredProperties<'a>, Inputs) {
+        (self.bag(case, previous, secret_source), self.bind(case, previous, secret_source))
     }
 
+    /// Resolves a declaration into the properties to compare, and reports misplaced secrets in them.
     pub(crate) fn bag(
         &mut self,
-        case: &Case<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
         previous: Option<&'a Stored>,
-        keeping: SecretSource,
-    ) -> Bag<'a> {
+        secret_source: SecretSource,
+    ) -> DeclaredProperties<'a> {
         let mut resolver = Resolver {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,
             steps: &self.steps,
             foreseen: &self.consultation.foreseen,
             marked: &self.consultation.marked,
-            values: Values::Planned,
+            values: ReferenceValues::Planned,
             sources: None,
             stack: case.node.stack,
             resource: case.resource(),
             secrecy: self.world.secrecy(case, previous),
             has_private: self.world.kind(case.node.kind).has_private,
             previous,
-            keeping,
+            secret_source,
             found: self.found,
         };
         let bag = resolver.bag();
-        self.refuse_secret_identity(case, &bag);
-        self.refuse_embedded_secret(case, &bag);
+        self.reject_secret_identity(case, &bag);
+        self.reject_embedded_secret(case, &bag);
         bag
     }
 
+    /// Converts a declaration into a step's inputs, with references bound to rows.
     pub(crate) fn bind(
         &mut self,
-        case: &Case<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
         previous: Option<&'a Stored>,
-        keeping: SecretSource,
+        secret_source: SecretSource,
     ) -> Inputs {
         let mut binder = Binder {
             world: self.world,
             stack: case.node.stack,
             slots: &mut self.slots,
             previous,
-            keeping,
+            secret_source,
             secrecy: Some(self.world.secrecy(case, previous)),
         };
         binder.bind(&case.resource().properties)
     }
 
     /// A step for a declared resource, with every field that follows from the declaration.
-    pub(crate) fn step(&self, case: &Case<'_, '_>, action: Action) -> Step {
+    pub(crate) fn step(&self, case: &DeclaredResource<'_, '_>, action: Action) -> Step {
         let world = self.world;
         let node = case.node;
         let resource = node.resource;
@@ -495,7 +507,7 @@ impl<'a> Draft<'_, 'a> {
         let place = if action == Action::NoOp { None } else { declaration_place(world, resource) };
         let row = node.name.clone();
         let type_name = resource.type_name.clone();
-        let mut step = blank(stack, &resource.label, row, type_name, target_of(case), action);
+        let mut step = blank_step(stack, &resource.label, row, type_name, target_of(case), action);
         step.deletion_policy = resource.deletion_policy;
         step.after_steps = self.after(case.index);
         if let Some(before) = self.planned_outcomes[case.index as usize] {
@@ -515,9 +527,9 @@ impl<'a> Draft<'_, 'a> {
     /// Adds the step and records its outcome for the resources that refer to this one.
     pub(crate) fn push_with_outcome(
         &mut self,
-        case: &Case<'_, '_>,
+        case: &DeclaredResource<'_, '_>,
         step: Step,
-        identity: Identity,
+        identity: NativeIdEffect,
         settled: bool,
     ) -> StepId {
         let replaced = step.action == Action::Replace && step.when == Condition::Always;
@@ -529,18 +541,18 @@ impl<'a> Draft<'_, 'a> {
 }
 
 /// The data for a step that changes an existing object.
-pub(crate) struct Change<'a> {
+pub(crate) struct PendingChange<'a> {
     pub(crate) row: &'a Row,
     pub(crate) object: &'a Object,
-    pub(crate) bag: Bag<'a>,
+    pub(crate) bag: DeclaredProperties<'a>,
     /// The declared properties, if `bag` has other values at ignored paths.
-    pub(crate) declared: Option<Bag<'a>>,
+    pub(crate) declared: Option<DeclaredProperties<'a>>,
     pub(crate) inputs: Inputs,
 }
 
-impl Change<'_> {
+impl PendingChange<'_> {
     /// Sets the step's `before`, `after` and `inputs`.
-    pub(crate) fn fill(self, case: &Case<'_, '_>, step: &mut Step) {
+    pub(crate) fn fill(self, case: &DeclaredResource<'_, '_>, step: &mut Step) {
         step.before = Some(case.observed().unwrap_or(&self.object.sent).clone());
         step.after = Some(self.bag.to_planned());
         step.inputs = Some(self.inputs);
@@ -549,7 +561,7 @@ impl Change<'_> {
 
 /// The step's patch: final if all values are known and no intent is open, and otherwise computed at run time.
 /// A patch from a provider is final even with unknown values, because the call may change nothing else.
-pub(crate) fn settled_patch(case: &Case<'_, '_>, patch: Vec<PatchOp>) -> Patch {
+pub(crate) fn settled_patch(case: &DeclaredResource<'_, '_>, patch: Vec<PatchOp>) -> Patch {
     let known = if case.node.abilities.plans {
         !patch.is_empty()
     } else {
@@ -568,7 +580,7 @@ pub(crate) fn disposal(policy: DeletionPolicy) -> DeletionPolicy {
 }
 
 /// The target for a resource's step: the object's own revision if it is on the declared target.
-fn target_of(case: &Case<'_, '_>) -> TargetRev {
+fn target_of(case: &DeclaredResource<'_, '_>) -> TargetRev {
     let declared = case.resource().target.as_ref();
     match case.object() {
         Some(object) if object.target.name.as_str() == declared.map_or("", TargetName::as_str) => {
@@ -579,19 +591,19 @@ fn target_of(case: &Case<'_, '_>) -> TargetRev {
 }
 
 /// Whether the object's type or target differs from the declaration.
-fn changes_type_or_target(case: &Case<'_, '_>, object: &Object) -> bool {
+fn changes_type_or_target(case: &DeclaredResource<'_, '_>, object: &Object) -> bool {
     let resource = case.resource();
     let target = resource.target.as_ref().map_or("", TargetName::as_str);
     object.type_name != resource.type_name || object.target.name.as_str() != target
 }
 
 /// Merges the inputs into the existing values, as [`grown`] does for the compared properties.
-fn grown_inputs(subject: &Subject<'_>, declared: &Bag<'_>, inputs: Inputs) -> Inputs {
+fn grown_inputs(subject: &ExistingObject<'_>, declared: &DeclaredProperties<'_>, inputs: Inputs) -> Inputs {
     let Some(members) = inputs.members() else { return inputs };
     let grown = members.into_iter().map(|(name, value)| {
         let desired = declared.0.iter().find(|(declared, _)| **declared == *name);
         let grown = desired.zip(growth_base(subject, &name)).map(|((_, member), base)| {
-            grow(&base, &member.to_planned(), &value, Growth::of(subject.schema, &name))
+            grow(&base, &member.to_planned(), &value, MergeRules::of(subject.schema, &name))
         });
         (name, grown.unwrap_or(value))
     });
@@ -599,7 +611,7 @@ fn grown_inputs(subject: &Subject<'_>, declared: &Bag<'_>, inputs: Inputs) -> In
 }
 
 /// The paths of the kept secrets, which are stored only as digests.
-pub(crate) fn kept_paths(bag: &Bag<'_>) -> Vec<Path> {
+pub(crate) fn kept_paths(bag: &DeclaredProperties<'_>) -> Vec<Path> {
     let mut kept = Vec::new();
     for (name, member) in &bag.0 {
         let value = member.to_planned();

@@ -3,7 +3,7 @@
 //! destroy).
 
 use super::cleanup::{CLEANUPS, deposed_id};
-use super::draft::{CleanupDraft, Draft};
+use super::draft::{CleanupDraft, PlanDraft};
 use super::edges::reached_through;
 use crate::graph::{Csr, components, narrow};
 use formwork_core_model::{Json, OperationKind, Row, StackId, StepId, Stored, TARGET_TYPE, TargetRev};
@@ -19,7 +19,7 @@ enum Removal {
     Object(Box<CleanupDraft>),
 }
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Adds the steps that remove undeclared rows and deposed objects.
     pub(crate) fn add_removals(&mut self) {
         let going = self.removal_order();

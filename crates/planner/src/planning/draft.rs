@@ -1,4 +1,7 @@
-//! A plan under construction.
+//! A plan under construction. The other modules of `planning` add their steps to it.
+//!
+//! A *node* is the index of a declared resource, and a *row* is the state's record of a resource. A *base* is the
+//! revision of a row that a step was planned against.
 
 use super::consult::Consultation;
 use super::links::Links;
@@ -17,7 +20,7 @@ use std::collections::BTreeMap;
 pub(crate) struct PlannedOutcome {
     /// The resource's last step.
     pub(crate) step: StepId,
-    pub(crate) identity: Identity,
+    pub(crate) identity: NativeIdEffect,
     /// Whether its properties keep their currently known values.
     pub(crate) settled: bool,
     /// Whether its existing object is certainly replaced.
@@ -28,7 +31,7 @@ pub(crate) struct PlannedOutcome {
 
 /// The effect of the plan on a resource's native id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Identity {
+pub(crate) enum NativeIdEffect {
     /// It stays: an update in place does not change it.
     Stays,
     /// It changes, but the object stays: an update renames it.
@@ -71,13 +74,15 @@ impl Slots {
 }
 
 /// A plan under construction.
-pub(crate) struct Draft<'w, 'a> {
+pub(crate) struct PlanDraft<'w, 'a> {
+    /// The request, with its declarations matched to rows.
     pub(crate) world: &'w RequestIndex<'a>,
-    pub(crate) links: &'w Links,
+        pub(crate) links: &'w Links,
     pub(crate) consultation: Consultation<'w>,
     pub(crate) steps: Vec<Step>,
     pub(crate) bases: Vec<BaseRow>,
     pub(crate) slots: Slots,
+    /// The errors and warnings so far.
     pub(crate) found: &'w mut Diagnostics,
     /// The outcome of each declared resource, once it is planned.
     pub(crate) planned_outcomes: Vec<Option<PlannedOutcome>>,
@@ -98,7 +103,7 @@ pub(crate) struct Draft<'w, 'a> {
     pub(crate) undeclared_policies: FxHashMap<usize, DeletionPolicy>,
 }
 
-impl<'w, 'a> Draft<'w, 'a> {
+impl<'w, 'a> PlanDraft<'w, 'a> {
     pub(crate) fn new(
         world: &'w RequestIndex<'a>,
         links: &'w Links,
@@ -191,7 +196,7 @@ impl<'w, 'a> Draft<'w, 'a> {
 }
 
 /// A step for a row, with all other fields empty.
-pub(crate) fn blank(
+pub(crate) fn blank_step(
     stack: &StackId,
     label: &Label,
     row: RowRef,

@@ -3,7 +3,7 @@
 //! renames an object: those that have its old name in a create-only property can be deleted only before it.
 //!
 //! Deletes normally wait for all creates and updates. These cannot, because a provider does not delete an object that
-//! is in use. The ordering rules can conflict, so each wait has a [`Reason`]. If the waits form a cycle, one wait with
+//! is in use. The ordering rules can conflict, so each wait has a [`WaitReason`]. If the waits form a cycle, one wait with
 //! the weakest reason in that cycle is dropped.
 
 use super::delete_order::topological_order;
@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Why a step waits for another, the strongest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Reason {
+enum WaitReason {
     /// It cannot run without the other step.
     Needs,
     /// The other step deletes a child of its object, or an object on the target that it deletes.
@@ -57,7 +57,7 @@ pub(crate) fn referrers_first(
     let mut blocked = BTreeSet::new();
     for (reason, waits) in (Waits { world, steps: &steps }).by_reason() {
         let refused = graph.extend(&waits);
-        if matches!(reason, Reason::Contains | Reason::NamedImmutably) {
+        if matches!(reason, WaitReason::Contains | WaitReason::NamedImmutably) {
             blocked.extend(refused);
         }
     }
@@ -67,7 +67,8 @@ pub(crate) fn referrers_first(
     for at in in_first_wave(&steps, &graph) {
         if is_removal(&steps[at]) || is_rename(world, &steps[at]) {
             let after: BTreeSet<StepId> = graph.of(at).iter().map(|on| steps[*on].id).collect();
-            (steps[at].wave, steps[at].after_steps) = (0, after.into_iter().collect());
+            steps[at].wave = 0;
+            steps[at].after_steps = after.into_iter().collect();
         }
     }
     found.extend(
@@ -84,8 +85,8 @@ struct Waits<'w, 'a> {
 }
 
 impl Waits<'_, '_> {
-    fn by_reason(&self) -> BTreeMap<Reason, Vec<Wait>> {
-        let mut waits: BTreeMap<Reason, Vec<Wait>> = BTreeMap::new();
+    fn by_reason(&self) -> BTreeMap<WaitReason, Vec<Wait>> {
+        let mut waits: BTreeMap<WaitReason, Vec<Wait>> = BTreeMap::new();
         let mut follows = vec![false; self.steps.len()];
         for (reason, (at, on)) in self.of_references() {
             follows[on] |= is_delete_first(&self.steps[at]);
@@ -94,7 +95,7 @@ impl Waits<'_, '_> {
         for (at, step) in self.steps.iter().enumerate() {
             for on in awaited(step) {
                 let reason = match self.drafted(step, &self.steps[on]) {
-                    Reason::Prepared if follows[at] => Reason::PreparedIndirectly,
+                    WaitReason::Prepared if follows[at] => WaitReason::PreparedIndirectly,
                     reason => reason,
                 };
                 waits.entry(reason).or_default().push((at, on));
@@ -104,22 +105,22 @@ impl Waits<'_, '_> {
     }
 
     /// The reason for a wait that the draft already has.
-    fn drafted(&self, step: &Step, on: &Step) -> Reason {
+    fn drafted(&self, step: &Step, on: &Step) -> WaitReason {
         let is_on_its_target = on.type_name.as_str() == TARGET_TYPE && on.action != Action::Replace;
         if on.row == step.row || on.action == Action::Resolve {
-            Reason::Needs
+            WaitReason::Needs
         } else if is_late(step) {
-            if is_late(on) { self.bond(on, step) } else { Reason::Used }
+            if is_late(on) { self.bond(on, step) } else { WaitReason::Used }
         } else if is_delete_first(step) && step.when == Condition::Always && !is_on_its_target {
-            Reason::Prepared
+            WaitReason::Prepared
         } else {
-            Reason::Needs
+            WaitReason::Needs
         }
     }
 
     /// The waits from the ledger's references: a delete waits for the steps of the rows that refer to its
     /// row.
-    fn of_references(&self) -> Vec<(Reason, Wait)> {
+    fn of_references(&self) -> Vec<(WaitReason, Wait)> {
         let mut deletions: FxHashMap<&RowId, Vec<&Step>> = FxHashMap::default();
         let ends_name = |step: &&Step| deletes(step) && !is_leftover(step) || is_rename(self.world, step);
         for step in self.steps.iter().filter(ends_name) {
@@ -131,7 +132,7 @@ impl Waits<'_, '_> {
         for referrer in self.steps {
             let named = self.row(referrer).into_iter().flat_map(|row| &row.references);
             for named in
-                named.filter_map(|row| deletions.get(row)).flatten().filter(|it| it.row != referrer.row)
+                named.filter_map(|row| deletions.get(row)).flatten().filter(|delete| delete.row != referrer.row)
             {
                 let wait = (named.id.index(), referrer.id.index());
                 waits.extend(self.referred(named, referrer).map(|reason| (reason, wait)));
@@ -141,12 +142,12 @@ impl Waits<'_, '_> {
     }
 
     /// The reason, if any, why the delete `named` waits for a step of a row that refers to it.
-    fn referred(&self, named: &Step, referrer: &Step) -> Option<Reason> {
+    fn referred(&self, named: &Step, referrer: &Step) -> Option<WaitReason> {
         if named.action == Action::Update {
             // A rename does not affect an object that can be updated to the new name.
             return deletes(referrer)
                 .then(|| self.bond(referrer, named))
-                .filter(|bond| *bond != Reason::Named);
+                .filter(|bond| *bond != WaitReason::Named);
         }
         if is_late(named) && is_late(referrer) {
             // The draft has already ordered these two, by the kinds of their references.
@@ -158,26 +159,26 @@ impl Waits<'_, '_> {
         }
         if deletes(referrer) {
             let bond = self.bond(referrer, named);
-            return (bond != Reason::Named || !is_leftover(referrer)).then_some(bond);
+            return (bond != WaitReason::Named || !is_leftover(referrer)).then_some(bond);
         }
         let drops_reference = is_late(named) || !referrer.references.contains(&named.row);
         let changes =
             matches!(referrer.action, Action::Update | Action::Replace) || referrer.move_source().is_some();
-        (drops_reference && changes).then_some(Reason::Used)
+        (drops_reference && changes).then_some(WaitReason::Used)
     }
 
     /// The reason that matches how tightly `referrer`'s object is bound to `named`'s.
-    fn bond(&self, referrer: &Step, named: &Step) -> Reason {
+    fn bond(&self, referrer: &Step, named: &Step) -> WaitReason {
         if named.type_name.as_str() == TARGET_TYPE {
-            return Reason::Contains;
+            return WaitReason::Contains;
         }
         let current =
-            self.row(referrer).and_then(|row| row.current.as_ref()).filter(|_| !is_leftover(referrer));
+            if is_leftover(referrer) { None } else { self.row(referrer).and_then(|row| row.current.as_ref()) };
         let sent = current.map(|object| &object.sent).or(referrer.before.as_ref());
         match sent.zip(self.row(named)).map(|(sent, to)| bond(self.world, &referrer.type_name, sent, to)) {
-            Some(Bond::Part) => Reason::Contains,
-            Some(Bond::Fixed) => Reason::NamedImmutably,
-            Some(Bond::Loose) | None => Reason::Named,
+            Some(Bond::Part) => WaitReason::Contains,
+            Some(Bond::Fixed) => WaitReason::NamedImmutably,
+            Some(Bond::Loose) | None => WaitReason::Named,
         }
     }
 

@@ -34,11 +34,10 @@ impl<'w, 'a> Children<'w, 'a> {
         let world = self.world;
         let user = world.node(node);
         let entry = world.kind(user.kind);
-        let Some(schema) =
-            entry.schema().filter(|_| entry.has_runtime_dependencies && !self.of_type.is_empty())
-        else {
-            return Vec::new();
-        };
+        if !entry.has_runtime_dependencies || self.of_type.is_empty() {
+        return Vec::new();
+        }
+        let Some(schema) = entry.schema() else { return Vec::new() };
         let mut used = Vec::new();
         user.resource.properties.for_each_leaf(&mut |path, leaf| {
             if schema.edge_kind(path) == EdgeKind::RuntimeDependency {
@@ -72,6 +71,7 @@ fn is_part_of(world: &RequestIndex<'_>, child: u32, parent: u32) -> bool {
     !declared.list_parameters.is_empty() && declared.list_parameters.iter().all(carries)
 }
 
+/// Whether `child` declares the value of `parent` that one list parameter names.
 fn carries(world: &RequestIndex<'_>, child: u32, parent: u32, mapping: &ListParameter) -> bool {
     let part = world.node(child);
     let whole = world.node(parent);

@@ -1,6 +1,6 @@
 //! Gives each step the hooks that it runs. They can depend on the whole plan, so this pass comes last.
 
-use super::request_index::{RequestIndex, Seen};
+use super::request_index::{RequestIndex, ReadResult};
 use formwork_core_model::{
     Action, Catalog, HookQuery, Json, Observation, Plan, Row, RowId, RowRef, Step, StepHooks,
 };
@@ -13,7 +13,7 @@ pub(crate) fn add_hooks(world: &RequestIndex<'_>, plan: &mut Plan, announced: &F
         let rules = world.kind(world.kind_of(&step.type_name)?).rules.as_deref()?;
         let position = step.row.existing().and_then(|id| world.row_index.get(id));
         let observed = match position.map(|position| world.seen[*position]) {
-            Some(Seen::Present(properties)) => Some(properties),
+            Some(ReadResult::Present(properties)) => Some(properties),
             _ => None,
         };
         let announced = announced.get(&step.row);

@@ -1,10 +1,10 @@
 //! Rejects secrets in identifying properties, because ids and labels are stored, listed and shown in
 //! plaintext, and in the strings of a target's configuration.
 
-use super::case::Case;
-use super::draft::Draft;
+use super::case::DeclaredResource;
+use super::draft::PlanDraft;
 use super::request_index::{Referent, RequestIndex};
-use crate::change::{Bag, Member};
+use crate::change::{DeclaredProperties, Member};
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, ExprLeaf, Part, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored,
@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 impl RequestIndex<'_> {
     /// The rules for which values of a resource are secret, given the properties that were last sent.
-    pub(crate) fn secrecy<'s>(&'s self, case: &Case<'s, '_>, previous: Option<&'s Stored>) -> Secrecy<'s> {
+    pub(crate) fn secrecy<'s>(&'s self, case: &DeclaredResource<'s, '_>, previous: Option<&'s Stored>) -> Secrecy<'s> {
         let rules = self.kind(case.node.kind).rules.as_ref();
         Secrecy {
             schema: case.schema,
@@ -25,9 +25,9 @@ impl RequestIndex<'_> {
     }
 }
 
-impl<'a> Draft<'_, 'a> {
+impl<'a> PlanDraft<'_, 'a> {
     /// Rejects a secret in a property from which the provider derives the object's id.
-    pub(crate) fn refuse_secret_identity(&mut self, case: &Case<'_, 'a>, bag: &Bag<'_>) {
+    pub(crate) fn reject_secret_identity(&mut self, case: &DeclaredResource<'_, 'a>, bag: &DeclaredProperties<'_>) {
         let Some(rules) = &self.world.kind(case.node.kind).rules else { return };
         let resource = case.resource();
         for path in rules.identity() {
@@ -53,7 +53,7 @@ impl<'a> Draft<'_, 'a> {
 
     /// Rejects a string in a target's configuration that embeds a reference which turns out to yield a secret. Only
     /// its digest would be stored, so the target could not be reached.
-    pub(crate) fn refuse_embedded_secret(&mut self, case: &Case<'_, 'a>, bag: &Bag<'_>) {
+    pub(crate) fn reject_embedded_secret(&mut self, case: &DeclaredResource<'_, 'a>, bag: &DeclaredProperties<'_>) {
         let resource = case.resource();
         if resource.type_name.as_str() != TARGET_TYPE {
             return;
@@ -62,7 +62,7 @@ impl<'a> Draft<'_, 'a> {
             let (ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts)) = leaf else { return };
             // The target's type has rejected the references that are marked as secret.
             let unmarked = |part: &Part| match part {
-                Part::Ref(it) if it.visibility == Visibility::Clear => Some(it.clone()),
+                Part::Ref(reference) if reference.visibility == Visibility::Clear => Some(reference.clone()),
                 _ => None,
             };
             let references: Vec<Ref> = parts.iter().filter_map(unmarked).collect();
@@ -80,7 +80,7 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// Whether a value contains a secret or is derived from one.
-    fn is_secret(&self, case: &Case<'_, 'a>, value: &Planned) -> bool {
+    fn is_secret(&self, case: &DeclaredResource<'_, 'a>, value: &Planned) -> bool {
         let mut found = false;
         value.for_each_leaf(&mut |_, leaf| {
             found |= match leaf {
@@ -98,7 +98,7 @@ impl RequestIndex<'_> {
     /// Whether one of a stack's references yields a secret, directly or through further references. A value is secret
     /// by its type, by its declaration or by its stored form.
     pub(super) fn leads_to_secret(&self, stack: usize, references: &[Ref]) -> bool {
-        let mut pending: Vec<(usize, &Ref)> = references.iter().map(|it| (stack, it)).collect();
+        let mut pending: Vec<(usize, &Ref)> = references.iter().map(|reference| (stack, reference)).collect();
         let mut followed = BTreeSet::new();
         while let Some((stack, reference)) = pending.pop() {
             if reference.visibility == Visibility::Opaque {
@@ -117,7 +117,7 @@ impl RequestIndex<'_> {
                 }
                 Referent::Row(row) => {
                     let object = self.row_object(row);
-                    (object.and_then(|(it, _)| self.request.catalog.get(&it.type_name)), object, None)
+                    (object.and_then(|(object, _)| self.request.catalog.get(&object.type_name)), object, None)
                 }
                 Referent::Node(_) | Referent::Nothing | Referent::Several => continue,
             };
@@ -125,7 +125,7 @@ impl RequestIndex<'_> {
                 Secrecy::of_type(&*rules).hides_strings(&path)
                     || rules.capabilities().credential_outputs.contains(name)
             });
-            let type_name = node.map(|it| &it.resource.type_name).or(object.map(|(it, _)| &it.type_name));
+            let type_name = node.map(|node| &node.resource.type_name).or(object.map(|(object, _)| &object.type_name));
             let mut sources = vec![path.clone()];
             for content in type_name.into_iter().flat_map(|name| self.request.hints.contents(name)) {
                 if content.checksum_paths().contains(&path) {
@@ -156,7 +156,8 @@ impl RequestIndex<'_> {
                     }
                 }
             }
-            let kept = object.filter(|_| is_kept).map(|(it, _)| leaves_in(&it.sent, &sources));
+            // A value that is kept from an earlier apply is secret if it was stored as one.
+            let kept = if is_kept { object.map(|(object, _)| leaves_in(&object.sent, &sources)) } else { None };
             if is_secret || kept.into_iter().flatten().any(|leaf| leaf.digest().is_some()) {
                 return true;
             }
@@ -174,8 +175,8 @@ fn leaves_in<'t, L>(tree: &'t Tree<L>, paths: &[Path]) -> Vec<&'t L> {
 fn leaves_at<'t, L>(tree: &'t Tree<L>, path: &[Segment]) -> Vec<&'t L> {
     let (child, rest) = match (tree, path) {
         (Tree::Leaf(leaf), _) => return vec![leaf],
-        (Tree::Array(items), []) => return items.iter().flat_map(|it| leaves_at(it, &[])).collect(),
-        (Tree::Object(members), []) => return members.values().flat_map(|it| leaves_at(it, &[])).collect(),
+        (Tree::Array(items), []) => return items.iter().flat_map(|item| leaves_at(item, &[])).collect(),
+        (Tree::Object(members), []) => return members.values().flat_map(|member| leaves_at(member, &[])).collect(),
         (Tree::Array(items), [first, rest @ ..]) => (first.position().and_then(|at| items.get(at)), rest),
         (Tree::Object(members), [Segment::Key(key), rest @ ..]) => (members.get(key), rest),
         _ => return Vec::new(),
@@ -184,7 +185,7 @@ fn leaves_at<'t, L>(tree: &'t Tree<L>, path: &[Segment]) -> Vec<&'t L> {
 }
 
 /// The declared value at `path`, or the closest enclosing value that is not an object with leaves.
-fn declared_at<'b>(bag: &'b Bag<'_>, path: &Path) -> Option<&'b Planned> {
+fn declared_at<'b>(bag: &'b DeclaredProperties<'_>, path: &Path) -> Option<&'b Planned> {
     let (Segment::Key(first), rest) = path.segments().split_first()? else { return None };
     let (_, member) = bag.0.iter().find(|(name, _)| **name == **first)?;
     let Member::Planned(value) = member else { return None };

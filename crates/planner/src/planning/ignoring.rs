@@ -1,17 +1,17 @@
 //! Plans a resource with `ignoreChanges`. The rule itself is [`IgnoredChanges`](crate::IgnoredChanges).
 
-use super::case::Case;
+use super::case::DeclaredResource;
 use super::cause::declaration_place;
-use super::declare::Change;
-use super::draft::Draft;
-use super::request_index::{RequestIndex, Seen};
-use crate::change::{Bag, Subject, Verdict, judge};
+use super::declare::PendingChange;
+use super::draft::PlanDraft;
+use super::request_index::{RequestIndex, ReadResult};
+use crate::change::{DeclaredProperties, ExistingObject, Verdict, judge};
 use formwork_core_model::{
     CHANGED_SECRETS, Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Path, Planned, Stored,
 };
 
 /// The observations that have ignored changes, without those, each with the index of its node.
-pub(super) fn quiet_observations(world: &RequestIndex<'_>) -> Vec<(usize, Stored)> {
+pub(super) fn observations_without_ignored(world: &RequestIndex<'_>) -> Vec<(usize, Stored)> {
     let quiet = world.nodes.iter().enumerate().filter_map(|(at, node)| {
         let ignored = node.ignored.as_ref()?;
         let (object, seen) = world.row_object(node.row?)?;
@@ -24,31 +24,31 @@ pub(super) fn quiet_observations(world: &RequestIndex<'_>) -> Vec<(usize, Stored
 }
 
 impl<'a> RequestIndex<'a> {
-    /// Plans with [`quiet_observations`] from here on, so references do not see the ignored changes either.
-    pub(super) fn observe_quietly(&mut self, quiet: &'a [(usize, Stored)]) {
+    /// Plans with [`observations_without_ignored`] from here on, so references do not see the ignored changes either.
+    pub(super) fn use_observations(&mut self, quiet: &'a [(usize, Stored)]) {
         for (at, properties) in quiet {
             let Some(row) = self.nodes[*at].row else { continue };
-            if let Seen::Present(live) = std::mem::replace(&mut self.seen[row], Seen::Present(properties)) {
+            if let ReadResult::Present(live) = std::mem::replace(&mut self.seen[row], ReadResult::Present(properties)) {
                 self.nodes[*at].live = Some(live);
             }
         }
     }
 }
 
-impl<'a> Case<'_, 'a> {
+impl<'a> DeclaredResource<'_, 'a> {
     /// The observed properties, with the ignored changes.
     pub(super) fn live(&self) -> Option<&'a Stored> {
         self.observed().map(|observed| self.node.live.unwrap_or(observed))
     }
 
     /// The declared properties with the ignored values as they were last sent; `None` if nothing is ignored.
-    pub(super) fn as_sent(&self, declared: &Bag<'_>, object: &Object) -> Option<Bag<'a>> {
+    pub(super) fn as_sent(&self, declared: &DeclaredProperties<'_>, object: &Object) -> Option<DeclaredProperties<'a>> {
         let ignored = self.node.ignored.as_ref()?;
-        Some(Bag::owning(&ignored.planned_as_sent(self.schema, &declared.to_planned(), &object.sent)))
+        Some(DeclaredProperties::owning(&ignored.planned_as_sent(self.schema, &declared.to_planned(), &object.sent)))
     }
 
     /// The change rule, apart from the ignored paths.
-    pub(super) fn judge(&self, subject: &Subject<'_>, declared: &Bag<'_>) -> Verdict {
+    pub(super) fn judge(&self, subject: &ExistingObject<'_>, declared: &DeclaredProperties<'_>) -> Verdict {
         match self.as_sent(declared, subject.object) {
             Some(compared) => judge(subject, &compared),
             None => judge(subject, declared),
@@ -63,10 +63,10 @@ impl<'a> Case<'_, 'a> {
     }
 
     /// Gives a replacement the declared values, and returns the changes that this adds to its patch.
-    pub(super) fn stop_ignoring(&self, change: &mut Change<'a>, patch: &[PatchOp]) -> Vec<PatchOp> {
+    pub(super) fn stop_ignoring(&self, change: &mut PendingChange<'a>, patch: &[PatchOp]) -> Vec<PatchOp> {
         let Some(declared) = change.declared.take() else { return Vec::new() };
         change.bag = declared;
-        let subject = Subject {
+        let subject = ExistingObject {
             schema: self.schema,
             capabilities: self.capabilities,
             ownership: Ownership::DeclaredOnly,
@@ -81,16 +81,16 @@ impl<'a> Case<'_, 'a> {
         else {
             return Vec::new();
         };
-        let is_new = |it: &PatchOp| {
-            patch.iter().all(|known| known.path.segments().first() != it.path.segments().first())
+        let is_new = |change: &PatchOp| {
+            patch.iter().all(|known| known.path.segments().first() != change.path.segments().first())
         };
-        all.into_iter().filter(is_new).map(|it| PatchOp { drift: false, immutable: false, ..it }).collect()
+        all.into_iter().filter(is_new).map(|change| PatchOp { drift: false, immutable: false, ..change }).collect()
     }
 }
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Rejects `ignoreChanges` on a data source, which has no changes of its own.
-    pub(super) fn refuse_ignoring(&mut self, case: &Case<'_, '_>) {
+    pub(super) fn reject_ignoring(&mut self, case: &DeclaredResource<'_, '_>) {
         if case.node.ignored.is_some() {
             let resource = case.resource();
             let text = format!("`{}` is a data source, so it has no changes to ignore", resource.label);

@@ -4,8 +4,8 @@
 //! ([`Replacement::Discovered`]) although it is never replaced ([`ImmutableRule::Refuse`]), and one of the properties
 //! that identify its objects ([`LookupRule::ByUnique`]) is not create-only.
 
-use super::case::Case;
-use super::draft::Draft;
+use super::case::DeclaredResource;
+use super::draft::PlanDraft;
 use crate::change::hint;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ImmutableRule, Json, LookupRule, Object, PatchOp, Path, Plan,
@@ -35,7 +35,7 @@ pub fn can_rename(schema: &Schema, capabilities: &TypeCapabilities) -> bool {
 /// Whether a step of a plan renames its object, or may do so once its values are known.
 pub fn renames_object(plan: &Plan, step: &Step) -> bool {
     step.action == Action::Update
-        && plan.types.get(&step.type_name).is_some_and(|it| renames(step, &it.schema, &it.capabilities))
+        && plan.types.get(&step.type_name).is_some_and(|pinned| renames(step, &pinned.schema, &pinned.capabilities))
 }
 
 /// Like [`renames_object`], for an update of a plan under construction.
@@ -46,13 +46,13 @@ pub(super) fn renames(update: &Step, schema: &Schema, capabilities: &TypeCapabil
     })
 }
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Reports the changes that a type rejects: as an error if the rejection is certain, and otherwise as a warning.
     ///
     /// The platform's types always get a warning. Their API promises a deploy that runs and fails.
     pub(super) fn report_immutable(
         &mut self,
-        case: &Case<'_, '_>,
+        case: &DeclaredResource<'_, '_>,
         object: &Object,
         message: &str,
         patch: &[PatchOp],
@@ -81,7 +81,7 @@ impl Draft<'_, '_> {
 }
 
 /// Whether a create-only property certainly gets another value than its object has.
-fn is_surely_rejected(case: &Case<'_, '_>, operation: &PatchOp) -> bool {
+fn is_surely_rejected(case: &DeclaredResource<'_, '_>, operation: &PatchOp) -> bool {
     // A property that is no longer declared keeps its value, and a write-only one has nothing to be compared with.
     let Some(after) = operation.after.as_ref().and_then(Planned::comparable) else { return false };
     let first = operation.path.segments().first();

@@ -31,7 +31,7 @@ pub(crate) struct Binder<'r, 'a> {
     /// The properties that were last sent, for values that are kept.
     pub(crate) previous: Option<&'a Stored>,
     /// The source of kept values that are secret.
-    pub(crate) keeping: SecretSource,
+    pub(crate) secret_source: SecretSource,
     /// The rules for which paths are secret; `None` for outputs and metadata.
     pub(crate) secrecy: Option<Secrecy<'r>>,
 }
@@ -45,7 +45,7 @@ impl Binder<'_, '_> {
     fn value(&mut self, expr: &Expr, path: &mut Path) -> Option<Inputs> {
         match expr {
             Expr::Plain(value) => {
-                let split = self.secrecy.and_then(|it| it.split(value, path, |secret| self.secret(secret)));
+                let split = self.secrecy.and_then(|secrecy| secrecy.split(value, path, |secret| self.secret(secret)));
                 split.or_else(|| Some(Inputs::Plain(value.clone())))
             }
             Expr::Array(items) => {
@@ -87,7 +87,7 @@ impl Binder<'_, '_> {
             }
             ExprLeaf::KeepPrevious => self.previous_at(path).map(|previous| crate::change::lift(&previous)),
             ExprLeaf::Once(value) => match self.previous_at(path) {
-                Some(previous) if !self.keeping.is_lost(&previous) => {
+                Some(previous) if !self.secret_source.is_lost(&previous) => {
                     Some(match marked_once(value, &previous) {
                         Some(plain) => Inputs::Leaf(self.secret(plain)),
                         None => crate::change::lift(&previous),

@@ -86,8 +86,8 @@ impl Links {
 /// The path at which one resource declares its dependency on another.
 fn dependency_path(world: &RequestIndex<'_>, from: u32, to: u32) -> Option<Path> {
     let node = world.node(from);
-    let is_it = |reference: &Ref| world.find(node.stack, &reference.to) == Referent::Node(to);
-    if let Some(path) = path_of_ref(&node.resource.properties, &is_it) {
+    let refers_to_target = |reference: &Ref| world.find(node.stack, &reference.to) == Referent::Node(to);
+    if let Some(path) = path_of_ref(&node.resource.properties, &refers_to_target) {
         return Some(node.resource.properties_path.join(&path));
     }
     let label = &world.node(to).resource.label;
@@ -98,6 +98,7 @@ fn dependency_path(world: &RequestIndex<'_>, from: u32, to: u32) -> Option<Path>
     dependencies.find(|(on, _)| world.find(node.stack, on) == Referent::Node(to)).map(|(_, path)| path)
 }
 
+/// Collects the edges of the dependency graph, and reports the references that lead nowhere.
 struct Linker<'w, 'a> {
     world: &'w RequestIndex<'a>,
     found: &'w mut Diagnostics,
@@ -125,7 +126,7 @@ impl Linker<'_, '_> {
             }
         }
         // A resource that is derived from its row also keeps the row's references, which include its dependencies.
-        if let Some(row) = node.row.filter(|_| node.resource.handling.follows.is_some()) {
+        if node.resource.handling.follows.is_some() && let Some(row) = node.row {
             for reference in &world.request.rows[row].references {
                 if let Some(row) = world.row_index.get(reference).copied() {
                     self.link(from, world.row_nodes[row].map_or(Referent::Row(row), Referent::Node));

@@ -17,14 +17,14 @@ const SHORTEST_TRACED: usize = 6;
 
 /// The secrets of one declaration.
 #[derive(Default)]
-struct Declared {
+struct DeclaredSecrets {
     /// The paths at which any value is secret.
     places: Vec<Path>,
     /// The secrets inside lists, which the object may have in another order.
     listed: Vec<(Path, Digest)>,
 }
 
-impl Declared {
+impl DeclaredSecrets {
     /// Adds every spelling of secret content, and its checksums.
     fn with_contents(mut self, contents: &[ContentHint]) -> Self {
         for content in contents {
@@ -98,7 +98,7 @@ fn find_texts(value: &Json, at: &Path, is_wanted: &dyn Fn(&str) -> bool, found: 
 }
 
 fn keys(path: &Path) -> impl Iterator<Item = &Segment> {
-    path.segments().iter().filter(|it| matches!(it, Segment::Key(_)))
+    path.segments().iter().filter(|segment| matches!(segment, Segment::Key(_)))
 }
 
 fn is_in_list(path: &Path) -> bool {
@@ -138,7 +138,7 @@ pub(super) fn concealed_imports(request: &PlanRequest<'_>) -> Option<Imports> {
         let Some(Import::Free(row) | Import::AsItIs(row)) = import else { continue };
         let Some(object) = &mut row.current else { continue };
         let properties = &node.resource.properties;
-        let mut declared = Declared::default();
+        let mut declared = DeclaredSecrets::default();
         properties.for_each_leaf(&mut |path, leaf| {
             if is_secret(&world, node.stack, leaf) {
                 declared.places.push(path.clone());
@@ -195,18 +195,18 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
         Action::Record => !world.abilities(&step.type_name).data_source,
         _ => false,
     };
-    let mut by_row: BTreeMap<RowRef, Declared> = BTreeMap::new();
+    let mut by_row: BTreeMap<RowRef, DeclaredSecrets> = BTreeMap::new();
     for step in steps.iter().filter(|step| writes(step) && step.before.is_some()) {
         let Some(after) = &step.after else { continue };
         let leads = |from: &[Ref]| {
-            let stack = world.request.desired.stacks.iter().position(|it| it.id == step.stack);
+            let stack = world.request.desired.stacks.iter().position(|stack| stack.id == step.stack);
             stack.is_some_and(|stack| world.leads_to_secret(stack, from))
         };
         let is_shown = |path: &Path| {
             let before = step.before.as_ref().and_then(|before| before.at(path));
             before.and_then(in_clear).is_some_and(|value| !value.is_null())
         };
-        let mut declared = Declared::default();
+        let mut declared = DeclaredSecrets::default();
         after.for_each_leaf(&mut |path, leaf| match leaf {
             PlannedLeaf::Secret(digest) if is_in_list(path) => declared.listed.push((path.clone(), *digest)),
             PlannedLeaf::Secret(_) => declared.places.push(path.clone()),
@@ -253,8 +253,8 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
 pub fn conceal_like(step: &Step, value: &mut Stored, key: Option<&InstanceKey>) {
     let Some(before) = &step.before else { return };
     before.for_each_leaf(&mut |path, leaf| {
-        let is_plain = || matches!(step.after.as_ref().and_then(|it| it.at(path)), Some(Planned::Plain(_)));
-        if let Some(digest) = leaf.digest().filter(|_| !is_plain()) {
+        let is_plain = || matches!(step.after.as_ref().and_then(|after| after.at(path)), Some(Planned::Plain(_)));
+        if let Some(digest) = leaf.digest() && !is_plain() {
             conceal_at(value, path, &|plain| key.map_or(digest, |key| digest_of(key, plain)));
         }
     });

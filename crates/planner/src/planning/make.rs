@@ -1,11 +1,11 @@
 //! Builds a plan from a request.
 
-use super::ambiguity::refuse_possible_renames;
+use super::ambiguity::reject_possible_renames;
 use super::coverage::covering_last;
-use super::draft::{Draft, Slots};
+use super::draft::{PlanDraft, Slots};
 use super::early_deletes::referrers_first;
 use super::hooks::add_hooks;
-use super::ignoring::quiet_observations;
+use super::ignoring::observations_without_ignored;
 use super::inputs::Binder;
 use super::links::{Links, for_each_ref, missing_in_stack, several, target_text};
 use super::live_secrets::{conceal_old_values, concealed_imports};
@@ -31,17 +31,21 @@ pub(crate) fn make(
     let request = &PlanRequest { imports: imports.as_ref().unwrap_or(request.imports), ..*request };
     let mut found = Diagnostics::default();
     let mut world = RequestIndex::new(request, &mut found);
-    let quiet = quiet_observations(&world);
-    world.observe_quietly(&quiet);
+    let quiet = observations_without_ignored(&world);
+    world.use_observations(&quiet);
     let links = Links::new(&world, &mut found);
     report_outputs(&world, &mut found);
-    let Some(mut links) = links.filter(|_| !found.has_errors()) else { return Err(found) };
+    if found.has_errors() {
+    return Err(found);
+    }
+    let Some(mut links) = links else { return Err(found) };
     links.order = covering_last(&world, &links);
-    refuse_possible_renames(&world, opinions, questions, &mut found);
+    reject_possible_renames(&world, opinions, questions, &mut found);
     if found.has_errors() {
         return Err(found);
     }
-    let mut draft = Draft::new(&world, &links, opinions, &mut found);
+    // Each resource is planned after its dependencies, so that their outcomes are known. Removals follow.
+    let mut draft = PlanDraft::new(&world, &links, opinions, &mut found);
     draft.add_resolves();
     draft.queue_undeclared_cleanups();
     for node in &links.order {
@@ -60,7 +64,8 @@ pub(crate) fn make(
     let partial_texts = draft.partial_texts();
     let provider_values = draft.provider_values();
     let announced = draft.announced_hooks();
-    let Draft { steps, mut bases, mut slots, types, .. } = draft;
+    // All steps exist. The remaining passes reorder and annotate them.
+    let PlanDraft { steps, mut bases, mut slots, types, .. } = draft;
     let steps = referrers_first(&world, steps, &mut bases, &mut found);
     let stacks = planned_stacks(&world, &mut slots);
     if found.has_errors() {
@@ -92,7 +97,7 @@ fn planned_stacks(world: &RequestIndex<'_>, slots: &mut Slots) -> Vec<PlannedSta
                 stack: at,
                 slots,
                 previous: None,
-                keeping: SecretSource::Lost,
+                secret_source: SecretSource::Lost,
                 secrecy: None,
             };
             binder.bind(expr)

@@ -1,11 +1,11 @@
 //! Plans a resource in which a value becomes secret, or ceases to be.
 
-use super::case::Case;
-use super::consult::Values;
-use super::draft::Draft;
+use super::case::DeclaredResource;
+use super::consult::ReferenceValues;
+use super::draft::PlanDraft;
 use super::resolve::{Resolver, SecretSource};
 use crate::change::{
-    Bag, Subject, Verdict, is_create_only, newly_secret, with_declared_secrecy, with_fixed_secrecy,
+    DeclaredProperties, ExistingObject, Verdict, is_create_only, newly_secret, with_declared_secrecy, with_fixed_secrecy,
     with_values,
 };
 use formwork_core_model::{
@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 /// The facts about a resource whose values change their secrecy, for the resources that refer to it.
 #[derive(Clone, Default)]
-pub(crate) struct Marking {
+pub(crate) struct SecrecyChanges {
     /// The paths that its declaration makes secret, and that its row has in the clear.
     pub(crate) paths: Vec<Path>,
     /// The properties that keep their values, as they are declared.
@@ -26,12 +26,12 @@ pub(crate) struct Marking {
     pub(crate) checksums: Vec<(Path, Path)>,
 }
 
-impl<'a> Draft<'_, 'a> {
+impl<'a> PlanDraft<'_, 'a> {
     /// The object with a digest for each ignored value that its declaration makes secret; `None` if there is none.
     pub(super) fn with_ignored_secrets(
         &mut self,
-        case: &Case<'_, 'a>,
-        bag: &Bag<'_>,
+        case: &DeclaredResource<'_, 'a>,
+        bag: &DeclaredProperties<'_>,
         object: &Object,
     ) -> Option<Object> {
         let request = self.world.request;
@@ -54,9 +54,9 @@ impl<'a> Draft<'_, 'a> {
     /// become secret, for the resources that refer to them.
     pub(super) fn apart_from_marking(
         &mut self,
-        case: &Case<'_, 'a>,
-        subject: &Subject<'_>,
-        bag: &Bag<'_>,
+        case: &DeclaredResource<'_, 'a>,
+        subject: &ExistingObject<'_>,
+        bag: &DeclaredProperties<'_>,
         verdict: Verdict,
     ) -> Verdict {
         let (Verdict::Update { patch }
@@ -80,13 +80,13 @@ impl<'a> Draft<'_, 'a> {
         self.note_marking(case, object, &declared, patch);
         let Some(sent) = sent else { return verdict };
         let object = Object { sent, ..object.clone() };
-        match case.judge(&Subject { object: &object, ..*subject }, bag) {
+        match case.judge(&ExistingObject { object: &object, ..*subject }, bag) {
             Verdict::NoOp => Verdict::Record,
             verdict => verdict,
         }
     }
 
-    fn note_marking(&mut self, case: &Case<'_, 'a>, object: &Object, declared: &Planned, patch: &[PatchOp]) {
+    fn note_marking(&mut self, case: &DeclaredResource<'_, 'a>, object: &Object, declared: &Planned, patch: &[PatchOp]) {
         if declared.as_plain().is_some() && object.sent.as_plain().is_some() {
             return;
         }
@@ -123,7 +123,7 @@ impl<'a> Draft<'_, 'a> {
     /// there is none.
     fn with_computed_secrecy(
         &self,
-        case: &Case<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
         object: &Object,
         declared: &Planned,
     ) -> Option<Object> {
@@ -135,8 +135,8 @@ impl<'a> Draft<'_, 'a> {
             .consultation
             .marked
             .iter()
-            .map(|(node, marking)| (*node, Marking { paths: Vec::new(), ..marking.clone() }));
-        let unconcealed: FxHashMap<u32, Marking> = unconcealed.collect();
+            .map(|(node, marking)| (*node, SecrecyChanges { paths: Vec::new(), ..marking.clone() }));
+        let unconcealed: FxHashMap<u32, SecrecyChanges> = unconcealed.collect();
         let previous = case.object().map(|object| &object.sent);
         let resolver = Resolver {
             world: self.world,
@@ -144,14 +144,14 @@ impl<'a> Draft<'_, 'a> {
             steps: &self.steps,
             foreseen: &self.consultation.foreseen,
             marked: &unconcealed,
-            values: Values::Planned,
+            values: ReferenceValues::Planned,
             sources: None,
             stack: case.node.stack,
             resource: case.resource(),
             secrecy: self.world.secrecy(case, previous),
             has_private: self.world.kind(case.node.kind).has_private,
             previous,
-            keeping: SecretSource::MustSend,
+            secret_source: SecretSource::MustSend,
             found: &mut Diagnostics::default(),
         };
         let mut unchanged = Vec::new();

@@ -25,7 +25,7 @@ use rustc_hash::FxHashMap;
 
 /// The assumption about a change of target that the caller has not checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Unchecked {
+pub(crate) enum UncheckedMove {
     Possible,
     Impossible,
 }
@@ -52,7 +52,7 @@ type Candidates = FxHashMap<(TypeName, RowKey), Vec<usize>>;
 
 /// See [`crate::possible_moves`].
 pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
-    let world = RequestIndex::assuming(request, Unchecked::Possible, &mut Diagnostics::default());
+    let world = RequestIndex::assuming(request, UncheckedMove::Possible, &mut Diagnostics::default());
     let moves = world.nodes.iter().filter_map(|node| {
         let at = node.row?;
         let resource = node.resource;
@@ -156,7 +156,8 @@ impl<'a> RequestIndex<'a> {
     /// Whether a declaration's alias names the row that it has.
     pub(super) fn has_aliased_row(&self, node: usize) -> bool {
         let node = &self.nodes[node];
-        let (Some(alias), Some(row)) = (&node.resource.alias, node.row) else { return false };
+        let Some(alias) = &node.resource.alias else { return false };
+        let Some(row) = node.row else { return false };
         let row = &self.request.rows[row];
         let Some(prefix) = alias.as_str().strip_suffix(row.label.as_str()) else { return false };
         prefix.is_empty()
@@ -169,12 +170,11 @@ impl<'a> RequestIndex<'a> {
 
     /// The target that a row moves to, if it moves to another.
     pub(crate) fn new_target(&self, row: usize) -> Option<&'a TargetName> {
-        let node = self.row_nodes[row].filter(|_| self.moved.contains(&row))? as usize;
-        self.nodes[node]
-            .resource
-            .target
-            .as_ref()
-            .filter(|_| !self.is_on_target(node, &self.request.rows[row]))
+        let node = self.row_nodes[row]? as usize;
+        if !self.moved.contains(&row) || self.is_on_target(node, &self.request.rows[row]) {
+        return None;
+        }
+        self.nodes[node].resource.target.as_ref()
     }
 
     /// Whether a resource needs a moved row. A template's resources never do, unless they name their objects.
@@ -186,6 +186,7 @@ impl<'a> RequestIndex<'a> {
             && node.resource.type_name.as_str() != TARGET_TYPE
     }
 
+    /// Gives a row to a declaration, in place of any that it had. Returns `false` if `row` is `None`.
     pub(super) fn claim(&mut self, node: usize, row: Option<usize>) -> bool {
         let Some(row) = row else { return false };
         if let Some(earlier) = self.nodes[node].row.replace(row) {
@@ -196,7 +197,7 @@ impl<'a> RequestIndex<'a> {
     }
 
     /// Whether no declaration has a row, and its stack lets another take it.
-    pub(super) fn is_given_away(&self, row: usize) -> bool {
+    pub(super) fn is_claimable(&self, row: usize) -> bool {
         self.row_nodes[row].is_none()
             && (self.row_stacks[row].is_some_and(|stack| self.removes(stack))
                 || self.request.moves.sources.contains(&self.request.rows[row].stack))
@@ -205,11 +206,14 @@ impl<'a> RequestIndex<'a> {
     fn candidates(&self) -> Candidates {
         let mut candidates = Candidates::default();
         for (at, row) in self.request.rows.iter().enumerate() {
-            let Some(sent) = sent(row).filter(|_| self.is_given_away(at)) else { continue };
+            let Some(sent) = sent(row) else { continue };
+            if !self.is_claimable(at) {
+            continue;
+            }
             let mut keys = vec![RowKey::Label(row.label.to_string())];
             keys.extend(row.current.as_ref().map(|object| RowKey::Id(object.native_id.to_string())));
             if let Some(rules) = self.request.catalog.get(&row.type_name) {
-                let value = |path: &Path| Some(sent.at(path).map_or(Json::Null, |it| it.comparable()));
+                let value = |path: &Path| Some(sent.at(path).map_or(Json::Null, |value| value.comparable()));
                 keys.extend(unique_key(&*rules, value));
             }
             for key in keys {
@@ -219,6 +223,7 @@ impl<'a> RequestIndex<'a> {
         candidates
     }
 
+    /// The row that a declaration's alias names.
     fn by_alias(&self, node: usize, candidates: &Candidates) -> Option<usize> {
         let stack = self.nodes[node].stack;
         let resource = self.nodes[node].resource;
@@ -234,6 +239,7 @@ impl<'a> RequestIndex<'a> {
         })
     }
 
+    /// The row whose object has the id, the unique values or the label that a declaration has.
     fn by_identity(&self, node: usize, candidates: &Candidates) -> Option<usize> {
         let resource = self.nodes[node].resource;
         let rules = self.kind(self.nodes[node].kind).rules.as_deref()?;
@@ -299,7 +305,7 @@ impl<'a> RequestIndex<'a> {
         let cannot_be_resolved = row.intent.is_some() && self.is_reaped_target(old);
         resource.target.is_some()
             && !cannot_be_resolved
-            && self.reachable(node, at).unwrap_or(self.unchecked == Unchecked::Possible)
+            && self.reachable(node, at).unwrap_or(self.unchecked == UncheckedMove::Possible)
     }
 
     fn reachable(&self, node: usize, row: usize) -> Option<bool> {
@@ -354,7 +360,7 @@ impl<'a> RequestIndex<'a> {
             Part::Text(_) => None,
             Part::Secret(_) => Some(MatchValue::Hidden),
             Part::Ref(reference) => {
-                Some(self.referred(stack, reference)).filter(|it| !matches!(it, MatchValue::Known(_)))
+                Some(self.referred(stack, reference)).filter(|value| !matches!(value, MatchValue::Known(_)))
             }
         };
         parts.iter().find_map(obstacle).unwrap_or(MatchValue::Hidden)

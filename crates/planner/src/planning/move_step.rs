@@ -1,8 +1,8 @@
 //! The step that moves a row to another stack or target. It calls no provider, and the row's other steps follow it.
 
-use super::case::Case;
-use super::cause::about;
-use super::draft::{Draft, Identity};
+use super::case::DeclaredResource;
+use super::cause::cause_about;
+use super::draft::{PlanDraft, NativeIdEffect};
 use super::request_index::{Referent, RequestIndex};
 use formwork_core_model::{
     Action, BaseRow, Diagnostic, DiagnosticCode, ErrorCode, Patch, PlannedStack, Row, RowRef, StackKey, Step,
@@ -10,9 +10,9 @@ use formwork_core_model::{
 };
 use indexmap::IndexMap;
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Adds the step that moves and renames a resource's row. Returns `false` if the resource does not move.
-    pub(crate) fn add_move(&mut self, case: &Case<'_, '_>) -> bool {
+    pub(crate) fn add_move(&mut self, case: &DeclaredResource<'_, '_>) -> bool {
         let world = self.world;
         let Some(at) = case.node.row.filter(|at| world.moved.contains(at)) else { return false };
         let row = &world.request.rows[at];
@@ -26,7 +26,7 @@ impl Draft<'_, '_> {
         // Waiting for the resource's dependencies could close a cycle with a delete-first replacement.
         step.after_steps = self.resolving.get(&at).copied().into_iter().collect();
         if let Some(Referent::Node(target)) =
-            world.new_target(at).map(|it| world.find_target(case.node.stack, it))
+            world.new_target(at).map(|name| world.find_target(case.node.stack, name))
         {
             step.after_steps
                 .extend(self.planned_outcomes[target as usize].map(|planned_outcome| planned_outcome.step));
@@ -43,10 +43,10 @@ impl Draft<'_, '_> {
                 },
             )
             .collect();
-        step.cause = about(world, resource, &format!("moves from {}", from.join(", ")));
+        step.cause = cause_about(world, resource, &format!("moves from {}", from.join(", ")));
         let stack = step.stack.clone();
         let label = step.label.clone();
-        let id = self.push_with_outcome(case, step, Identity::Stays, true);
+        let id = self.push_with_outcome(case, step, NativeIdEffect::Stays, true);
         self.move_steps.insert(at, id);
         if stack != row.stack {
             // This base rejects the plan if the label is taken in the new stack before the plan starts.
@@ -78,9 +78,9 @@ impl Draft<'_, '_> {
             );
             let mut declared = world.nodes.iter().map(|node| node.resource);
             let target =
-                declared.find(|it| it.type_name.as_str() == TARGET_TYPE && it.label.as_str() == new.as_str());
-            let path = target.map(|it| it.path.clone()).unwrap_or_default();
-            let place = target.and_then(|it| world.request.desired.source_map.place(&it.path));
+                declared.find(|resource| resource.type_name.as_str() == TARGET_TYPE && resource.label.as_str() == new.as_str());
+            let path = target.map(|resource| resource.path.clone()).unwrap_or_default();
+            let place = target.and_then(|resource| world.request.desired.source_map.place(&resource.path));
             let settings = world.request.hints.clone_settings();
             let examples: Vec<String> =
                 settings.map(|(namespace, setting)| format!("{namespace}: `{setting}`")).collect();
@@ -103,7 +103,7 @@ impl Draft<'_, '_> {
         let world = self.world;
         let row = &world.request.rows[at];
         let references = row.references.iter();
-        let (Some(new), Some(stack)) = (world.new_target(at), world.row_stacks[at]) else {
+        let Some((new, stack)) = world.new_target(at).zip(world.row_stacks[at]) else {
             return references.cloned().map(RowRef::Existing).collect();
         };
         let is_old = |other: &Row| {
@@ -124,7 +124,10 @@ impl Draft<'_, '_> {
     /// Puts a step of a row that moves into the new stack and, if it comes after the move, on the new target.
     pub(crate) fn follow_move(&self, step: &mut Step, at: usize) {
         let world = self.world;
-        let Some(stack) = world.row_stacks[at].filter(|_| world.moved.contains(&at)) else { return };
+        if !world.moved.contains(&at) {
+        return;
+        }
+        let Some(stack) = world.row_stacks[at] else { return };
         step.stack = world.stack(stack).id.clone();
         let Some(moved) = self.move_steps.get(&at) else { return };
         step.after_steps.push(*moved);

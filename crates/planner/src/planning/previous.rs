@@ -1,19 +1,19 @@
 //! Rejects an object that lacks a previous value or a required property.
 
-use super::case::Case;
+use super::case::DeclaredResource;
 use super::cause::declaration_place;
-use super::draft::Draft;
+use super::draft::PlanDraft;
 use super::resolve::subtree;
-use crate::change::{Bag, hint, is_private};
+use crate::change::{DeclaredProperties, hint, is_private};
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Ownership, PatchOp, Path, ResourceDesired, Schema,
     Segment, Stored,
 };
 
-impl<'a> Draft<'_, 'a> {
+impl<'a> PlanDraft<'_, 'a> {
     /// Rejects a new object that needs a previous secret whose plaintext is not stored. This fails at plan time rather
     /// than during the apply. Other fields that were never stored are dropped.
-    pub(crate) fn refuse_missing_previous(&mut self, case: &Case<'_, 'a>, previous: Option<&'a Stored>) {
+    pub(crate) fn reject_missing_previous(&mut self, case: &DeclaredResource<'_, 'a>, previous: Option<&'a Stored>) {
         if self.world.request.incomplete {
             return;
         }
@@ -26,10 +26,10 @@ impl<'a> Draft<'_, 'a> {
     }
 }
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Rejects a new object whose declaration lacks a `required` or `requiredOnCreate` property. If a declaration owns
     /// only its declared properties, its front end has already checked it.
-    pub(crate) fn refuse_incomplete(&mut self, case: &Case<'_, '_>) {
+    pub(crate) fn reject_incomplete(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
         let owns_all = self.world.stack(case.node.stack).ownership != Ownership::DeclaredOnly;
         if self.world.request.incomplete || !owns_all {
@@ -54,7 +54,7 @@ impl Draft<'_, '_> {
     }
 
     /// Rejects an update that removes a content which its object cannot be without. The provider would leave it.
-    pub(super) fn refuse_removed_content(&mut self, case: &Case<'_, '_>, bag: &Bag<'_>, patch: &[PatchOp]) {
+    pub(super) fn reject_removed_content(&mut self, case: &DeclaredResource<'_, '_>, bag: &DeclaredProperties<'_>, patch: &[PatchOp]) {
         let resource = case.resource();
         let contents = self.world.request.hints.contents(&resource.type_name);
         for content in contents.iter().filter(|content| content.required) {

@@ -1,10 +1,13 @@
-//! Rows that are not declared: deleted or forgotten.
+//! Plans the removal of *rows* (the state's records of resources) that are not declared. The object is deleted, or the
+//! row is only *forgotten* and the object left alone.
+//!
+//! Also plans the steps that resolve *open intents*: calls of earlier operations whose outcome is unknown.
 
 use super::case::baseline;
 use super::cleanup::DELETES;
 use super::declare::existing;
-use super::draft::{CleanupDraft, Draft, blank};
-use super::request_index::Seen;
+use super::draft::{CleanupDraft, PlanDraft, blank_step};
+use super::request_index::ReadResult;
 use formwork_core_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, IntentKind, Object,
     OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, TargetRev, TypeName, is_target_stack,
@@ -12,20 +15,23 @@ use formwork_core_model::{
 };
 use rustc_hash::FxHashMap;
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Adds a `Resolve` step for every row with an open intent. These steps come first, and each blocks only
     /// its own row's steps and their dependents.
     pub(crate) fn add_resolves(&mut self) {
         let rows = self.world.request.rows;
         for (at, row) in rows.iter().enumerate() {
-            let (Some(intent), Some(_)) = (&row.intent, self.world.row_stacks[at]) else { continue };
+            let Some(intent) = &row.intent else { continue };
+            if self.world.row_stacks[at].is_none() {
+            continue;
+            }
             if self.world.is_reaped_target(&intent.target.name) || self.is_unrelated_target(at) {
                 continue;
             }
             self.pin_name(&intent.type_name);
             let type_name = intent.type_name.clone();
             let target = intent.target.clone();
-            let mut step = blank(&row.stack, &row.label, existing(row), type_name, target, Action::Resolve);
+            let mut step = blank_step(&row.stack, &row.label, existing(row), type_name, target, Action::Resolve);
             step.deletion_policy = intent.deletion_policy;
             step.position = row.position;
             let text =
@@ -104,7 +110,8 @@ impl Draft<'_, '_> {
             return freed;
         }
         for (node, planned_outcome) in world.nodes.iter().zip(&self.planned_outcomes) {
-            let (Some(row), Some(planned_outcome)) = (node.row, planned_outcome) else { continue };
+            let Some(row) = node.row else { continue };
+            let Some(planned_outcome) = planned_outcome else { continue };
             let references = &world.request.rows[row].references;
             for at in references.iter().filter_map(|id| going.get(id)) {
                 if world.row_stacks[*at] != Some(node.stack) {
@@ -129,7 +136,7 @@ impl Draft<'_, '_> {
         if self.world.abilities(&object.type_name).data_source {
             return Some(self.forget(row, &object.type_name, DeletionPolicy::Retain, "is a data source"));
         }
-        if matches!(seen, Seen::Gone) {
+        if matches!(seen, ReadResult::Gone) {
             return Some(self.forget(row, &object.type_name, object.deletion_policy, "is gone already"));
         }
         match self.removal_policy(at, object.deletion_policy) {
@@ -137,7 +144,7 @@ impl Draft<'_, '_> {
                 Some(self.forget(row, &object.type_name, DeletionPolicy::Retain, "is retained"))
             }
             DeletionPolicy::Protect => {
-                self.refuse_deletion(row);
+                self.reject_deletion(row);
                 None
             }
             DeletionPolicy::Delete => Some(self.delete(at, row, object)),
@@ -156,8 +163,8 @@ impl Draft<'_, '_> {
         }
         let readable = self.readable(&object.type_name);
         let observed = match self.world.seen[at] {
-            Seen::Present(properties) if readable => Some(properties),
-            Seen::Failed(message) => {
+            ReadResult::Present(properties) if readable => Some(properties),
+            ReadResult::Failed(message) => {
                 let text =
                     format!("`{}` could not be read ({message}); it will be deleted anyway", row.label);
                 self.found.push(Diagnostic::warning(DiagnosticCode::UnreadableResource, path, text));
@@ -191,7 +198,7 @@ impl Draft<'_, '_> {
                 return Some(self.forget(row, &intent.type_name, DeletionPolicy::Retain, "is retained"));
             }
             DeletionPolicy::Protect => {
-                self.refuse_deletion(row);
+                self.reject_deletion(row);
                 return None;
             }
             DeletionPolicy::Delete => {}
@@ -222,7 +229,7 @@ impl Draft<'_, '_> {
     fn removal_step(&self, row: &Row, type_name: &TypeName, target: &TargetRev, action: Action) -> Step {
         let type_name = type_name.clone();
         let target = target.clone();
-        let mut step = blank(&row.stack, &row.label, existing(row), type_name, target, action);
+        let mut step = blank_step(&row.stack, &row.label, existing(row), type_name, target, action);
         step.wave = if self.world.request.kind == OperationKind::Delete { 0 } else { DELETES };
         step.position = row.position;
         step
@@ -244,7 +251,7 @@ impl Draft<'_, '_> {
         Cause::of(text, None)
     }
 
-    fn refuse_deletion(&mut self, row: &Row) {
+    fn reject_deletion(&mut self, row: &Row) {
         let path = Path::of(["resources"]).key(row.label.as_str());
         let text = format!("`{}` is protected and would have to be deleted", row.label);
         let error = Diagnostic::error(DiagnosticCode::ProtectedResource, path, text);

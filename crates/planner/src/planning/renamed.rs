@@ -1,7 +1,7 @@
 //! Warns of likely renames, where the plan deletes one resource and creates another with the same name.
 
 use super::cause::declaration_place;
-use super::draft::Draft;
+use super::draft::PlanDraft;
 use formwork_core_model::{
     Action, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Path, Step, StepId, Tree,
 };
@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 /// The values by which a new object would collide with an old one: the type, the target and the identifier.
 type IdentityKey<'s> = (&'s str, &'s str, String);
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Warns of creates that a provider is likely to reject, because the object with the same name is deleted
     /// only afterwards.
     pub(crate) fn warn_of_renames(&mut self) {
@@ -72,7 +72,7 @@ impl Draft<'_, '_> {
 
     /// Only templates match by label alone, and they write an alias in their own syntax.
     fn alias_hint(&self, gone: &Step) -> String {
-        let is_template = self.world.request.desired.stacks.iter().all(|it| it.matching == Matching::Label);
+        let is_template = self.world.request.desired.stacks.iter().all(|stack| stack.matching == Matching::Label);
         format!("if this is a rename, set `alias{} \"{}\"`", if is_template { ":" } else { " =" }, gone.label)
     }
 

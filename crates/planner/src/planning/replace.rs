@@ -1,10 +1,10 @@
 //! Plans the replacement of an object, either create-first with a final cleanup, or delete-first.
 
-use super::case::Case;
+use super::case::DeclaredResource;
 use super::cause::{declaration_place, link};
 use super::containment::has_natural_key;
-use super::declare::{Change, disposal, existing, kept_paths, settled_patch};
-use super::draft::{CleanupDraft, Draft, Identity, PlannedOutcome, blank};
+use super::declare::{PendingChange, disposal, existing, kept_paths, settled_patch};
+use super::draft::{CleanupDraft, PlanDraft, NativeIdEffect, PlannedOutcome, blank_step};
 use super::edges::held_by;
 use super::links::for_each_ref;
 use super::request_index::Referent;
@@ -18,9 +18,9 @@ use formwork_core_model::{
 };
 use rustc_hash::FxHashSet;
 
-impl<'a> Draft<'_, 'a> {
+impl<'a> PlanDraft<'_, 'a> {
     /// Replaces an object whose type or target changes, or whose target is replaced.
-    pub(crate) fn replace_moved(&mut self, case: &Case<'_, 'a>, row: &'a Row, object: &'a Object) {
+    pub(crate) fn replace_moved(&mut self, case: &DeclaredResource<'_, 'a>, row: &'a Row, object: &'a Object) {
         let resource = case.resource();
         let label = &resource.label;
         let retyped = object.type_name != resource.type_name;
@@ -34,9 +34,9 @@ impl<'a> Draft<'_, 'a> {
         };
         // Properties of another type cannot serve as previous values.
         let previous = (!retyped).then_some(&object.sent);
-        self.refuse_missing_previous(case, previous);
+        self.reject_missing_previous(case, previous);
         let (bag, inputs) = self.resolved(case, previous, SecretSource::MustSend);
-        let change = Change { row, object, bag, declared: None, inputs };
+        let change = PendingChange { row, object, bag, declared: None, inputs };
         self.replace(case, change, Vec::new(), Condition::Always, Some(text));
     }
 
@@ -44,8 +44,8 @@ impl<'a> Draft<'_, 'a> {
     /// hints are.
     pub(crate) fn replace_for_fixed_paths(
         &mut self,
-        case: &Case<'_, 'a>,
-        change: Change<'a>,
+        case: &DeclaredResource<'_, 'a>,
+        change: PendingChange<'a>,
         verdict: Verdict,
     ) {
         let mut patch = match verdict {
@@ -71,8 +71,8 @@ impl<'a> Draft<'_, 'a> {
     /// leaves it alone, as it does an update.
     pub(crate) fn replace(
         &mut self,
-        case: &Case<'_, 'a>,
-        mut change: Change<'a>,
+        case: &DeclaredResource<'_, 'a>,
+        mut change: PendingChange<'a>,
         mut patch: Vec<PatchOp>,
         when: Condition,
         why: Option<String>,
@@ -80,16 +80,16 @@ impl<'a> Draft<'_, 'a> {
         let resource = case.resource();
         let no_longer_ignored = case.stop_ignoring(&mut change, &patch);
         if resource.import.is_some() {
-            self.refuse_replacing(case, &patch);
+            self.reject_replacing(case, &patch);
         }
         let policy = case.replacement_policy(change.object);
         if policy == DeletionPolicy::Protect {
-            self.refuse_protected(case);
+            self.reject_protected(case);
         }
         if policy == DeletionPolicy::Retain && when == Condition::Always && self.needs_old_id(case, &change) {
-            self.refuse_name_of_retained(case);
+            self.reject_name_of_retained(case);
         }
-        self.refuse_incomplete(case);
+        self.reject_incomplete(case);
         for path in kept_paths(&change.bag) {
             // Only the provider has a kept secret's plaintext, so it cannot be sent for a new object.
             self.found.push(unavailable(self.world, resource, &path));
@@ -128,10 +128,10 @@ impl<'a> Draft<'_, 'a> {
         step.patch = settled_patch(case, patch);
         change.fill(case, &mut step);
         let fallback = has_fallback.then(|| step.clone());
-        let identity = if conditional { Identity::MayChange } else { Identity::Changes };
+        let identity = if conditional { NativeIdEffect::MayChange } else { NativeIdEffect::Changes };
         let step = self.push_with_outcome(case, step, identity, false);
         if let Some(fallback) = fallback {
-            self.add_collision_fallback(case, (row, object), fallback, (step, identity));
+            self.add_collision_fallback(case, row, object, fallback, step, identity);
         }
         if let Some(planned_outcome) = self.planned_outcomes[case.index as usize].as_mut() {
             planned_outcome.goes_first = deleted.is_some();
@@ -143,7 +143,7 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// Like [`takes_another_id`], for a type whose id consists of several properties.
-    fn names_another_object(&self, case: &Case<'_, '_>, change: &Change<'_>) -> bool {
+    fn names_another_object(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
         let Some(rules) = self.world.kind(case.node.kind).rules.as_deref() else { return false };
         let object = change.object;
         let declared = change.bag.to_planned();
@@ -154,7 +154,7 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// Whether a replacement's create is sure to be for the id of the old object, in the same place.
-    fn needs_old_id(&self, case: &Case<'_, '_>, change: &Change<'_>) -> bool {
+    fn needs_old_id(&self, case: &DeclaredResource<'_, '_>, change: &PendingChange<'_>) -> bool {
         let resource = case.resource();
         let object = change.object;
         let Some(rules) = self.world.kind(case.node.kind).rules.as_deref() else { return false };
@@ -176,9 +176,12 @@ impl<'a> Draft<'_, 'a> {
 
     /// Rejects an undeclared dependent of a replaced resource if its row does not show where the reference is
     /// used. For a reference inside a string, only the resulting string is stored.
-    pub(crate) fn refuse_embedded_references(&mut self, case: &Case<'_, '_>) {
+    pub(crate) fn reject_embedded_references(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
-        let Some(follows) = case.row.filter(|_| resource.handling.follows.is_some()) else { return };
+        if resource.handling.follows.is_none() {
+        return;
+        }
+        let Some(follows) = case.row else { return };
         let mut referents = Vec::new();
         for_each_ref(&resource.properties, &mut |reference| {
             referents.push(self.world.find(case.node.stack, &reference.to));
@@ -191,7 +194,7 @@ impl<'a> Draft<'_, 'a> {
         }
         let embedded = self.links.nodes.of(case.index as usize).iter().filter(|on| {
             let changes = self.planned_outcomes[**on as usize]
-                .is_some_and(|planned_outcome| planned_outcome.identity != Identity::Stays);
+                .is_some_and(|planned_outcome| planned_outcome.identity != NativeIdEffect::Stays);
             changes && !referents.contains(&Referent::Node(**on))
         });
         let found: Vec<Diagnostic> = embedded.map(|on| {
@@ -214,10 +217,12 @@ impl<'a> Draft<'_, 'a> {
     /// again.
     fn add_collision_fallback(
         &mut self,
-        case: &Case<'_, 'a>,
-        (row, object): (&'a Row, &'a Object),
+        case: &DeclaredResource<'_, 'a>,
+        row: &'a Row,
+        object: &'a Object,
         mut again: Step,
-        (first, identity): (StepId, Identity),
+        first: StepId,
+        identity: NativeIdEffect,
     ) {
         let when = Condition::Collided(first);
         let mut cause = again.cause.clone();
@@ -247,11 +252,13 @@ impl<'a> Draft<'_, 'a> {
     fn delete_unresolved_child(&mut self, index: u32) {
         let world = self.world;
         let node = world.node(index);
-        let (Some(at), Some(planned_outcome)) = (node.row, self.planned_outcomes[index as usize]) else {
-            return;
-        };
+        let Some(at) = node.row else { return };
+        let Some(planned_outcome) = self.planned_outcomes[index as usize] else { return };
         let row = &world.request.rows[at];
-        let (Some(intent), None) = (&row.intent, &row.current) else { return };
+        let Some(intent) = &row.intent else { return };
+        if row.current.is_some() {
+        return;
+        }
         let creates = self.steps[planned_outcome.step.index()].action == Action::Create;
         let is_kept =
             stricter(intent.deletion_policy, node.resource.deletion_policy) != DeletionPolicy::Delete;
@@ -264,7 +271,7 @@ impl<'a> Draft<'_, 'a> {
         let type_name = intent.type_name.clone();
         let target = intent.target.clone();
         let action = Action::Delete { replacing: true };
-        let mut step = blank(&row.stack, &row.label, existing(row), type_name, target, action);
+        let mut step = blank_step(&row.stack, &row.label, existing(row), type_name, target, action);
         step.patch = Patch::AtRuntime;
         step.before = Some(intent.sent.clone());
         step.after_steps.extend(self.resolving.get(&at));
@@ -285,7 +292,7 @@ impl<'a> Draft<'_, 'a> {
         planned_outcome.is_some_and(|planned_outcome| planned_outcome.goes_first && planned_outcome.replaced)
     }
 
-    fn refuse_protected(&mut self, case: &Case<'_, '_>) {
+    fn reject_protected(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
         let text = format!("`{}` is protected and would have to be replaced", resource.label);
         let error = Diagnostic::error(DiagnosticCode::ProtectedResource, resource.path.clone(), text);
@@ -302,7 +309,7 @@ impl<'a> Draft<'_, 'a> {
 
     fn replace_cause(
         &self,
-        case: &Case<'_, '_>,
+        case: &DeclaredResource<'_, '_>,
         patch: &[PatchOp],
         when: &Condition,
         why: Option<String>,
@@ -329,7 +336,7 @@ impl<'a> Draft<'_, 'a> {
     /// The deletion that comes before a replacement.
     fn delete_replaced(
         &mut self,
-        case: &Case<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
         row: &'a Row,
         object: &'a Object,
         when: Condition,
@@ -340,7 +347,7 @@ impl<'a> Draft<'_, 'a> {
         let action = Action::Delete { replacing: true };
         let type_name = object.type_name.clone();
         let target = object.target.clone();
-        let mut step = blank(stack, &row.label, existing(row), type_name, target, action);
+        let mut step = blank_step(stack, &row.label, existing(row), type_name, target, action);
         step.guard = case.unchanged(row, object);
         step.when = when;
         step.after_steps = self.after(case.index);
@@ -357,7 +364,7 @@ impl<'a> Draft<'_, 'a> {
     /// having replaced it, because a replacement can turn out to be unnecessary at run time.
     pub(crate) fn cleanup_after(
         &mut self,
-        case: &Case<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
         object: &Object,
         policy: DeletionPolicy,
         native_id: Option<NativeId>,
@@ -389,7 +396,7 @@ impl<'a> Draft<'_, 'a> {
     /// A tainted object may hold a unique name and has no
     /// dependents, so it is deleted first unless its type specifies otherwise. So is an object whose
     /// create-only property refers to one that is deleted first.
-    pub(crate) fn deletes_first(&self, case: &Case<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
+    pub(crate) fn deletes_first(&self, case: &DeclaredResource<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
         if object.type_name != case.resource().type_name {
             return false;
         }
@@ -418,7 +425,7 @@ impl<'a> Draft<'_, 'a> {
 
     /// Whether the old object is bound to one that is replaced delete-first, while the new object depends on
     /// that replacement, either directly or indirectly. Create-first would then deadlock.
-    fn create_first_would_deadlock(&self, case: &Case<'_, '_>) -> bool {
+    fn create_first_would_deadlock(&self, case: &DeclaredResource<'_, '_>) -> bool {
         let held = case.node.row.into_iter().flat_map(|row| held_by(self.world, row));
         let goes_first = |node: &u32| {
             self.planned_outcomes[*node as usize].is_some_and(|planned_outcome| planned_outcome.goes_first)
@@ -439,7 +446,7 @@ impl<'a> Draft<'_, 'a> {
 
 /// Whether the declaration chooses the id, and changes it. A collision is then with an unrelated object, so
 /// deleting the old one would only lose it.
-fn takes_another_id(case: &Case<'_, '_>, patch: &[PatchOp]) -> bool {
+fn takes_another_id(case: &DeclaredResource<'_, '_>, patch: &[PatchOp]) -> bool {
     let LookupRule::ByNativeId(path) = &case.capabilities.lookup else { return false };
     patch.iter().filter(|operation| operation.path == *path).any(|operation| {
         let after = operation.after.as_ref().and_then(Planned::comparable);

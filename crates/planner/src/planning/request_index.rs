@@ -1,7 +1,9 @@
 //! Indexes a plan request: numbers the declared resources and the rows, and matches them with each other.
+//!
+//! A *node* is a declared resource, a *row* is the state's record of a resource, and a *kind* is the index of a type.
 
 use super::ambiguity::Parting;
-use super::matching::Unchecked;
+use super::matching::UncheckedMove;
 use crate::change::{IgnoredChanges, is_private};
 use crate::graph::narrow;
 use crate::{Import, ImportKey, PlanRequest};
@@ -44,7 +46,7 @@ impl Node<'_> {
 
 /// The result of reading a row's object.
 #[derive(Clone, Copy)]
-pub(crate) enum Seen<'a> {
+pub(crate) enum ReadResult<'a> {
     /// It was not read, or the observation is of another object.
     NotRead,
     /// It exists, with these properties.
@@ -104,11 +106,11 @@ pub(crate) struct RequestIndex<'a> {
     /// Parallel to the request's rows: the declared resource that each is matched with.
     pub(crate) row_nodes: Vec<Option<u32>>,
     /// Parallel to the request's rows.
-    pub(crate) seen: Vec<Seen<'a>>,
+    pub(crate) seen: Vec<ReadResult<'a>>,
     pub(crate) row_index: FxHashMap<&'a RowId, usize>,
     /// The rows that move to another stack or target.
     pub(crate) moved: FxHashSet<usize>,
-    pub(super) unchecked: Unchecked,
+    pub(super) unchecked: UncheckedMove,
     /// The declarations that keep the rows with their labels, whatever objects they name.
     pub(super) staying: FxHashSet<usize>,
     /// The declarations that have left the rows with their labels.
@@ -120,8 +122,8 @@ pub(crate) struct RequestIndex<'a> {
     stack_index: FxHashMap<&'a StackKey, usize>,
     /// The name of the stack of the project's targets.
     targets: StackKey,
-    labels: Chains<'a>,
-    row_labels: Chains<'a>,
+    labels: LabelIndex<'a>,
+    row_labels: LabelIndex<'a>,
     /// The stacks of the request by their ids.
     stack_ids: FxHashMap<&'a StackId, usize>,
 }
@@ -129,12 +131,12 @@ pub(crate) struct RequestIndex<'a> {
 /// A multimap from stack and label to indices, in order. `first` holds the head of each chain, and `next` the
 /// links.
 #[derive(Default)]
-struct Chains<'a> {
+struct LabelIndex<'a> {
     first: FxHashMap<(usize, &'a str), u32>,
     next: Vec<Option<u32>>,
 }
 
-impl<'a> Chains<'a> {
+impl<'a> LabelIndex<'a> {
     fn new(entries: &[Option<(usize, &'a Label)>]) -> Self {
         let mut chains = Self { first: FxHashMap::default(), next: vec![None; entries.len()] };
         chains.first.reserve(entries.len());
@@ -155,12 +157,12 @@ impl<'a> Chains<'a> {
 impl<'a> RequestIndex<'a> {
     /// Indexes the request. Reports the declared types that the catalog does not know, and ambiguous renames.
     pub(crate) fn new(request: &'a PlanRequest<'a>, found: &mut Diagnostics) -> Self {
-        Self::assuming(request, Unchecked::Impossible, found)
+        Self::assuming(request, UncheckedMove::Impossible, found)
     }
 
     pub(super) fn assuming(
         request: &'a PlanRequest<'a>,
-        unchecked: Unchecked,
+        unchecked: UncheckedMove,
         found: &mut Diagnostics,
     ) -> Self {
         let world = Self::build(request, unchecked, FxHashSet::default());
@@ -178,7 +180,7 @@ impl<'a> RequestIndex<'a> {
 
     pub(super) fn build(
         request: &'a PlanRequest<'a>,
-        unchecked: Unchecked,
+        unchecked: UncheckedMove,
         staying: FxHashSet<usize>,
     ) -> Self {
         let desired = request.desired;
@@ -212,8 +214,8 @@ impl<'a> RequestIndex<'a> {
                 .chain(stacks().map(|(at, stack)| (&stack.key, at)))
                 .collect(),
             targets: target_stack(request),
-            labels: Chains::default(),
-            row_labels: Chains::new(&row_labels),
+            labels: LabelIndex::default(),
+            row_labels: LabelIndex::new(&row_labels),
             stack_ids,
         };
         world.add_nodes();
@@ -257,7 +259,7 @@ impl<'a> RequestIndex<'a> {
         }
         self.match_aliases();
         let labels: Vec<_> = self.nodes.iter().map(|node| Some((node.stack, &node.resource.label))).collect();
-        self.labels = Chains::new(&labels);
+        self.labels = LabelIndex::new(&labels);
         self.match_moves();
         self.name_rows();
     }
@@ -328,9 +330,10 @@ impl<'a> RequestIndex<'a> {
         let is_live = |row: usize| self.request.rows[row].is_live();
         for node in 0..self.nodes.len() {
             let Node { stack, resource, row, .. } = self.nodes[node];
-            let Some(alias) = resource.alias.as_ref().filter(|_| !row.is_some_and(is_live)) else {
-                continue;
-            };
+            let Some(alias) = &resource.alias else { continue };
+            if row.is_some_and(is_live) {
+            continue;
+            }
             let matching = match self.stack(stack).matching {
                 Matching::Label | Matching::TypeLabel => Matching::TypeLabel,
                 Matching::TypeLabelTarget => Matching::TypeLabelTarget,
@@ -374,8 +377,8 @@ impl<'a> RequestIndex<'a> {
         let rules = self.request.catalog.get(name);
         let has_private =
             rules.as_ref().is_some_and(|rules| {
-                rules.schema().properties.values().any(|it| {
-                    is_private(&it.hint) || it.within.as_ref().is_some_and(|it| it.has(&is_private))
+                rules.schema().properties.values().any(|property| {
+                    is_private(&property.hint) || property.within.as_ref().is_some_and(|within| within.has(&is_private))
                 })
             });
         let has_edges = |kind| rules.as_ref().is_some_and(|rules| rules.schema().has_edges(kind));
@@ -424,7 +427,7 @@ impl<'a> RequestIndex<'a> {
     pub(crate) fn row_object(&self, row: usize) -> Option<(&'a Object, &'a Stored)> {
         let object = self.request.rows[row].current.as_ref()?;
         let answered = match self.seen[row] {
-            Seen::Present(properties) => properties,
+            ReadResult::Present(properties) => properties,
             _ => &object.echo,
         };
         Some((object, answered))
@@ -573,18 +576,18 @@ pub(super) fn matches_target(row: &Row, resource: &ResourceDesired) -> bool {
 }
 
 /// The observation of each row. One of an object other than the row's current one is ignored.
-fn seen<'a>(request: &'a PlanRequest<'a>, row_index: &FxHashMap<&'a RowId, usize>) -> Vec<Seen<'a>> {
-    let mut seen = vec![Seen::NotRead; request.rows.len()];
+fn seen<'a>(request: &'a PlanRequest<'a>, row_index: &FxHashMap<&'a RowId, usize>) -> Vec<ReadResult<'a>> {
+    let mut seen = vec![ReadResult::NotRead; request.rows.len()];
     for (id, observation) in request.observations {
         let Some(&at) = row_index.get(id) else { continue };
         let current = request.rows[at].current.as_ref().map(|object| &object.native_id);
         seen[at] = match observation {
             Observation::Present { native_id, properties, .. } if current == Some(native_id) => {
-                Seen::Present(properties)
+                ReadResult::Present(properties)
             }
-            Observation::Gone { native_id, .. } if current == Some(native_id) => Seen::Gone,
-            Observation::Failed { message, .. } => Seen::Failed(message),
-            _ => Seen::NotRead,
+            Observation::Gone { native_id, .. } if current == Some(native_id) => ReadResult::Gone,
+            Observation::Failed { message, .. } => ReadResult::Failed(message),
+            _ => ReadResult::NotRead,
         };
     }
     seen

@@ -1,11 +1,11 @@
 //! Replacing an object because the user asks for it, whether or not anything changed.
 
-use super::case::Case;
+use super::case::DeclaredResource;
 use super::cause::declaration_place;
-use super::declare::Change;
-use super::draft::Draft;
+use super::declare::PendingChange;
+use super::draft::PlanDraft;
 use super::resolve::SecretSource;
-use crate::change::{Subject, Verdict, judge};
+use crate::change::{ExistingObject, Verdict, judge};
 use formwork_core_model::{
     Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, LookupRule, Object, PatchOp,
     Path, PlanOverrides, Row,
@@ -22,7 +22,7 @@ pub(crate) fn is_requested(handling: &PlanOverrides) -> bool {
 }
 
 /// Whether a replacement keeps the old object, and leaves the properties as they are that no two objects share.
-fn collides_with_retained(case: &Case<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
+fn collides_with_retained(case: &DeclaredResource<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
     let unique = match &case.capabilities.lookup {
         LookupRule::ByNativeId(path) => std::slice::from_ref(path),
         LookupRule::ByUnique(paths) => paths,
@@ -40,8 +40,8 @@ fn collides_with_retained(case: &Case<'_, '_>, object: &Object, patch: &[PatchOp
         && !patch.iter().any(|change| change.immutable)
 }
 
-impl<'a> Draft<'_, 'a> {
-    pub(super) fn refuse_name_of_retained(&mut self, case: &Case<'_, '_>) {
+impl<'a> PlanDraft<'_, 'a> {
+    pub(super) fn reject_name_of_retained(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
         let text = format!(
             "Cannot replace `{}`: its old object is retained, and the new one would have the same name",
@@ -57,14 +57,14 @@ impl<'a> Draft<'_, 'a> {
     /// label.
     pub(crate) fn replace_regardless(
         &mut self,
-        case: &Case<'_, 'a>,
+        case: &DeclaredResource<'_, 'a>,
         row: &'a Row,
         object: &'a Object,
         why: &str,
     ) {
-        self.refuse_missing_previous(case, Some(&object.sent));
+        self.reject_missing_previous(case, Some(&object.sent));
         let (bag, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
-        let subject = Subject {
+        let subject = ExistingObject {
             schema: case.schema,
             capabilities: case.capabilities,
             ownership: self.world.stack(case.node.stack).ownership,
@@ -80,12 +80,12 @@ impl<'a> Draft<'_, 'a> {
             | Verdict::Undetermined { patch, .. } => patch,
         };
         if is_requested(&case.resource().handling) && collides_with_retained(case, object, &patch) {
-            self.refuse_name_of_retained(case);
+            self.reject_name_of_retained(case);
         }
         let why = format!("`{}` {why}", case.resource().label);
         self.replace(
             case,
-            Change { row, object, bag, declared: None, inputs },
+            PendingChange { row, object, bag, declared: None, inputs },
             patch,
             Condition::Always,
             Some(why),

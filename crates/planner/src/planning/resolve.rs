@@ -10,12 +10,12 @@ mod repeated;
 
 pub(crate) use foreseen::Sources;
 
-use super::consult::Values;
-use super::draft::{Identity, PlannedOutcome};
+use super::consult::ReferenceValues;
+use super::draft::{NativeIdEffect, PlannedOutcome};
 use super::in_place::name_paths;
-use super::marking::Marking;
+use super::marking::SecrecyChanges;
 use super::request_index::{Referent, RequestIndex};
-use crate::change::{Bag, Ingredient, Member, Recipe, View, hint};
+use crate::change::{DeclaredProperties, DerivationOperand, Member, Derivation, View, hint};
 use crate::opinion::{Opinion, Piece};
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
@@ -74,8 +74,8 @@ pub(crate) struct Resolver<'r, 'a> {
     /// Providers' opinions on the resources that were planned before this one.
     pub(crate) foreseen: &'r FxHashMap<u32, &'r Opinion>,
     /// The values that become secret in those resources.
-    pub(crate) marked: &'r FxHashMap<u32, Marking>,
-    pub(crate) values: Values,
+    pub(crate) marked: &'r FxHashMap<u32, SecrecyChanges>,
+    pub(crate) values: ReferenceValues,
     /// If set, collects the pieces of each secret, for a question to the provider.
     pub(crate) sources: Option<&'r Sources>,
     pub(crate) stack: usize,
@@ -85,16 +85,16 @@ pub(crate) struct Resolver<'r, 'a> {
     pub(crate) has_private: bool,
     /// The properties that were last sent, for values that are kept.
     pub(crate) previous: Option<&'a Stored>,
-    pub(crate) keeping: SecretSource,
+    pub(crate) secret_source: SecretSource,
     pub(crate) found: &'r mut Diagnostics,
 }
 
 impl<'a> Resolver<'_, 'a> {
     /// The declared properties, as far as they are known.
-    pub(crate) fn bag(&mut self) -> Bag<'a> {
+    pub(crate) fn bag(&mut self) -> DeclaredProperties<'a> {
         match &self.resource.properties {
             Expr::Plain(Json::Object(members)) => {
-                Bag(members.iter().map(|(name, value)| (name.into(), self.literal(name, value))).collect())
+                DeclaredProperties(members.iter().map(|(name, value)| (name.into(), self.literal(name, value))).collect())
             }
             Expr::Object(members) => {
                 let resolved = members.iter().filter_map(|(name, value)| {
@@ -107,13 +107,13 @@ impl<'a> Resolver<'_, 'a> {
                     };
                     Some((Cow::Borrowed(&**name), member?))
                 });
-                Bag(resolved.collect())
+                DeclaredProperties(resolved.collect())
             }
             // All properties are one expression. No front end produces this, but the model allows it.
             whole => {
                 let resolved = self.value(whole, &mut Path::root());
                 let members = resolved.and_then(|value| value.members()).unwrap_or_default();
-                Bag(members
+                DeclaredProperties(members
                     .into_iter()
                     .map(|(name, value)| (Cow::Owned(name.to_string()), Member::Planned(Cow::Owned(value))))
                     .collect())
@@ -123,7 +123,7 @@ impl<'a> Resolver<'_, 'a> {
 
     /// A literal property: borrowed, unless it contains secrets.
     fn literal(&self, name: &str, value: &'a Json) -> Member<'a> {
-        let split = self.has_private.then(|| self.split(value, &Path::of([name]))).flatten();
+        let split = if self.has_private { self.split(value, &Path::of([name])) } else { None };
         split.map_or(Member::Json(value), |split| Member::Planned(Cow::Owned(split)))
     }
 
@@ -177,14 +177,14 @@ impl<'a> Resolver<'_, 'a> {
             ExprLeaf::Formula(formula, operands) => Some(self.computed(formula, operands, path)),
             ExprLeaf::KeepPrevious => {
                 let previous = self.previous_at(path)?;
-                if self.keeping.is_lost(&previous) {
+                if self.secret_source.is_lost(&previous) {
                     self.found.push(unavailable(self.world, self.resource, path));
                 }
                 Some(kept(&previous))
             }
             ExprLeaf::Once(value) => match self.previous_at(path) {
                 Some(previous)
-                    if self.keeping != SecretSource::MustSend || !self.keeping.is_lost(&previous) =>
+                    if self.secret_source != SecretSource::MustSend || !self.secret_source.is_lost(&previous) =>
                 {
                     Some(
                         marked_once(value, &previous)
@@ -196,6 +196,7 @@ impl<'a> Resolver<'_, 'a> {
         }
     }
 
+    /// The planned value of a reference at `path`: its value, the digest of a secret, or unknown.
     fn reference(&mut self, reference: &Ref, path: &Path) -> Planned {
         let secrecy = self.secrecy;
         let is_secret = |value: Option<&Json>| {
@@ -238,6 +239,7 @@ impl<'a> Resolver<'_, 'a> {
         Diagnostic::error(DiagnosticCode::InputTooLarge, full, message).at(place)
     }
 
+    /// The planned value of a string with references or secrets in it.
     fn template(&mut self, parts: &'a [Part], path: &Path) -> Planned {
         let key = self.world.request.key;
         let mut text = String::new();
@@ -301,21 +303,21 @@ impl<'a> Resolver<'_, 'a> {
             Referent::Node(node) => match self.outcome(node) {
                 Some(mut planned_outcome) => {
                     match self.foresee(node, reference) {
-                        foreseen::Foreseen::Value(known) => return known,
-                        foreseen::Foreseen::Unchanged => planned_outcome.settled = true,
-                        foreseen::Foreseen::Nothing => {}
+                        foreseen::Prediction::Value(known) => return known,
+                        foreseen::Prediction::Unchanged => planned_outcome.settled = true,
+                        foreseen::Prediction::Nothing => {}
                     }
                     let fixed = match planned_outcome.identity {
-                        Identity::Stays => {
+                        NativeIdEffect::Stays => {
                             self.is_fixed(node, &reference.path)
                                 || self.stays_through_marking(node, reference)
                                 || self.is_left_unchanged(planned_outcome, reference)
                         }
-                        Identity::Renamed => match self.new_name(node, &reference.path) {
+                        NativeIdEffect::Renamed => match self.new_name(node, &reference.path) {
                             Some(name) => return select(name, reference.json.as_ref()),
                             None => self.is_declared_fixed(node, &reference.path),
                         },
-                        Identity::MayChange | Identity::Changes => match self.repeated_value(node, reference)
+                        NativeIdEffect::MayChange | NativeIdEffect::Changes => match self.repeated_value(node, reference)
                         {
                             Some(value) => return select(value, reference.json.as_ref()),
                             None => false,
@@ -325,12 +327,12 @@ impl<'a> Resolver<'_, 'a> {
                 }
                 None => return RefValue::Unknown,
             },
-            Referent::Row(row) => (self.world.row_object(row), Identity::Stays, true),
+            Referent::Row(row) => (self.world.row_object(row), NativeIdEffect::Stays, true),
             Referent::Nothing | Referent::Several => return RefValue::Unknown,
         };
         let Some((object, answered)) = there else { return RefValue::Unknown };
         let part = match &reference.path {
-            RefPath::NativeId if identity == Identity::Stays => {
+            RefPath::NativeId if identity == NativeIdEffect::Stays => {
                 return select(Json::from(object.native_id.as_str()), reference.json.as_ref());
             }
             RefPath::Property(path) if settled => descend(View::of(answered), path.segments()),
@@ -487,11 +489,11 @@ impl<'a> Resolver<'_, 'a> {
 /// Whether a text that was sent in the clear consists of these pieces.
 fn spells(sent: &Json, pieces: &[TextPiece], key: &InstanceKey) -> bool {
     let ingredient = |piece: &TextPiece| match piece {
-        TextPiece::Text(text) => Ingredient::public(text.as_str().into(), None),
-        TextPiece::Secret(digest) => Ingredient::secret(*digest, None),
+        TextPiece::Text(text) => DerivationOperand::public(text.as_str().into(), None),
+        TextPiece::Secret(digest) => DerivationOperand::secret(*digest, None),
     };
-    let ingredients: Vec<Ingredient> = pieces.iter().map(ingredient).collect();
-    Recipe::Text.yields(&ingredients, &Stored::Plain(sent.clone()), None, key)
+    let ingredients: Vec<DerivationOperand> = pieces.iter().map(ingredient).collect();
+    Derivation::Text.yields(&ingredients, &Stored::Plain(sent.clone()), None, key)
 }
 
 /// The first value of a `setOnce`, if it was stored in the clear and is now declared as a secret.

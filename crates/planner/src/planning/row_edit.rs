@@ -1,6 +1,6 @@
 //! The steps of a state edit that rewrites objects. They have no declaration, and call no provider.
 
-use super::draft::blank;
+use super::draft::blank_step;
 use crate::graph::narrow;
 use formwork_core_model::{
     Action, BaseRow, Catalog, EditRole, Label, Object, PinnedType, Plan, Row, RowId, RowRef, StackId, Step,
@@ -34,7 +34,7 @@ pub fn add_edit<'p>(
     let type_name = row.map(|row| &row.type_name).or(object.map(|object| &object.type_name));
     let type_name = type_name.cloned().unwrap_or_else(|| "".into());
     let target = object.map(|object| object.target.clone()).unwrap_or_default();
-    let mut step = blank(stack, label, name, type_name, target, Action::Edit { role });
+    let mut step = blank_step(stack, label, name, type_name, target, Action::Edit { role });
     step.id = StepId(narrow(plan.steps.len()));
     step.after_steps
         .extend(plan.steps.iter().rfind(|other| other.edit_role().is_some()).map(|other| other.id));
@@ -46,8 +46,8 @@ pub fn add_edit<'p>(
     }
 
     // The base rejects the plan if the row changes, or the new label is taken, before the plan starts.
-    let namesakes = neighbours.iter().filter(|other| row.is_none() && other.label == *label);
-    let mut beside: Vec<RowId> = namesakes.map(|other| other.id.clone()).collect();
+    let same_label = neighbours.iter().filter(|other| row.is_none() && other.label == *label);
+    let mut beside: Vec<RowId> = same_label.map(|other| other.id.clone()).collect();
     beside.sort_unstable();
     let revision = row.map(|row| (row.id.clone(), row.revision));
     plan.bases.push(BaseRow {

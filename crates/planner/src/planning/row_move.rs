@@ -1,6 +1,6 @@
 //! The plan that gives one row another stack or label, without a declaration. It has one step and calls no provider.
 
-use super::draft::blank;
+use super::draft::blank_step;
 use formwork_core_model::{
     Action, BaseRow, Catalog, Cause, Label, OnFailure, OperationKind, Ownership, PLAN_FORMAT, Patch,
     PinnedType, Plan, PlannedStack, Row, RowId, RowRef, StackId, StackKey,
@@ -26,14 +26,14 @@ pub struct RowMove<'a> {
 pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
     let RowMove { row, from, to: (stack, to), label, neighbours } = *request;
     let object = row.current.as_ref();
-    let target = object.map(|it| it.target.clone()).unwrap_or_default();
+    let target = object.map(|object| object.target.clone()).unwrap_or_default();
     let action = Action::Rename { from: row.label.clone() };
     let mut step =
-        blank(stack, label, RowRef::Existing(row.id.clone()), row.type_name.clone(), target, action);
+        blank_step(stack, label, RowRef::Existing(row.id.clone()), row.type_name.clone(), target, action);
     if *stack != row.stack {
         step.patch = Patch::of_move((&from.name, &to.name), ("", ""));
     }
-    step.deletion_policy = object.map(|it| it.deletion_policy).unwrap_or_default();
+    step.deletion_policy = object.map(|object| object.deletion_policy).unwrap_or_default();
     step.references = row.references.iter().cloned().map(RowRef::Existing).collect();
     step.metadata.clone_from(row.declared_metadata());
     step.position = row.position;
@@ -48,7 +48,7 @@ pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
     };
     // These bases reject the plan if the row changes, or the new label is taken, before the plan starts.
     let mut beside: Vec<RowId> =
-        neighbours.iter().filter(|it| it.label == *label).map(|it| it.id.clone()).collect();
+        neighbours.iter().filter(|other| other.label == *label).map(|other| other.id.clone()).collect();
     beside.sort_unstable();
     let bases =
         vec![base(&row.stack, Some((row.id.clone(), row.revision)), Vec::new()), base(stack, None, beside)];

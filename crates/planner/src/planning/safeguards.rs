@@ -1,15 +1,15 @@
 //! The deletion policy that a delete or a replacement obeys: the stricter of the stored and the declared one.
 
-use super::case::Case;
+use super::case::DeclaredResource;
 use super::declare::existing;
-use super::draft::{Draft, blank};
-use super::request_index::{RequestIndex, Seen};
+use super::draft::{PlanDraft, blank_step};
+use super::request_index::{RequestIndex, ReadResult};
 use formwork_core_model::{
     Action, BaseRow, Cause, Certainty, DeletionPolicy, Guard, Object, PinnedType, Row, RowRef, Step, stricter,
 };
 use rustc_hash::FxHashMap;
 
-impl Case<'_, '_> {
+impl DeclaredResource<'_, '_> {
     /// The stricter of the declared policy and that of an object of this resource.
     pub(crate) fn policy_for(&self, object: &Object) -> DeletionPolicy {
         stricter(object.deletion_policy, self.resource().deletion_policy)
@@ -61,7 +61,7 @@ impl RequestIndex<'_> {
     }
 }
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// The policy for an object of a row that has no declaration.
     pub(crate) fn removal_policy(&self, row: usize, stored: DeletionPolicy) -> DeletionPolicy {
         stricter(stored, self.undeclared_policies.get(&row).copied().unwrap_or_default())
@@ -75,10 +75,13 @@ impl Draft<'_, '_> {
         removed.sort_unstable();
         for at in removed {
             let row = &world.request.rows[at];
-            let Some(object) = row.current.as_ref().filter(|_| row.intent.is_none()) else { continue };
+            let Some(object) = &row.current else { continue };
+            if row.intent.is_some() {
+            continue;
+            }
             let policy = self.removal_policy(at, object.deletion_policy);
             let exists =
-                !matches!(world.seen[at], Seen::Gone) && !world.abilities(&object.type_name).data_source;
+                !matches!(world.seen[at], ReadResult::Gone) && !world.abilities(&object.type_name).data_source;
             if exists && policy != object.deletion_policy {
                 self.pin_name(&object.type_name);
                 self.push(policy_record(row, object, policy), Some(at));
@@ -106,7 +109,7 @@ impl Draft<'_, '_> {
 fn policy_record(row: &Row, object: &Object, policy: DeletionPolicy) -> Step {
     let label = &row.label;
     let type_name = object.type_name.clone();
-    let mut step = blank(&row.stack, label, existing(row), type_name, object.target.clone(), Action::Record);
+    let mut step = blank_step(&row.stack, label, existing(row), type_name, object.target.clone(), Action::Record);
     step.guard =
         Guard::Unchanged { native_id: object.native_id.clone(), generation: row.generation, baseline: None };
     step.deletion_policy = policy;

@@ -72,7 +72,8 @@ impl RequestIndex<'_> {
     /// Whether a row's object has the known values of a declaration, apart from its name.
     fn resembles(&self, node: usize, row: usize) -> bool {
         let rules = self.kind(self.nodes[node].kind).rules.as_deref();
-        let (Some(rules), Some(object)) = (rules, &self.request.rows[row].current) else { return true };
+        let Some(rules) = rules else { return true };
+        let Some(object) = &self.request.rows[row].current else { return true };
         let name = self.name_of(row).map_or_else(|| unique_paths(rules).to_vec(), |name| name.paths);
         let paths = rules.schema().properties.keys().map(|key| Path::of([key]));
         paths.filter(|path| name.iter().all(|part| !path.contains(part))).all(|path| {

@@ -1,4 +1,5 @@
-//! Orders the steps at one target by the [`Tier`]s of their objects.
+//! Orders the steps at one target by the [`Tier`]s of their objects: ranks that a type assigns where objects depend on
+//! each other without references.
 //!
 //! These waits are only a convention of the target, so they come last, and one that would close a cycle is dropped. A write
 //! [only follows](formwork_core_model::Plan::only_follows) an earlier write; a delete needs the steps that it waits for to succeed.
@@ -19,7 +20,7 @@ type Wait = (usize, usize);
 
 /// The steps of one row.
 #[derive(Clone, Copy)]
-struct Member {
+struct RowSteps {
     /// The step that waits. A replacement must not delete its object before it can create the new one.
     first: usize,
     /// The step that others wait for, if they may.
@@ -27,7 +28,7 @@ struct Member {
 }
 
 /// The members of one order, by their turn.
-type Turns = BTreeMap<u8, Vec<Member>>;
+type Turns = BTreeMap<u8, Vec<RowSteps>>;
 
 /// Adds the waits between tiers, and sorts the steps again.
 pub(crate) fn by_tiers(world: &RequestIndex<'_>, mut steps: Vec<Step>, bases: &mut [BaseRow]) -> Vec<Step> {
@@ -78,7 +79,7 @@ pub(super) fn text_at<L: Clone>(properties: &Tree<L>, path: &Path) -> Option<Str
 
 /// A row's write, with its tier.
 struct Write {
-    member: Member,
+    member: RowSteps,
     at: usize,
     tier: Tier,
     /// Whether it can be sent without any object of a higher rank.
@@ -87,7 +88,7 @@ struct Write {
 
 /// The orders of the writes, within each stack and target.
 fn write_orders(steps: &[Step], writes: &[(usize, Tier)]) -> Vec<Turns> {
-    let of_row: FxHashMap<&RowRef, (usize, Tier)> = writes.iter().map(|it| (&steps[it.0].row, *it)).collect();
+    let of_row: FxHashMap<&RowRef, (usize, Tier)> = writes.iter().map(|&(at, tier)| (&steps[at].row, (at, tier))).collect();
     // For each step, the highest rank that has to be written before it starts, and before it ends.
     let mut starts = vec![0; steps.len()];
     let mut ends = vec![0; steps.len()];
@@ -97,14 +98,15 @@ fn write_orders(steps: &[Step], writes: &[(usize, Tier)]) -> Vec<Turns> {
         let needs = awaited(step).map(|on| if steps[on].row == step.row { starts[on] } else { ends[on] });
         starts[at] = needs.max().unwrap_or_default();
         ends[at] = awaited(step).map(|on| ends[on]).max().unwrap_or_default();
-        let Some(&(last, tier)) = of_row.get(&step.row).filter(|_| step.action != Action::Resolve) else {
-            continue;
-        };
+        if step.action == Action::Resolve {
+        continue;
+        }
+        let Some(&(last, tier)) = of_row.get(&step.row) else { continue };
         ends[at] = ends[at].max(if tier.is_awaited { tier.rank } else { u8::MAX });
         let first = *first.entry(&step.row).or_insert(at);
         if at == last {
             // An object that refers to a later one, such as a load balancer's address, would hold up what that needs.
-            let member = Member { first, last: (ends[at] == tier.rank).then_some(at) };
+            let member = RowSteps { first, last: (ends[at] == tier.rank).then_some(at) };
             let write = Write { member, at, tier, is_free: starts[at] <= tier.rank };
             groups.entry((&step.stack, &step.target.name)).or_default().push(write);
         }
@@ -120,15 +122,15 @@ fn orders_of(writes: &[Write]) -> Vec<Turns> {
         all.entry(write.tier.rank).or_default().push(write.member);
     }
     let after_the_others = |rank: &u8| {
-        let members = |is_wanted: &dyn Fn(&Write) -> bool| -> Vec<Member> {
+        let members = |is_wanted: &dyn Fn(&Write) -> bool| -> Vec<RowSteps> {
             writes
                 .iter()
-                .filter(|it| is_wanted(it))
-                .map(|it| Member { first: it.at, last: Some(it.at) })
+                .filter(|write| is_wanted(write))
+                .map(|write| RowSteps { first: write.at, last: Some(write.at) })
                 .collect()
         };
-        let others = members(&|it| !it.tier.is_awaited && it.is_free && it.tier.rank < *rank);
-        Turns::from([(0, others), (1, members(&|it| it.tier == Tier::awaited(*rank)))])
+        let others = members(&|write| !write.tier.is_awaited && write.is_free && write.tier.rank < *rank);
+        Turns::from([(0, others), (1, members(&|write| write.tier == Tier::awaited(*rank)))])
     };
     let later: Vec<Turns> = all.keys().map(after_the_others).collect();
     std::iter::once(all).chain(later).collect()
@@ -143,14 +145,14 @@ fn delete_orders(steps: &[Step], deletes: &[(usize, Tier)]) -> Vec<Turns> {
     let mut orders: BTreeMap<_, Turns> = BTreeMap::new();
     for &(at, tier) in deletes {
         let turns = orders.entry((&steps[at].target.name, steps[at].wave)).or_default();
-        turns.entry(u8::MAX - tier.rank).or_default().push(Member { first: at, last: Some(at) });
+        turns.entry(u8::MAX - tier.rank).or_default().push(RowSteps { first: at, last: Some(at) });
     }
     orders.into_values().collect()
 }
 
 /// Makes each member wait for those of all earlier turns.
 fn add_waits(turns: &Turns, waits: &mut Vec<Wait>) {
-    let mut earlier: Vec<Member> = Vec::new();
+    let mut earlier: Vec<RowSteps> = Vec::new();
     for members in turns.values() {
         if earlier.len() * members.len() > MAX_WAITS
             && let Some(gate) = earlier.pop()
@@ -161,7 +163,7 @@ fn add_waits(turns: &Turns, waits: &mut Vec<Wait>) {
         for member in members {
             waits.extend(earlier.iter().filter_map(|on| Some((member.first, on.last?))));
         }
-        earlier.extend(members.iter().filter(|it| it.last.is_some()));
+        earlier.extend(members.iter().filter(|member| member.last.is_some()));
     }
 }
 
@@ -171,8 +173,8 @@ mod tests {
 
     #[test]
     fn large_tiers_wait_through_one_step() {
-        let members = |steps: std::ops::Range<usize>| -> Vec<Member> {
-            steps.map(|at| Member { first: at, last: Some(at) }).collect()
+        let members = |steps: std::ops::Range<usize>| -> Vec<RowSteps> {
+            steps.map(|at| RowSteps { first: at, last: Some(at) }).collect()
         };
         let mut waits = Vec::new();
         add_waits(&[(0, members(0..1000)), (1, members(1000..2000))].into(), &mut waits);

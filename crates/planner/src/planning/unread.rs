@@ -1,18 +1,18 @@
 //! Warns of a declared value that can be neither read nor changed, and that an existing object was never sent.
 
-use super::case::Case;
+use super::case::DeclaredResource;
 use super::cause::declaration_place;
-use super::draft::Draft;
-use crate::change::{Bag, Subject, Verdict, has_unread, taken_as_given};
+use super::draft::PlanDraft;
+use crate::change::{DeclaredProperties, ExistingObject, Verdict, has_unread, taken_as_given};
 use formwork_core_model::{Diagnostic, DiagnosticCode, ExprLeaf};
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// Warns of each such value. An import describes an object that exists, so it gets a warning only for a reference.
     pub(super) fn warn_taken_as_given(
         &mut self,
-        case: &Case<'_, '_>,
-        subject: &Subject<'_>,
-        bag: &Bag<'_>,
+        case: &DeclaredResource<'_, '_>,
+        subject: &ExistingObject<'_>,
+        bag: &DeclaredProperties<'_>,
         verdict: &Verdict,
     ) {
         let stays =

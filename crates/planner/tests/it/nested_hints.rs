@@ -408,7 +408,7 @@ proptest! {
 
     #[test]
     fn what_is_absorbed_is_already_there(sent in value(), seen in value()) {
-        let [sent, seen] = [sent, seen].map(|it| json!({"spec": it, "rows": it, "bags": {"list": it}}));
+        let [sent, seen] = [sent, seen].map(|part| json!({"spec": part, "rows": part, "bags": {"list": part}}));
         let mut declared = sent.clone();
         amend(&mut declared, &amendments(&sent, &seen));
         let verdict = deep("", declared, sent, "").seen(seen).judged();

@@ -1,10 +1,11 @@
-//! Co-owned collections. A member is *foreign* if it is neither declared nor was last sent.
+//! Co-owned collections: those that others write to as well, such as labels.
+//! A member is *foreign* if it is neither declared nor was last sent.
 //!
 //! Comparisons get the provider's values without the foreign members ([`without_foreign`]), and the engine adds them to the
 //! call of an update ([`with_foreign`]). They never become part of what a row has sent, which is the record of ownership.
 
 use super::edit::{at, items, members};
-use super::pairs::Place;
+use super::pairs::PathHints;
 use crate::change::compare_hinted::is_seen_as;
 use crate::change::view::View;
 use formwork_core_model::{
@@ -106,9 +107,9 @@ pub(in crate::change) fn own_parts(
 }
 
 /// One occurrence of a co-owned collection.
-struct Found<'a> {
+struct Occurrence<'a> {
     collection: &'a CoOwned,
-    place: Place<'a>,
+    place: PathHints<'a>,
     value: Option<Stored>,
     /// The same collection in each of the other versions of the object.
     counterparts: Vec<Option<Stored>>,
@@ -121,7 +122,7 @@ enum Member<'m> {
     Element(&'m Stored),
 }
 
-impl Found<'_> {
+impl Occurrence<'_> {
     /// Whether a collection has a member: by its key, by its index field, or else by its value.
     fn has(&self, collection: &Stored, member: Member<'_>) -> bool {
         let element = match member {
@@ -163,7 +164,7 @@ fn filtered(value: Stored, keeps: impl Fn(Member<'_>) -> bool) -> Stored {
 }
 
 /// A function that returns the new value of a collection; `None` leaves it out.
-type Rewrite<'r> = dyn FnMut(&Found<'_>) -> Option<Stored> + 'r;
+type Rewrite<'r> = dyn FnMut(&Occurrence<'_>) -> Option<Stored> + 'r;
 
 /// Properties in which each co-owned collection is rewritten.
 fn rewritten<'p>(
@@ -174,9 +175,9 @@ fn rewritten<'p>(
 ) -> Cow<'p, Stored> {
     let mut result = Cow::Borrowed(properties);
     for collection in &CoOwned::all_in(schema) {
-        let root = Found {
+        let root = Occurrence {
             collection,
-            place: Place::root(schema),
+            place: PathHints::root(schema),
             value: Some(result.into_owned()),
             counterparts: others.iter().map(|other| Some(Stored::clone(other))).collect(),
         };
@@ -186,9 +187,9 @@ fn rewritten<'p>(
 }
 
 /// Follows `keys` from a value to the collections below it.
-fn walk(here: Found<'_>, keys: &[String], rewrite: &mut Rewrite<'_>) -> Option<Stored> {
+fn walk(here: Occurrence<'_>, keys: &[String], rewrite: &mut Rewrite<'_>) -> Option<Stored> {
     let Some((key, rest)) = keys.split_first() else { return rewrite(&here) };
-    let Found { collection, place, value, counterparts } = here;
+    let Occurrence { collection, place, value, counterparts } = here;
     let value = value?;
     if View::of(&value).item_count().is_some() {
         let elements = items(value);
@@ -196,7 +197,7 @@ fn walk(here: Found<'_>, keys: &[String], rewrite: &mut Rewrite<'_>) -> Option<S
             counterparts.into_iter().map(|other| partners_of(place, &elements, other).into_iter()).collect();
         let walked = elements.into_iter().map(|element| {
             let counterparts = partners.iter_mut().map(|list| list.next().flatten()).collect();
-            let found = Found { collection, place, value: Some(element), counterparts };
+            let found = Occurrence { collection, place, value: Some(element), counterparts };
             walk(found, keys, rewrite).unwrap_or_else(Stored::empty_object)
         });
         return Some(Stored::array(walked.collect()));
@@ -211,7 +212,7 @@ fn walk(here: Found<'_>, keys: &[String], rewrite: &mut Rewrite<'_>) -> Option<S
     let mut has_lost = false;
     for name in names {
         let path = Path::of([&*name]);
-        let found = Found {
+        let found = Occurrence {
             collection,
             place: place.key(&name),
             value: object.get(&name).cloned().filter(is_set),
@@ -234,7 +235,7 @@ fn walk(here: Found<'_>, keys: &[String], rewrite: &mut Rewrite<'_>) -> Option<S
 }
 
 /// For each element of a list, the same element of another version of that list.
-fn partners_of(place: Place<'_>, elements: &[Stored], other: Option<Stored>) -> Vec<Option<Stored>> {
+fn partners_of(place: PathHints<'_>, elements: &[Stored], other: Option<Stored>) -> Vec<Option<Stored>> {
     let others = other.map(items).unwrap_or_default();
     let own_views: Vec<_> = elements.iter().map(View::of).collect();
     let other_views: Vec<_> = others.iter().map(View::of).collect();

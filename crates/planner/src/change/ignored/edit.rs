@@ -1,6 +1,6 @@
 //! Puts values into a tree, and takes them out.
 
-use crate::change::view::{Facet, LeafView};
+use crate::change::view::{ComparableLeaf, LeafView};
 use formwork_core_model::{Json, Path, Segment, Tree};
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub(in crate::change) type Edit<L> = (Path, Option<Tree<L>>);
 
 /// A tree with edits, whose paths are in order and are those before any edit.
-pub(in crate::change) fn edited<L: Facet>(tree: &Tree<L>, edits: Vec<Edit<L>>) -> Tree<L> {
+pub(in crate::change) fn edited<L: ComparableLeaf>(tree: &Tree<L>, edits: Vec<Edit<L>>) -> Tree<L> {
     let (puts, removals): (Vec<_>, Vec<_>) = edits.into_iter().partition(|(_, value)| value.is_some());
     let mut tree = tree.clone();
     // A removal shifts the later elements of its list.
@@ -19,7 +19,7 @@ pub(in crate::change) fn edited<L: Facet>(tree: &Tree<L>, edits: Vec<Edit<L>>) -
     tree
 }
 
-fn put<L: Facet>(tree: Option<Tree<L>>, segments: &[Segment], value: Option<Tree<L>>) -> Option<Tree<L>> {
+fn put<L: ComparableLeaf>(tree: Option<Tree<L>>, segments: &[Segment], value: Option<Tree<L>>) -> Option<Tree<L>> {
     let Some((first, rest)) = segments.split_first() else { return value };
     Some(match first {
         Segment::Key(name) => {
@@ -42,9 +42,9 @@ fn put<L: Facet>(tree: Option<Tree<L>>, segments: &[Segment], value: Option<Tree
 }
 
 /// A reference as its value; anything else as it is.
-fn opened<L: Facet>(tree: Tree<L>) -> Tree<L> {
+fn opened<L: ComparableLeaf>(tree: Tree<L>) -> Tree<L> {
     if let Tree::Leaf(leaf) = &tree
-        && let LeafView::Json(value) = leaf.facet()
+        && let LeafView::Json(value) = leaf.as_view()
     {
         return Tree::Plain(value.clone());
     }
@@ -52,7 +52,7 @@ fn opened<L: Facet>(tree: Tree<L>) -> Tree<L> {
 }
 
 /// The members of an object; none for any other value.
-pub(super) fn members<L: Facet>(tree: Tree<L>) -> IndexMap<Arc<str>, Tree<L>> {
+pub(super) fn members<L: ComparableLeaf>(tree: Tree<L>) -> IndexMap<Arc<str>, Tree<L>> {
     match opened(tree) {
         Tree::Object(members) => members,
         Tree::Plain(Json::Object(members)) => {
@@ -63,7 +63,7 @@ pub(super) fn members<L: Facet>(tree: Tree<L>) -> IndexMap<Arc<str>, Tree<L>> {
 }
 
 /// The elements of an array; none for any other value.
-pub(super) fn items<L: Facet>(tree: Tree<L>) -> Vec<Tree<L>> {
+pub(super) fn items<L: ComparableLeaf>(tree: Tree<L>) -> Vec<Tree<L>> {
     match opened(tree) {
         Tree::Array(items) => items,
         Tree::Plain(Json::Array(items)) => items.into_iter().map(Tree::Plain).collect(),
@@ -72,6 +72,6 @@ pub(super) fn items<L: Facet>(tree: Tree<L>) -> Vec<Tree<L>> {
 }
 
 /// The value at a path, also within the value of a reference.
-pub(super) fn at<L: Facet>(tree: &Tree<L>, path: &Path) -> Option<Tree<L>> {
-    tree.at(path).or_else(|| path.segments().iter().try_fold(tree.clone(), |tree, it| opened(tree).child(it)))
+pub(super) fn at<L: ComparableLeaf>(tree: &Tree<L>, path: &Path) -> Option<Tree<L>> {
+    tree.at(path).or_else(|| path.segments().iter().try_fold(tree.clone(), |tree, segment| opened(tree).child(segment)))
 }

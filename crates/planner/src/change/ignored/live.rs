@@ -1,8 +1,8 @@
 //! Replaces an ignored value with the live one, as far as a read shows it.
 
 use super::edit::{items, members};
-use super::pairs::Place;
-use crate::change::view::{Facet, View};
+use super::pairs::PathHints;
+use crate::change::view::{ComparableLeaf, View};
 use formwork_core_model::{Digest, Path, Segment, Stored, Tree, same};
 use indexmap::IndexMap;
 
@@ -15,9 +15,7 @@ pub(super) struct Merge {
 
 impl Merge {
     /// The live value, with `own`'s secrets and write-only values, which no read returns.
-    pub(super) fn value<L: Facet>(
-        &mut self,
-        (path, place): (&mut Path, Place<'_>),
+    pub(super) fn value<L: ComparableLeaf>(&mut self, path: &mut Path, place: PathHints<'_>,
         own: Option<Tree<L>>,
         live: Option<Stored>,
     ) -> Option<Tree<L>> {
@@ -27,30 +25,31 @@ impl Merge {
             return own;
         }
         if let Some(View::Digest(digest)) = live_view {
-            self.concealed.extend(own.is_some().then(|| (path.clone(), digest)));
+            if own.is_some() {
+            self.concealed.push((path.clone(), digest));
+            }
             return own;
         }
         let is_same = own_view.and_then(View::comparable).zip(live_view.and_then(View::comparable));
         if matches!(own_view, Some(View::Digest(_))) || is_same.is_some_and(|(own, live)| same(&own, &live)) {
             return own;
         }
-        let is_list = live_view.is_some_and(|it| it.item_count().is_some());
-        let is_object = live_view.is_none_or(|it| it.member_count().is_some());
+        let is_list = live_view.is_some_and(|view| view.item_count().is_some());
+        let is_object = live_view.is_none_or(|view| view.member_count().is_some());
         if is_list {
-            return Some(self.list((path, place), own.map(items).unwrap_or_default(), items(live?)));
+            return Some(self.list(path, place, own.map(items).unwrap_or_default(), items(live?)));
         }
         if !is_object {
             return live?.into_plain().map(Tree::Plain);
         }
         let is_there = live.is_some();
-        let merged = self.object((path, place), own, live);
+        let merged = self.object(path, place, own, live);
         // A provider leaves out an object that has only write-only keys.
         (is_there || !merged.is_empty()).then(|| Tree::object(merged))
     }
 
-    fn object<L: Facet>(
-        &mut self,
-        (path, place): (&mut Path, Place<'_>),
+    /// Merges the members of an object by name.
+    fn object<L: ComparableLeaf>(&mut self, path: &mut Path, place: PathHints<'_>,
         own: Option<Tree<L>>,
         live: Option<Stored>,
     ) -> IndexMap<std::sync::Arc<str>, Tree<L>> {
@@ -61,16 +60,15 @@ impl Merge {
         for name in names {
             path.push(Segment::Key(name.clone()));
             let member =
-                self.value((path, place.key(&name)), own.swap_remove(&name), live.swap_remove(&name));
+                self.value(path, place.key(&name), own.swap_remove(&name), live.swap_remove(&name));
             path.pop();
             merged.extend(member.map(|member| (name, member)));
         }
         merged
     }
 
-    fn list<L: Facet>(
-        &mut self,
-        (path, place): (&mut Path, Place<'_>),
+    /// Merges each live element with its counterpart in `own`, in the live order.
+    fn list<L: ComparableLeaf>(&mut self, path: &mut Path, place: PathHints<'_>,
         own: Vec<Tree<L>>,
         live: Vec<Stored>,
     ) -> Tree<L> {
@@ -82,7 +80,7 @@ impl Merge {
         let mut merged = Vec::with_capacity(live.len());
         for (item, partner) in live.into_iter().zip(partners) {
             path.push(Segment::Index(merged.len()));
-            merged.extend(self.value((path, place), partner.and_then(|at| own[at].take()), Some(item)));
+            merged.extend(self.value(path, place, partner.and_then(|at| own[at].take()), Some(item)));
             path.pop();
         }
         Tree::array(merged)

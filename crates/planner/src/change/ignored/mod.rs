@@ -1,4 +1,5 @@
-//! `ignoreChanges`. The change rule knows nothing of it, because at the ignored paths its inputs are made to agree:
+//! Implements `ignoreChanges`. The change rule ([`diff`](super::diff)) knows nothing of it, because its inputs are made
+//! to agree at the ignored paths:
 //!
 //! - the declaration gets the values that were last sent ([`IgnoredChanges::planned_as_sent`]), and
 //! - the observation gets those of the provider's last response ([`IgnoredChanges::as_answered`]).
@@ -14,7 +15,7 @@ mod pairs;
 mod tests;
 
 use super::declared::declared_fingerprint;
-use super::view::{Facet, View};
+use super::view::{ComparableLeaf, View};
 use crate::moves::in_clear;
 use crate::unabsorbed;
 use edit::at;
@@ -76,7 +77,7 @@ impl IgnoredChanges {
     /// the response too: they may derive from it, as a file's digest does.
     pub fn as_answered(&self, schema: Option<&Schema>, observed: &Stored, echo: &Stored) -> Stored {
         let mut edits = self.differences(schema, observed, echo);
-        if let Some(schema) = schema.filter(|_| !edits.is_empty()) {
+        if !edits.is_empty() && let Some(schema) = schema {
             let is_output =
                 |name: &str| schema.property(name).is_none() && name != formwork_core_model::OMITTED_SECRETS;
             let outputs = echo.members().into_iter().flatten().filter(|(name, _)| is_output(name));
@@ -99,7 +100,7 @@ impl IgnoredChanges {
         });
         let sent = sent.unwrap_or_default();
         let selected = self.pairs(Some(schema), declared, &sent).into_iter();
-        edited(declared, selected.map(|it| (it.own, it.other.and_then(|other| at(&sent, &other)))).collect())
+        edited(declared, selected.map(|pair| (pair.own, pair.other.and_then(|other| at(&sent, &other)))).collect())
     }
 
     /// The same for the resolved properties of a step. An earlier value is no longer a reference, since the declaration
@@ -160,7 +161,7 @@ impl IgnoredChanges {
         observed: &Stored,
         declared: &Planned,
     ) -> Vec<DriftedProperty> {
-        let as_sent = |it: &Stored| self.stored_as_sent(schema, it, &object.sent);
+        let as_sent = |state: &Stored| self.stored_as_sent(schema, state, &object.sent);
         let settled = Object { echo: as_sent(&object.echo), ..object.clone() };
         let declared = self.planned_as_sent(schema, declared, &object.sent);
         unabsorbed(schema, capabilities, &settled, &as_sent(observed), &declared)
@@ -182,7 +183,7 @@ impl IgnoredChanges {
         self.merged(schema, properties, live).0
     }
 
-    fn merged<L: Facet>(
+    fn merged<L: ComparableLeaf>(
         &self,
         schema: &Schema,
         properties: &Tree<L>,
@@ -195,7 +196,9 @@ impl IgnoredChanges {
             let there = other.and_then(|other| at(live, &other));
             let was_there = before.is_some();
             let value = merge.value((&mut own, place), before, there);
-            edits.extend((was_there || value.is_some()).then_some((own, value)));
+            if was_there || value.is_some() {
+            edits.push((own, value));
+            }
         }
         (edited(properties, edits), merge.concealed)
     }
@@ -233,13 +236,13 @@ impl IgnoredChanges {
         differing.collect()
     }
 
-    fn pairs<'s, A: Facet, B: Facet>(
+    fn pairs<'s, A: ComparableLeaf, B: ComparableLeaf>(
         &self,
         schema: Option<&'s Schema>,
         own: &Tree<A>,
         other: &Tree<B>,
     ) -> Vec<Pair<'s>> {
-        pairs::pairs((&self.patterns, self.is_loose), schema, View::of(own), View::of(other))
+        pairs::pairs(&self.patterns, self.is_loose, schema, View::of(own), View::of(other))
     }
 }
 

@@ -2,14 +2,14 @@
 
 use crate::change::compare_hinted::MAX_PAIRED;
 use crate::change::rule::is_private;
-use crate::change::view::{Facet, View};
+use crate::change::view::{ComparableLeaf, View};
 use formwork_core_model::{
     FieldHint, Json, NestedHints, Path, PathPattern, Schema, Segment, Selector, UpdateMethod, as_text, same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The selectors that each pattern has left.
-type Rests<'p> = Vec<&'p [Selector]>;
+type RemainingSelectors<'p> = Vec<&'p [Selector]>;
 
 /// A selected value.
 pub(super) struct Pair<'s> {
@@ -17,12 +17,12 @@ pub(super) struct Pair<'s> {
     pub(super) own: Path,
     /// Where it is in the other version, if that has it.
     pub(super) other: Option<Path>,
-    pub(super) place: Place<'s>,
+    pub(super) place: PathHints<'s>,
 }
 
 /// The hints at one place of a type. An array's elements share its place.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Place<'s> {
+pub(super) struct PathHints<'s> {
     /// Set at the root only.
     schema: Option<&'s Schema>,
     pub(super) hint: Option<&'s FieldHint>,
@@ -31,13 +31,13 @@ pub(super) struct Place<'s> {
     pub(super) is_private: bool,
 }
 
-impl<'s> Place<'s> {
+impl<'s> PathHints<'s> {
     pub(super) fn root(schema: &'s Schema) -> Self {
         Self { schema: Some(schema), ..Self::default() }
     }
 
     pub(super) fn key(self, name: &str) -> Self {
-        let (hint, within) = match (self.schema.and_then(|it| it.property(name)), self.within) {
+        let (hint, within) = match (self.schema.and_then(|schema| schema.property(name)), self.within) {
             (Some(property), _) => (Some(&property.hint), property.within.as_deref()),
             (None, Some(hints)) => (Some(&hints.key(name).hint), Some(&hints.key(name).within)),
             (None, None) => (None, None),
@@ -46,8 +46,8 @@ impl<'s> Place<'s> {
     }
 
     /// The value that tells an element from the others of its list: its index field, or else its `name`.
-    fn identity<L: Facet>(self, element: View<'_, L>) -> Option<String> {
-        let found = match self.hint.map(|it| &it.update_method) {
+    fn identity<L: ComparableLeaf>(self, element: View<'_, L>) -> Option<String> {
+        let found = match self.hint.map(|hint| &hint.update_method) {
             Some(UpdateMethod::EntitySet(index)) => {
                 index.0.segments().iter().try_fold(element, |value, segment| match segment {
                     Segment::Key(name) => value.member(name),
@@ -61,13 +61,13 @@ impl<'s> Place<'s> {
 
     /// For each element of one list, the position of the same element in the other. A provider may reorder a list, and
     /// a declaration may gain or lose elements. The members for which `is_ignored` is true are no evidence.
-    pub(super) fn partners<A: Facet, B: Facet>(
+    pub(super) fn partners<A: ComparableLeaf, B: ComparableLeaf>(
         self,
         own: &[View<'_, A>],
         other: &[View<'_, B>],
         is_ignored: &dyn Fn(&str) -> bool,
     ) -> Vec<Option<usize>> {
-        let index_field = match self.hint.map(|it| &it.update_method) {
+        let index_field = match self.hint.map(|hint| &hint.update_method) {
             Some(UpdateMethod::EntitySet(index)) => index.0.to_string(),
             _ => "name".to_owned(),
         };
@@ -90,10 +90,10 @@ impl<'s> Place<'s> {
         let mut taken = vec![false; other.len()];
         // First like elements at the same position, then like ones elsewhere, then whatever is at the same position.
         for (anywhere, must_resemble) in [(false, true), (true, true), (false, false)] {
-            for (at, partner) in partners.iter_mut().enumerate().filter(|(_, it)| it.is_none()) {
+            for (at, partner) in partners.iter_mut().enumerate().filter(|(_, partner)| partner.is_none()) {
                 let mut candidates = if anywhere { 0..MAX_PAIRED } else { at..at + 1 };
                 *partner = candidates
-                    .find(|it| taken.get(*it) == Some(&false) && (!must_resemble || resembles(at, *it)));
+                    .find(|candidate| taken.get(*candidate) == Some(&false) && (!must_resemble || resembles(at, *candidate)));
                 if let Some(found) = *partner {
                     taken[found] = true;
                 }
@@ -103,13 +103,13 @@ impl<'s> Place<'s> {
     }
 
     /// The positions of elements by their identities; `None` unless each has its own.
-    fn by_identity<L: Facet>(self, items: &[View<'_, L>]) -> Option<FxHashMap<String, usize>> {
+    fn by_identity<L: ComparableLeaf>(self, items: &[View<'_, L>]) -> Option<FxHashMap<String, usize>> {
         let positions = items.iter().enumerate().map(|(at, item)| Some((self.identity(*item)?, at)));
-        positions.collect::<Option<FxHashMap<_, _>>>().filter(|it| it.len() == items.len())
+        positions.collect::<Option<FxHashMap<_, _>>>().filter(|distinct| distinct.len() == items.len())
     }
 }
 
-fn scalar<L: Facet>(value: View<'_, L>) -> Option<&Json> {
+fn scalar<L: ComparableLeaf>(value: View<'_, L>) -> Option<&Json> {
     match value {
         View::Json(value) if !value.is_object() && !value.is_array() => Some(value),
         _ => None,
@@ -118,20 +118,22 @@ fn scalar<L: Facet>(value: View<'_, L>) -> Option<&Json> {
 
 /// The values that `patterns` select in either version. With `is_loose`, a name may be spelled in camel case, and a
 /// single object may have an index, as in the paths of Terraform providers.
-pub(super) fn pairs<'s, A: Facet, B: Facet>(
-    (patterns, is_loose): (&[PathPattern], bool),
+pub(super) fn pairs<'s, A: ComparableLeaf, B: ComparableLeaf>(
+    patterns: &[PathPattern],
+    is_loose: bool,
     schema: Option<&'s Schema>,
     own: View<'_, A>,
     other: View<'_, B>,
 ) -> Vec<Pair<'s>> {
     const EACH: &[Selector] = &[Selector::Each];
-    let rests: Rests<'_> =
-        patterns.iter().map(|it| if it.selectors().is_empty() { EACH } else { it.selectors() }).collect();
+    let rests: RemainingSelectors<'_> =
+        patterns.iter().map(|pattern| if pattern.selectors().is_empty() { EACH } else { pattern.selectors() }).collect();
     let mut walk = Walk { is_loose, own: Path::root(), other: Path::root(), found: Vec::new() };
-    walk.objects(&rests, Place { schema, ..Place::default() }, Some(own), Some(other));
+    walk.objects(&rests, PathHints { schema, ..PathHints::default() }, Some(own), Some(other));
     walk.found
 }
 
+/// Walks two versions of an object side by side. `own` and `other` are the current position in each.
 struct Walk<'s> {
     is_loose: bool,
     own: Path,
@@ -148,7 +150,7 @@ impl<'s> Walk<'s> {
         self.other.pop();
     }
 
-    fn select(&mut self, place: Place<'s>, is_in_other: bool) {
+    fn select(&mut self, place: PathHints<'s>, is_in_other: bool) {
         self.found.push(Pair {
             own: self.own.clone(),
             other: is_in_other.then(|| self.other.clone()),
@@ -157,10 +159,10 @@ impl<'s> Walk<'s> {
     }
 
     /// Walks a value that both versions have.
-    fn both<A: Facet, B: Facet>(
+    fn both<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         rests: &[&[Selector]],
-        place: Place<'s>,
+        place: PathHints<'s>,
         own: View<'_, A>,
         other: View<'_, B>,
     ) {
@@ -174,41 +176,44 @@ impl<'s> Walk<'s> {
         }
     }
 
-    fn objects<A: Facet, B: Facet>(
+    fn objects<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         rests: &[&[Selector]],
-        place: Place<'s>,
+        place: PathHints<'s>,
         own: Option<View<'_, A>>,
         other: Option<View<'_, B>>,
     ) {
         let mut names: Vec<&str> = own.into_iter().flat_map(View::members).map(|(name, _)| name).collect();
         let others = other.into_iter().flat_map(View::members).map(|(name, _)| name);
-        names.extend(others.filter(|name| own.and_then(|it| it.member(name)).is_none()));
+        names.extend(others.filter(|name| own.and_then(|object| object.member(name)).is_none()));
         for name in names {
             let within = self.within(rests, name);
             // An output is not a property, so `*` does not select it.
-            if within.is_empty() || place.schema.is_some_and(|it| it.property(name).is_none()) {
+            if within.is_empty() || place.schema.is_some_and(|schema| schema.property(name).is_none()) {
                 continue;
             }
-            let is_property = rests.iter().any(|it| matches!(it.first(), Some(Selector::Name(_))));
-            let members = (own.and_then(|it| it.member(name)), other.and_then(|it| it.member(name)));
+            let is_property = rests.iter().any(|rest| matches!(rest.first(), Some(Selector::Name(_))));
+            let own_member = own.and_then(|object| object.member(name));
+            let other_member = other.and_then(|object| object.member(name));
             let key = Segment::Key(name.into());
-            self.enter(key.clone(), key, |walk| walk.member(&within, place.key(name), members, is_property));
+            self.enter(key.clone(), key, |walk| walk.member(&within, place.key(name), own_member, other_member, is_property));
         }
     }
 
-    fn member<A: Facet, B: Facet>(
+    /// Walks a member of an object, which either version may lack.
+    fn member<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         rests: &[&[Selector]],
-        place: Place<'s>,
-        (own, other): (Option<View<'_, A>>, Option<View<'_, B>>),
+        place: PathHints<'s>,
+        own: Option<View<'_, A>>,
+        other: Option<View<'_, B>>,
         is_property: bool,
     ) {
         if ends(rests) {
             return self.select(place, other.is_some());
         }
-        let own = own.filter(|it| !matches!(it, View::Json(Json::Null)));
-        let other = other.filter(|it| !matches!(it, View::Json(Json::Null)));
+        let own = own.filter(|view| !matches!(view, View::Json(Json::Null)));
+        let other = other.filter(|view| !matches!(view, View::Json(Json::Null)));
         let is_covered = match (own, other) {
             (Some(own), Some(other)) => return self.both(rests, place, own, other),
             // An entry that comes or goes is a change, whatever is ignored in it.
@@ -221,13 +226,13 @@ impl<'s> Walk<'s> {
             return self.select(place, other.is_some());
         }
         // An object that comes or goes does so whole. Only the entries of a mapping are independent of each other.
-        let entries: Rests<'_> =
-            rests.iter().copied().filter(|it| matches!(it, [Selector::Key(_)])).collect();
+        let entries: RemainingSelectors<'_> =
+            rests.iter().copied().filter(|rest| matches!(rest, [Selector::Key(_)])).collect();
         self.objects(&entries, place, own, other);
     }
 
     /// Whether an object has nothing but selected values.
-    fn covers<L: Facet>(&self, rests: &[&[Selector]], value: View<'_, L>) -> bool {
+    fn covers<L: ComparableLeaf>(&self, rests: &[&[Selector]], value: View<'_, L>) -> bool {
         let rests = &self.without_index(rests, value, value);
         ends(rests)
             || value.member_count().is_some_and(|count| count > 0)
@@ -239,14 +244,14 @@ impl<'s> Walk<'s> {
 
     /// The patterns without the index that a provider's block of one element has in paths, but not in properties. `[*]`
     /// is such an index unless the object may be a mapping of objects.
-    fn without_index<'p, A: Facet, B: Facet>(
+    fn without_index<'p, A: ComparableLeaf, B: ComparableLeaf>(
         &self,
         rests: &[&'p [Selector]],
         own: View<'_, A>,
         other: View<'_, B>,
-    ) -> Rests<'p> {
-        fn is_block<L: Facet>(object: View<'_, L>, next: &Selector) -> bool {
-            object.members().any(|(name, it)| scalar(it).is_some() || next.names_provider_key(name, false))
+    ) -> RemainingSelectors<'p> {
+        fn is_block<L: ComparableLeaf>(object: View<'_, L>, next: &Selector) -> bool {
+            object.members().any(|(name, member)| scalar(member).is_some() || next.names_provider_key(name, false))
         }
         let stripped = |rest: &&'p [Selector]| {
             let rest: &'p [Selector] = rest;
@@ -269,7 +274,7 @@ impl<'s> Walk<'s> {
     }
 
     /// The patterns that lead into an object's member.
-    fn within<'p>(&self, rests: &[&'p [Selector]], name: &str) -> Rests<'p> {
+    fn within<'p>(&self, rests: &[&'p [Selector]], name: &str) -> RemainingSelectors<'p> {
         let step = |rest: &&'p [Selector]| {
             let rest: &'p [Selector] = rest;
             let (first, after) = rest.split_first()?;
@@ -284,18 +289,19 @@ impl<'s> Walk<'s> {
         rests.iter().filter_map(step).collect()
     }
 
-    fn lists<A: Facet, B: Facet>(
+    /// Walks two lists, pairing their elements by identity or likeness.
+    fn lists<A: ComparableLeaf, B: ComparableLeaf>(
         &mut self,
         rests: &[&[Selector]],
-        place: Place<'s>,
+        place: PathHints<'s>,
         own: &[View<'_, A>],
         other: &[View<'_, B>],
     ) {
-        let by_position: Vec<Rests<'_>> = (own.iter().enumerate())
+        let by_position: Vec<RemainingSelectors<'_>> = (own.iter().enumerate())
             .map(|(at, item)| element(rests, Some(at), place.identity(*item).as_deref()))
             .collect();
         // A pattern that names an element relies on its name, so only the others can ignore that.
-        let unnamed: Rests<'_> = (rests.iter().copied())
+        let unnamed: RemainingSelectors<'_> = (rests.iter().copied())
             .filter_map(|rest| match rest {
                 [Selector::Each | Selector::Index(_), after @ ..] => Some(after),
                 [Selector::Name(_), ..] => Some(rest),
@@ -327,7 +333,7 @@ impl<'s> Walk<'s> {
 }
 
 /// The patterns that lead into the element of a list that has this position and identity.
-fn element<'p>(rests: &[&'p [Selector]], position: Option<usize>, identity: Option<&str>) -> Rests<'p> {
+fn element<'p>(rests: &[&'p [Selector]], position: Option<usize>, identity: Option<&str>) -> RemainingSelectors<'p> {
     let step = |rest: &&'p [Selector]| {
         let rest: &'p [Selector] = rest;
         match rest.split_first()? {
@@ -345,5 +351,5 @@ fn element<'p>(rests: &[&'p [Selector]], position: Option<usize>, identity: Opti
 
 /// Whether a pattern ends here, and so selects the whole value.
 fn ends(rests: &[&[Selector]]) -> bool {
-    rests.iter().any(|it| it.is_empty())
+    rests.iter().any(|rest| rest.is_empty())
 }

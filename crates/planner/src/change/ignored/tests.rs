@@ -10,12 +10,12 @@ fn schema() -> Schema {
     within.insert(["token"], formwork_core_model::FieldHint { write_only: true, ..Default::default() });
     let login = PropertySchema { within: Some(Box::new(within)), ..plain() };
     let named = [("a", plain()), ("b", plain()), ("ports", ports), ("login", login)];
-    let properties = named.into_iter().map(|(name, it)| (name.into(), it)).collect();
+    let properties = named.into_iter().map(|(name, property)| (name.into(), property)).collect();
     Schema { type_name: "A::B::C".into(), doc: "".into(), properties }
 }
 
 fn ignoring(paths: &[&str]) -> IgnoredChanges {
-    IgnoredChanges::new(paths.iter().map(|it| it.parse().expect("a path")).collect(), false).expect("paths")
+    IgnoredChanges::new(paths.iter().map(|path| path.parse().expect("a path")).collect(), false).expect("paths")
 }
 
 /// Checks rows of a path, a declaration, the sent properties and the declaration as it is compared.
@@ -86,7 +86,7 @@ fn a_guard_accepts_changes_to_ignored_values_only() {
         baseline: baseline.clone(),
     };
     let holds =
-        |live: Json| IgnoredChanges::of_guard(&guard).map(|it| it.baseline(&live.into(), &sent)) == baseline;
+        |live: Json| IgnoredChanges::of_guard(&guard).map(|ignored| ignored.baseline(&live.into(), &sent)) == baseline;
     assert!(holds(json!({ "a": { "x y": 2 }, "b": 1, "size": 2 })));
     assert!(!holds(json!({ "a": { "x y": 1 }, "b": 2 })));
 }
@@ -95,7 +95,7 @@ fn a_guard_accepts_changes_to_ignored_values_only() {
 fn an_update_gets_the_live_values_and_keeps_those_that_no_read_shows() {
     let mut sent = Stored::Plain(json!({ "a": 1, "b": 1, "login": { "user": "a", "token": 1, "key": "k" } }));
     let key = Path::of(["login", "key"]);
-    sent.replace_plain(&key, |it| StoredLeaf::Digest(digest_of(&InstanceKey::from_bytes([7; 32]), &it)));
+    sent.replace_plain(&key, |value| StoredLeaf::Digest(digest_of(&InstanceKey::from_bytes([7; 32]), &value)));
     let ignored = ignoring(&["a", "login"]);
     let (merged, _) =
         ignored.with_live(&schema(), &sent, &json!({ "b": 2, "login": { "user": "b" } }).into());
@@ -127,8 +127,8 @@ fn absorbing_a_property_edits_none_of_its_ignored_paths() {
         let capabilities = TypeCapabilities::of_plugin();
         let open =
             ignoring(&["a.owner"]).unabsorbed(&schema(), &capabilities, &object, &stored(live), &declared);
-        assert!(open.iter().all(|it| !it.conflict));
-        open.iter().flat_map(|it| &it.amendments).map(|it| it.path.to_string()).collect()
+        assert!(open.iter().all(|property| !property.conflict));
+        open.iter().flat_map(|property| &property.amendments).map(|amendment| amendment.path.to_string()).collect()
     };
     assert_eq!(edited_paths(json!({ "owner": "live", "x": 2 })), ["a.x"]);
     assert_eq!(edited_paths(json!({ "owner": "live", "x": 1 })), [""; 0]);

@@ -1,6 +1,6 @@
 //! Resolves a formula as far as its operands are known at plan time.
 
-use super::foreseen::{Foreseen, property};
+use super::foreseen::{Prediction, property};
 use super::{RefValue, Resolver, descend, subtree};
 use crate::change::View;
 use crate::opinion::Piece;
@@ -27,7 +27,7 @@ impl Resolver<'_, '_> {
         let is_hidden = is_secret || self.secrecy.hides_template(path, None);
         let subject = || format!("`{}.{path}`", self.resource.label);
         let failed = |error: FormulaError| {
-            let references = parts.iter().map(|it| if let Part::Ref(to) = it { Some(to) } else { None });
+            let references = parts.iter().map(|part| if let Part::Ref(to) = part { Some(to) } else { None });
             error.message(&subject(), &FormulaError::names(references), is_hidden)
         };
         let planned = match formula.evaluate(&values) {
@@ -123,10 +123,10 @@ impl Resolver<'_, '_> {
         let Some(path) = property(reference) else { return false };
         let (there, read) = match self.world.find(self.stack, &reference.to) {
             Referent::Node(node) => {
-                let stays = self.outcome(node).is_some_and(|it| it.settled)
-                    || matches!(self.foresee(node, reference), Foreseen::Unchanged);
+                let stays = self.outcome(node).is_some_and(|outcome| outcome.settled)
+                    || matches!(self.foresee(node, reference), Prediction::Unchanged);
                 let read = self.foreseen.get(&node).and_then(|opinion| opinion.values.as_ref());
-                (self.world.object_of(node).filter(|_| stays), read)
+                (if stays { self.world.object_of(node) } else { None }, read)
             }
             Referent::Row(row) => (self.world.row_object(row), None),
             Referent::Nothing | Referent::Several => return false,

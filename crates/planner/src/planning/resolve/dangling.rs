@@ -2,7 +2,7 @@
 //!
 //! A whole property may be missing because no response has it, so only a part of one that is there counts.
 
-use super::foreseen::{Foreseen, property};
+use super::foreseen::{Prediction, property};
 use super::{RefValue, Resolver, descend, subtree};
 use crate::change::View;
 use crate::opinion::is_within;
@@ -109,18 +109,18 @@ impl Resolver<'_, '_> {
     }
 
     fn gap_of(&self, reference: &Ref) -> Option<Gap> {
-        let path = property(reference).filter(|it| it.segments().len() > 1)?;
+        let path = property(reference).filter(|path| path.segments().len() > 1)?;
         let (object, answered) = match self.world.find(self.stack, &reference.to) {
             Referent::Node(node) => {
                 let outcome = self.outcome(node)?;
                 let opinion = self.foreseen.get(&node);
-                if let Some(values) = opinion.and_then(|it| it.values.as_ref()) {
+                if let Some(values) = opinion.and_then(|opinion| opinion.values.as_ref()) {
                     return gap(values, path.segments(), 1);
                 }
                 match self.foresee(node, reference) {
-                    Foreseen::Value(_) => return self.gap_after_update(node, &path),
-                    Foreseen::Nothing if !outcome.settled => return None,
-                    Foreseen::Nothing | Foreseen::Unchanged => self.world.object_of(node)?,
+                    Prediction::Value(_) => return self.gap_after_update(node, &path),
+                    Prediction::Nothing if !outcome.settled => return None,
+                    Prediction::Nothing | Prediction::Unchanged => self.world.object_of(node)?,
                 }
             }
             Referent::Row(row) => self.world.row_object(row)?,
@@ -131,7 +131,7 @@ impl Resolver<'_, '_> {
 
     /// The gap in the new value that a provider has planned.
     fn gap_after_update(&self, node: u32, path: &Path) -> Option<Gap> {
-        let change = self.foreseen.get(&node)?.changes.iter().find(|it| is_within(path, &it.path))?;
+        let change = self.foreseen.get(&node)?.changes.iter().find(|change| is_within(path, &change.path))?;
         if change.secret && self.is_new_output(node, path) {
             return Some(Gap::Secret);
         }
@@ -149,7 +149,10 @@ impl Resolver<'_, '_> {
 /// The gap in the properties of an object that stays as it is.
 fn gap_in(object: &Object, answered: &Stored, path: &Path) -> Option<Gap> {
     let segments = path.segments();
-    let found = gap(answered, segments, 1).filter(|_| !omits_secret(answered, path))?;
+    let found = gap(answered, segments, 1)?;
+    if omits_secret(answered, path) {
+    return None;
+    }
     let mark = [Segment::Key(secret_marks_property(&object.type_name).into()), segments.get(1)?.clone()];
     if subtree(answered, &mark).is_some() {
         return Some(Gap::Secret);

@@ -3,8 +3,8 @@
 use super::{RefValue, Resolver, descend, select, subtree};
 use crate::change::View;
 use crate::opinion::{Lender, Piece, data_id, is_null_output, is_within, overlap};
-use crate::planning::consult::Values;
-use crate::planning::draft::{Identity, PlannedOutcome};
+use crate::planning::consult::ReferenceValues;
+use crate::planning::draft::{NativeIdEffect, PlannedOutcome};
 use crate::planning::request_index::Referent;
 use formwork_core_model::{Digest, Json, Part, Path, Ref, RefPath, Secret, Stored, StoredLeaf};
 use std::cell::RefCell;
@@ -13,7 +13,7 @@ use std::cell::RefCell;
 pub(crate) type Sources = RefCell<Vec<(Digest, Vec<Piece>)>>;
 
 /// A provider's prediction for the value of a reference.
-pub(super) enum Foreseen {
+pub(super) enum Prediction {
     /// Its value after the step, which may be unknown.
     Value(RefValue),
     /// The update leaves it as it is.
@@ -23,46 +23,47 @@ pub(super) enum Foreseen {
 }
 
 impl Resolver<'_, '_> {
-    /// The planned outcome of a declared resource. With [`Values::Present`], the resource is treated as
+    /// The planned outcome of a declared resource. With [`ReferenceValues::Present`], the resource is treated as
     /// unchanged.
     pub(super) fn outcome(&self, node: u32) -> Option<PlannedOutcome> {
         let outcome = self.planned_outcomes[node as usize]?;
         Some(match self.values {
-            Values::Planned => outcome,
-            Values::Present => PlannedOutcome { identity: Identity::Stays, settled: true, ..outcome },
+            ReferenceValues::Planned => outcome,
+            ReferenceValues::Present => PlannedOutcome { identity: NativeIdEffect::Stays, settled: true, ..outcome },
         })
     }
 
-    pub(super) fn foresee(&self, node: u32, reference: &Ref) -> Foreseen {
-        let Some(opinion) = self.foreseen.get(&node) else { return Foreseen::Nothing };
+    /// The value that a reference will have, according to its provider's opinion on the resource `node`.
+    pub(super) fn foresee(&self, node: u32, reference: &Ref) -> Prediction {
+        let Some(opinion) = self.foreseen.get(&node) else { return Prediction::Nothing };
         let json = reference.json.as_ref();
         if let Some(values) = &opinion.values {
             let Some(path) = property(reference) else {
-                return Foreseen::Value(select(data_id(values).as_str().into(), json));
+                return Prediction::Value(select(data_id(values).as_str().into(), json));
             };
-            return Foreseen::Value(match descend(View::of(values), path.segments()) {
+            return Prediction::Value(match descend(View::of(values), path.segments()) {
                 Some(View::Json(value)) => select(value.clone(), json),
                 Some(View::Digest(digest)) => RefValue::Secret(self.part(digest, reference)),
-                None if self.is_inside_stored_secret(node, values, &path) => return Foreseen::Unchanged,
+                None if self.is_inside_stored_secret(node, values, &path) => return Prediction::Unchanged,
                 Some(_) => self.with_secret_part(reference, values),
                 None => RefValue::Unknown,
             });
         }
-        let stays = self.planned_outcomes[node as usize].is_some_and(|it| it.identity == Identity::Stays);
-        let Some(path) = property(reference) else { return Foreseen::Nothing };
-        if self.values != Values::Planned || !(stays || self.is_new_output(node, &path)) {
-            return Foreseen::Nothing;
+        let stays = self.planned_outcomes[node as usize].is_some_and(|outcome| outcome.identity == NativeIdEffect::Stays);
+        let Some(path) = property(reference) else { return Prediction::Nothing };
+        if self.values != ReferenceValues::Planned || !(stays || self.is_new_output(node, &path)) {
+            return Prediction::Nothing;
         }
         let Some(change) = opinion.changes.iter().find(|change| overlap(&change.path, &path)) else {
-            return if stays { Foreseen::Unchanged } else { Foreseen::Nothing };
+            return if stays { Prediction::Unchanged } else { Prediction::Nothing };
         };
         if let Some(planned) = self.planned_secret(node, reference) {
-            return Foreseen::Value(RefValue::Secret(self.part(planned.mark, reference)));
+            return Prediction::Value(RefValue::Secret(self.part(planned.mark, reference)));
         }
-        let after = change.after.as_ref().filter(|_| !change.unknown && is_within(&path, &change.path));
+        let after = if !change.unknown && is_within(&path, &change.path) { change.after.as_ref() } else { None };
         let rest: Path = path.segments().iter().skip(change.path.segments().len()).cloned().collect();
-        Foreseen::Value(
-            after.and_then(|after| rest.get(after)).map_or(RefValue::Unknown, |it| select(it.clone(), json)),
+        Prediction::Value(
+            after.and_then(|after| rest.get(after)).map_or(RefValue::Unknown, |value| select(value.clone(), json)),
         )
     }
 
@@ -88,15 +89,18 @@ impl Resolver<'_, '_> {
         let Referent::Node(node) = self.world.find(self.stack, &reference.to) else {
             return RefValue::Unknown;
         };
-        let stays = self.outcome(node).is_some_and(|it| it.settled)
-            || matches!(self.foresee(node, reference), Foreseen::Unchanged);
+        let stays = self.outcome(node).is_some_and(|outcome| outcome.settled)
+            || matches!(self.foresee(node, reference), Prediction::Unchanged);
+        if !stays {
+        return RefValue::Unknown;
+        }
         let read = self.foreseen.get(&node).and_then(|opinion| opinion.values.as_ref());
-        let nothing = Stored::empty_object();
+                let nothing = Stored::empty_object();
         let stored = self.world.object_of(node).map(|(object, answered)| (&object.sent, answered));
-        let rules = self.world.kind(self.world.node(node).kind).rules.as_ref().filter(|_| stays);
+        let rules = self.world.kind(self.world.node(node).kind).rules.as_ref();
         let is_null =
-            rules.zip(read.map(|values| (&nothing, values)).or(stored)).is_some_and(|(rules, values)| {
-                is_null_output((rules.schema(), rules.capabilities(), rules.abilities()), values, reference)
+            rules.zip(read.map(|values| (&nothing, values)).or(stored)).is_some_and(|(rules, (sent, answered))| {
+            is_null_output(rules.schema(), rules.capabilities(), rules.abilities(), sent, answered, reference)
             });
         if is_null { RefValue::Value(Json::Null) } else { RefValue::Unknown }
     }
@@ -139,7 +143,7 @@ impl Resolver<'_, '_> {
                 (
                     &world.stack(node.stack).id,
                     &node.resource.label,
-                    world.object_of(index).map(|it| it.0),
+                    world.object_of(index).map(|(object, _)| object),
                     read,
                 )
             }
@@ -147,7 +151,7 @@ impl Resolver<'_, '_> {
         };
         let (type_name, native_id, target) = match read {
             Some((resource, id)) => (resource.type_name.clone(), id, resource.target.clone()?),
-            None => object.map(|it| (it.type_name.clone(), it.native_id.clone(), it.target.name.clone()))?,
+            None => object.map(|object| (object.type_name.clone(), object.native_id.clone(), object.target.name.clone()))?,
         };
         let written = match object.and_then(|object| subtree(&object.sent, path.segments())) {
             Some(Stored::Leaf(StoredLeaf::Sealed { slot, .. })) => Some(slot),

@@ -4,8 +4,8 @@
 use super::foreseen::property;
 use super::{Resolver, subtree};
 use crate::opinion::is_within;
-use crate::planning::consult::Values;
-use crate::planning::draft::Identity;
+use crate::planning::consult::ReferenceValues;
+use crate::planning::draft::NativeIdEffect;
 use crate::planning::request_index::Referent;
 use formwork_core_model::group::{OUTPUTS, is_group, secret_marks_property};
 use formwork_core_model::{
@@ -31,11 +31,14 @@ impl Resolver<'_, '_> {
         let path = property(reference)?;
         let [Segment::Key(first), Segment::Key(name), within @ ..] = path.segments() else { return None };
         let applies = **first == *OUTPUTS
-            && self.values == Values::Planned
+            && self.values == ReferenceValues::Planned
             && reference.visibility == Visibility::Opaque
             && self.world.abilities(&self.resource.type_name).plans
-            && self.outcome(node)?.identity == Identity::Stays;
-        let output = outputs.0.expose().get(&**name).filter(|_| applies)?;
+            && self.outcome(node)?.identity == NativeIdEffect::Stays;
+        if !applies {
+        return None;
+        }
+        let output = outputs.0.expose().get(&**name)?;
         let within: Path = within.iter().cloned().collect();
         let value = within.get(&output["value"]).filter(|value| !value.is_null())?;
 
@@ -63,7 +66,7 @@ impl Resolver<'_, '_> {
         let opinion = self.foreseen.get(&node)?;
         let path = property(reference)?;
         let own_type = &self.resource.type_name;
-        let applies = self.values == Values::Planned
+        let applies = self.values == ReferenceValues::Planned
             && reference.json.is_none()
             && is_group(own_type, self.world.abilities(own_type))
             && self.world.node(node).is_group()
@@ -74,7 +77,7 @@ impl Resolver<'_, '_> {
         // The changes of an update leave out the parts that stay.
         let mut value = None;
         if let Some((_, answered)) = self.world.object_of(node) {
-            if self.outcome(node)?.identity != Identity::Stays {
+            if self.outcome(node)?.identity != NativeIdEffect::Stays {
                 return None;
             }
             if let Some(stored) = subtree(answered, path.segments()) {

@@ -2,7 +2,7 @@
 
 use super::foreseen::property;
 use super::{RefValue, Resolver, select_part, subtree};
-use crate::change::{Ingredient, Recipe};
+use crate::change::{DerivationOperand, Derivation};
 use crate::opinion::overlap;
 use crate::planning::request_index::Referent;
 use formwork_core_model::{
@@ -28,9 +28,8 @@ impl Resolver<'_, '_> {
 
     /// The plaintext of a referenced secret, if this plan makes it public.
     pub(super) fn unmarked_value(&self, referent: Referent, reference: &Ref, digest: Digest) -> Option<Json> {
-        let (Referent::Node(node), RefPath::Property(path)) = (referent, &reference.path) else {
-            return None;
-        };
+        let Referent::Node(node) = referent else { return None };
+        let RefPath::Property(path) = &reference.path else { return None };
         let unchanged = self.marked.get(&node)?.unchanged.iter().cloned().collect();
         let value = Planned::object(unchanged).at(path)?.into_plain()?;
         (digest_of(self.world.request.key, &value) == digest).then_some(value)
@@ -59,10 +58,10 @@ impl Resolver<'_, '_> {
     /// Whether a reference, text or formula yields the value that was sent at its path, whatever the secrecy of either.
     pub(crate) fn yields_sent(&self, leaf: &ExprLeaf, path: &Path, object: &Object) -> bool {
         let of_parts = |parts: &[Part]| parts.iter().map(|part| self.ingredient(part)).collect();
-        let (recipe, ingredients): (Recipe<'_>, Option<Vec<Ingredient>>) = match leaf {
-            ExprLeaf::Ref(reference) => (Recipe::Reference, of_parts(&[Part::Ref(reference.clone())])),
-            ExprLeaf::Template(parts) => (Recipe::Text, of_parts(parts)),
-            ExprLeaf::Formula(formula, parts) => (Recipe::Formula(formula), of_parts(parts)),
+        let (recipe, ingredients): (Derivation<'_>, Option<Vec<DerivationOperand>>) = match leaf {
+            ExprLeaf::Ref(reference) => (Derivation::Reference, of_parts(&[Part::Ref(reference.clone())])),
+            ExprLeaf::Template(parts) => (Derivation::Text, of_parts(parts)),
+            ExprLeaf::Formula(formula, parts) => (Derivation::Formula(formula), of_parts(parts)),
             ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious | ExprLeaf::Once(_) => return false,
         };
         let returned = if let Some(Stored::Leaf(leaf)) = object.echo.at(path) { leaf.digest() } else { None };
@@ -72,13 +71,13 @@ impl Resolver<'_, '_> {
     }
 
     /// An operand; `None` if it is not known yet.
-    fn ingredient(&self, part: &Part) -> Option<Ingredient> {
+    fn ingredient(&self, part: &Part) -> Option<DerivationOperand> {
         let key = self.world.request.key;
         let reference = match part {
-            Part::Text(text) => return Some(Ingredient::public(Json::from(&**text), None)),
+            Part::Text(text) => return Some(DerivationOperand::public(Json::from(&**text), None)),
             Part::Secret(secret) => {
                 let value = secret.expose();
-                return Some(Ingredient::secret(digest_of(key, value), Some(Stored::Plain(value.clone()))));
+                return Some(DerivationOperand::secret(digest_of(key, value), Some(Stored::Plain(value.clone()))));
             }
             Part::Ref(reference) => reference,
         };
@@ -88,12 +87,12 @@ impl Resolver<'_, '_> {
                     RefValue::Value(whole) => Some(self.part(digest_of(key, &whole), reference)),
                     RefValue::Secret(_) | RefValue::Unknown => None,
                 };
-                Some(Ingredient::public(value, digest))
+                Some(DerivationOperand::public(value, digest))
             }
             RefValue::Secret(digest) => {
-                Some(Ingredient::secret(digest, self.secret_value(reference, digest)))
+                Some(DerivationOperand::secret(digest, self.secret_value(reference, digest)))
             }
-            RefValue::Unknown => self.is_missing(reference).then_some(Ingredient::MISSING),
+            RefValue::Unknown => self.is_missing(reference).then_some(DerivationOperand::MISSING),
         }
     }
 

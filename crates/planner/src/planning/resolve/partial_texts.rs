@@ -5,10 +5,10 @@
 //! template cannot, so the text of its `sub` is shown unless the property is secret.
 
 use super::{RefValue, Resolver, SecretSource};
-use crate::planning::case::Case;
-use crate::planning::consult::Values;
-use crate::planning::draft::Draft;
-use crate::planning::request_index::Seen;
+use crate::planning::case::DeclaredResource;
+use crate::planning::consult::ReferenceValues;
+use crate::planning::draft::PlanDraft;
+use crate::planning::request_index::ReadResult;
 use crate::{PartialText, TextPart};
 use formwork_core_model::{
     Diagnostics, Formula, InputLeaf, InputPart, Matching, Operand, Path, Planned, PlannedLeaf, Ref, Step,
@@ -19,7 +19,7 @@ use std::cell::RefCell;
 /// Stands in a formula's preview for a part that is not known. A text that has this noncharacter is not shown.
 const GAP: char = '\u{fdd0}';
 
-impl Draft<'_, '_> {
+impl PlanDraft<'_, '_> {
     /// The partly known strings of all declared resources, in the order of their rows.
     pub(crate) fn partial_texts(&self) -> Vec<PartialText> {
         let mut texts = Vec::new();
@@ -33,25 +33,27 @@ impl Draft<'_, '_> {
     }
 
     fn add_partial_texts(&self, index: u32, step: &Step, texts: &mut Vec<PartialText>) {
-        let (Some(inputs), Some(after)) = (&step.inputs, &step.after) else { return };
+        let Some(inputs) = &step.inputs else { return };
+        let Some(after) = &step.after else { return };
         let node = self.world.node(index);
         let entry = self.world.kind(node.kind);
-        let (Some(schema), Some(capabilities)) = (entry.schema(), entry.capabilities()) else { return };
-        let case = Case { index, node, schema, capabilities, row: None, seen: Seen::NotRead, adopts: false };
+        let Some(schema) = entry.schema() else { return };
+        let Some(capabilities) = entry.capabilities() else { return };
+        let case = DeclaredResource { index, node, schema, capabilities, row: None, seen: ReadResult::NotRead, adopts: false };
         let resolver = Resolver {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,
             steps: &self.steps,
             foreseen: &self.consultation.foreseen,
             marked: &self.consultation.marked,
-            values: Values::Planned,
+            values: ReferenceValues::Planned,
             sources: None,
             stack: node.stack,
             resource: node.resource,
             secrecy: self.world.secrecy(&case, None),
             has_private: entry.has_private,
             previous: None,
-            keeping: SecretSource::Lost,
+            secret_source: SecretSource::Lost,
             found: &mut Diagnostics::default(),
         };
         inputs.for_each_leaf(&mut |path, leaf| {

@@ -140,7 +140,7 @@ impl Model<'_> {
         let sent = self.stored(step.inputs.as_ref().expect("it sends something"));
         let references = step.references.iter().map(|row| self.id(row)).collect();
         let row = &self.rows[id];
-        let before = row.current.as_ref().filter(|_| !anew).map(|object| object.native_id.clone());
+        let before = if anew { None } else { row.current.as_ref().map(|object| object.native_id.clone()) };
         let fresh = || NativeId::from(format!("{}-{}", step.label, row.generation.0 + 1));
         let object = Object {
             native_id: before.unwrap_or_else(fresh),
