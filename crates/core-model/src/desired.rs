@@ -69,7 +69,7 @@ impl StackDesired {
 pub struct ResourceDesired {
     /// The author's name for it.
     pub label: Label,
-    /// The name that it had before: its row is taken over where there is none of this name yet.
+    /// Its previous label. If no row has the current label, it gets the row with this one.
     pub alias: Option<Label>,
     /// Its type.
     pub type_name: TypeName,
@@ -77,17 +77,17 @@ pub struct ResourceDesired {
     pub target: Option<TargetName>,
     /// Its properties.
     pub properties: Expr,
-    /// The object that it stands for, which exists already: it is adopted instead of created.
+    /// The id of an existing object to import instead of creating one.
     pub import: Option<NativeId>,
     /// The resources that must exist first, beside those that its properties refer to.
     pub depends_on: Vec<Dependency>,
-    /// The fate of its object when it is no longer wanted.
+    /// Whether its object is deleted, retained or protected when the resource is removed.
     pub deletion_policy: DeletionPolicy,
     /// The declaration's annotations and options, kept on the row.
     pub metadata: Metadata,
-    /// Where the declaration stands in the source.
+    /// The path of the declaration in the source.
     pub path: Path,
-    /// Where its properties stand in the source.
+    /// The path of its properties in the source.
     pub properties_path: Path,
     /// Overrides of how it is planned; usually none.
     pub handling: PlanOverrides,

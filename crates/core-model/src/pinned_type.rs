@@ -21,7 +21,7 @@ pub struct PinnedType {
     pub schema: Arc<Schema>,
     /// Its capabilities.
     pub capabilities: TypeCapabilities,
-    /// The properties of an object by which a list is told whose part it is ([`Parent::list_parameters`](crate::Parent)).
+    /// The properties that identify an object's parent in a list call ([`Parent::list_parameters`](crate::Parent)).
     pub list_parameters: Vec<Arc<str>>,
     /// Its abilities, if it plans, is a data source or has receipts; otherwise none.
     pub abilities: TypeAbilities,

@@ -1,10 +1,9 @@
 //! Plans: the complete list of steps that an apply will run. Each step concerns one *row*, the state's record of a
 //! resource. A *deposed* object has been replaced, but not yet deleted.
 //!
-//! A plan is deterministic (same inputs, same bytes), hashed over everything in it, and
-//! self-describing: it renders without its source, its schemas or its provider. Apply runs exactly
-//! these steps or refuses. What is known only at run time is in it as a [`Condition`]; a step may
-//! become a no-op at run time, never another action.
+//! A plan is deterministic (same inputs, same bytes), hashed over everything in it, and self-describing: it renders
+//! without its source, its schemas or its provider. An apply runs exactly these steps or fails. A decision that is
+//! possible only at run time is a [`Condition`]: a step may become a no-op then, but never another action.
 
 use crate::{
     DeletionPolicy, Generation, Inputs, Label, Metadata, NativeId, OnFailure, OperationKind, Ownership, Path,
@@ -156,7 +155,7 @@ pub struct Step {
     pub undo: Undo,
     /// The target to call.
     pub target: TargetRev,
-    /// The fate of the object when it is no longer wanted.
+    /// Whether the object is deleted, retained or protected when its resource is removed.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
     /// Steps that must have succeeded first, apart from those that it [only follows](Plan::only_follows). Direct ones only.
@@ -304,7 +303,7 @@ pub enum Condition {
     RefChanged(Vec<(StepId, RefPath)>),
     /// If that step replaced its object.
     Replaced(StepId),
-    /// If what that step would have made in the place of its object was there already.
+    /// If that step's replacement failed because the new object already exists.
     Collided(StepId),
 }
 

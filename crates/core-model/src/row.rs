@@ -29,13 +29,13 @@ pub struct Row {
     pub generation: Generation,
     /// Incremented by every write of the row, so that a stale plan can be detected.
     pub revision: u64,
-    /// Where it stood in the last declaration: deletes run in reverse.
+    /// Its position among the resources that were last declared. Deletes run in reverse order.
     pub position: u32,
     /// How far it got.
     pub status: RowStatus,
-    /// The object it stands for now.
+    /// Its current object.
     pub current: Option<Object>,
-    /// Objects it stood for before and that are not yet deleted.
+    /// Its replaced objects that are not yet deleted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deposed: Vec<Object>,
     /// An effect whose outcome is not settled. It outlives its operation.
@@ -59,9 +59,9 @@ pub struct Object {
     pub native_id: NativeId,
     /// The type it was created as.
     pub type_name: TypeName,
-    /// Where it lives: it is called with this until it is gone.
+    /// Its target, through which all calls about it are made.
     pub target: TargetRev,
-    /// Its fate when it is no longer wanted.
+    /// Whether it is deleted, retained or protected when its resource is removed.
     pub deletion_policy: DeletionPolicy,
     /// The properties that were last sent.
     pub sent: Stored,
@@ -165,7 +165,7 @@ pub struct OpenIntent {
     pub type_name: TypeName,
     /// The target that was called.
     pub target: TargetRev,
-    /// The fate of the object when it is no longer wanted.
+    /// Whether the object is deleted, retained or protected when its resource is removed.
     pub deletion_policy: DeletionPolicy,
     /// The properties that were sent.
     pub sent: Stored,

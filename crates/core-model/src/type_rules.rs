@@ -31,12 +31,12 @@ pub trait TypeRules: Send + Sync {
         self.schema().type_name.as_str()
     }
 
-    /// The namespace whose targets its resources name; `None` for a type that has only one place.
+    /// The namespace whose targets its resources name; `None` for a type that needs no target.
     fn target_namespace(&self) -> Option<&str> {
         None
     }
 
-    /// How resources that nobody declared are found; `None` for a type that is not discovered.
+    /// How its unmanaged objects are found; `None` for a type that is not discovered.
     fn discovery(&self) -> Option<&Discovery> {
         None
     }
@@ -111,8 +111,8 @@ pub trait TypeRules: Send + Sync {
         None
     }
 
-    /// Checks what the schema cannot say. An expression may stand in place of any value at any
-    /// depth; a check passes over what it cannot know yet.
+    /// Runs the checks that the schema cannot express. Any value, at any depth, may be an expression, so a check must
+    /// skip values that are not known yet.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let _ = (properties, context);
     }

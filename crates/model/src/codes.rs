@@ -116,7 +116,7 @@ codes! {
         ModelRouteNotFound = "MODEL_ROUTE_NOT_FOUND",
         /// The policy that is named does not exist.
         PolicyNotFound = "POLICY_NOT_FOUND",
-        /// What the trigger would start does not exist in the project.
+        /// The target of the trigger does not exist in the project.
         TriggerTargetNotFound = "TRIGGER_TARGET_NOT_FOUND",
         /// The type of a trigger cannot be changed.
         TriggerTypeImmutable = "TRIGGER_TYPE_IMMUTABLE",
@@ -281,7 +281,7 @@ codes! {
         OutcomeUnknown = "outcome-unknown",
         /// The resource could not be read.
         UnreadableResource = "unreadable-resource",
-        /// What an `import` names cannot be adopted.
+        /// The object that an `import` names cannot be adopted.
         ImportRefused = "import-refused",
         /// A handler was not asked whether a declaration is right.
         HandlerNotAsked = "handler-not-asked",

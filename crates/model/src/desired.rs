@@ -1,4 +1,6 @@
-//! What should exist: where both front ends end and the planner begins.
+//! The desired state: the output of both front ends (Pkl formas and templates), and the planner's input.
+//!
+//! A *stack* is a group of resources that are applied together. A *row* is the state's record of one resource.
 
 use crate::{
     Expr, Json, Label, NativeId, Path, ProjectId, RowId, SourceMap, StackId, StackKey, TargetName, TypeName,
@@ -18,20 +20,20 @@ pub struct Desired {
     pub source_map: Arc<SourceMap>,
 }
 
-/// What one stack should be.
+/// The desired state of one stack.
 #[derive(Clone, Debug)]
 pub struct StackDesired {
     /// The stack's id.
     pub id: StackId,
     /// Its name.
     pub key: StackKey,
-    /// Whether undeclared resources go.
+    /// Whether undeclared resources are deleted.
     pub mode: Mode,
     /// Which fields the declaration owns.
     pub ownership: Ownership,
-    /// What makes a declaration and a row the same resource.
+    /// The attributes by which a declaration is matched with a row.
     pub matching: Matching,
-    /// What a failed step means for the rest.
+    /// The effect of a failed step on the others.
     pub on_failure: OnFailure,
     /// The resources in the order of their declaration; labels are unique per `matching`.
     pub resources: Vec<ResourceDesired>,
@@ -42,7 +44,7 @@ pub struct StackDesired {
 }
 
 impl StackDesired {
-    /// A stack that nothing should be in any more.
+    /// An empty stack: planning it removes all of its resources.
     pub fn nothing(id: StackId, key: StackKey, ownership: Ownership, matching: Matching) -> Self {
         Self {
             id,
@@ -58,30 +60,30 @@ impl StackDesired {
     }
 }
 
-/// What one resource should be.
+/// The desired state of one resource.
 #[derive(Clone, Debug)]
 pub struct ResourceDesired {
     /// The author's name for it.
     pub label: Label,
-    /// The name that it had before: its row is taken over where there is none of this name yet.
+    /// Its previous label. If no row has the current label, it gets the row with this one.
     pub alias: Option<Label>,
     /// Its type.
     pub type_name: TypeName,
-    /// Where it lives; `None` is the type's only place.
+    /// Its target; `None` for a type that needs none.
     pub target: Option<TargetName>,
     /// Its properties.
     pub properties: Expr,
-    /// The object that it stands for, which exists already: it is adopted instead of created.
+    /// The id of an existing object to import instead of creating one.
     pub import: Option<NativeId>,
-    /// What must be there first, beside what its properties refer to.
+    /// The resources that must exist first, besides those that its properties refer to.
     pub depends_on: Vec<Dependency>,
-    /// What becomes of its object when it is no longer wanted.
+    /// Whether its object is deleted, retained or protected when the resource is removed.
     pub deletion_policy: DeletionPolicy,
     /// The declaration's own annotations, kept on the row.
     pub metadata: Option<Json>,
-    /// Where the declaration stands in the source.
+    /// The path of the declaration in the source.
     pub path: Path,
-    /// Where its properties stand in the source.
+    /// The path of its properties in the source.
     pub properties_path: Path,
     /// Overrides of how it is planned; usually none.
     pub handling: PlanOverrides,
@@ -123,9 +125,9 @@ pub enum ReplaceOrder {
 /// An explicit dependency.
 #[derive(Clone, Debug)]
 pub struct Dependency {
-    /// On what.
+    /// The label of the resource that must exist first.
     pub on: Label,
-    /// What it means for order.
+    /// Its effect on the order of steps.
     pub kind: EdgeKind,
     /// Where it was declared.
     pub path: Path,
@@ -140,18 +142,18 @@ pub enum EdgeKind {
     Dependency,
     /// Created after, and deleted after too: the referrer is reached through what it refers to.
     AttachesTo,
-    /// Created after what it refers to and all that is part of that, and deleted before all of it.
+    /// Created after the referenced resource and its children, and deleted before them.
     RuntimeDependency,
 }
 
-/// Whether undeclared resources go.
+/// Whether undeclared resources are deleted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
-    /// The stack becomes what is declared; the rest is deleted.
+    /// The stack is made to match the declarations. Undeclared resources are deleted.
     #[default]
     Reconcile,
-    /// What is declared is added or changed; the rest stays.
+    /// Declared resources are created or updated. The others stay.
     Patch,
 }
 
@@ -168,7 +170,7 @@ pub enum Ownership {
     Additive,
 }
 
-/// What makes a declaration and a row the same resource.
+/// The attributes by which a declaration is matched with a row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Matching {
@@ -181,7 +183,7 @@ pub enum Matching {
     TypeLabelTarget,
 }
 
-/// What a failed step means for the rest.
+/// The effect of a failed step on the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnFailure {
@@ -192,14 +194,14 @@ pub enum OnFailure {
     RollBack,
 }
 
-/// What becomes of an object when it is no longer wanted.
+/// The treatment of an object whose resource is removed or replaced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DeletionPolicy {
     /// It is deleted.
     #[default]
     Delete,
-    /// It stays; only the record goes.
+    /// It stays at its provider, and is only removed from the state.
     Retain,
     /// Deleting or replacing it is refused.
     Protect,

@@ -1,24 +1,24 @@
-//! Errors as data: what, where, and what to do.
+//! Errors and warnings with their source location and a suggested fix.
 
 use crate::{DiagnosticCode, ErrorCode, Path, Place};
 use serde::{Deserialize, Serialize};
 
-/// How bad it is.
+/// The severity of a diagnostic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
     /// Nothing may be deployed.
     Error,
-    /// Worth a look; nothing is refused.
+    /// Reported, but the deploy may go ahead.
     Warning,
 }
 
-/// One thing that is wrong, with its place.
+/// One error or warning, with its source location.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Diagnostic {
     /// Error or warning.
     pub severity: Severity,
-    /// What kind.
+    /// The kind of problem.
     pub code: DiagnosticCode,
     /// One sentence, with names in backticks or quotes.
     pub message: String,
@@ -27,7 +27,7 @@ pub struct Diagnostic {
     /// Where in the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<Place>,
-    /// What would fix it ("did you mean `name`?"), shown under the place.
+    /// The likely fix ("did you mean `name`?"), shown under the source line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
     /// Further facts (`allowed: a, b, c`), one line each. One of them may hold the [precise code](Self::refined).
@@ -38,12 +38,12 @@ pub struct Diagnostic {
     pub related: Vec<Related>,
 }
 
-/// Another place that a diagnostic speaks of.
+/// A further source location that a diagnostic refers to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Related {
-    /// What is there.
+    /// The text to show at that location.
     pub message: String,
-    /// Where.
+    /// The location.
     pub place: Place,
 }
 
@@ -66,7 +66,7 @@ impl Diagnostic {
         Self {
             severity,
             code,
-            message: cut(message),
+            message: truncate_message(message),
             path,
             place: None,
             hint: None,
@@ -75,21 +75,21 @@ impl Diagnostic {
         }
     }
 
-    /// With the place it has in the source.
+    /// Sets the source location.
     #[must_use]
     pub fn at(mut self, place: Option<Place>) -> Self {
         self.place = place;
         self
     }
 
-    /// With what would fix it.
+    /// Sets the suggested fix.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
-    /// With a further fact.
+    /// Adds a note.
     #[must_use]
     pub fn note(mut self, note: impl Into<String>) -> Self {
         self.notes.push(note.into());
@@ -118,7 +118,7 @@ impl Diagnostic {
         self.notes.iter().map(String::as_str).filter(|note| !note.starts_with(Self::PRECISE_CODE_NOTE))
     }
 
-    /// With another place.
+    /// Adds a related location. Does nothing if `place` is `None`.
     #[must_use]
     pub fn related(mut self, message: impl Into<String>, place: Option<Place>) -> Self {
         self.related.extend(place.map(|place| Related { message: message.into(), place }));
@@ -126,11 +126,11 @@ impl Diagnostic {
     }
 }
 
-/// The most characters of a message. One that quotes what it was given ends before it repeats it all.
-const LONGEST_MESSAGE: usize = 1000;
+/// The maximum length of a message in characters, so that quoting a huge input does not repeat all of it.
+const MAX_MESSAGE_CHARS: usize = 1000;
 
-fn cut(mut message: String) -> String {
-    if let Some((end, _)) = message.char_indices().nth(LONGEST_MESSAGE) {
+fn truncate_message(mut message: String) -> String {
+    if let Some((end, _)) = message.char_indices().nth(MAX_MESSAGE_CHARS) {
         message.truncate(end);
         message.push('…');
     }
@@ -252,7 +252,7 @@ mod tests {
     fn a_message_that_repeats_a_long_value_is_cut() {
         let message = format!("unknown node '{}'", "é".repeat(5000));
         let found = Diagnostic::error(DiagnosticCode::UnknownReference, Path::root(), message);
-        assert_eq!(found.message.chars().count(), LONGEST_MESSAGE + 1);
+        assert_eq!(found.message.chars().count(), MAX_MESSAGE_CHARS + 1);
         assert!(found.message.ends_with("é…"));
     }
 }

@@ -1,5 +1,5 @@
-//! Events: the one stream behind the live view, the plain log, JSON lines and SSE. Public, and
-//! redacted when written.
+//! Progress events of an operation. They feed the live view, the plain log, JSON lines and server-sent events. They
+//! are public, and secrets are redacted when they are written.
 
 use crate::{Failure, Label, NativeId, OperationId, RowId, StackId, StepId, Timestamp, TypeName};
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,7 @@ pub struct Event {
     /// To which resource; `None` when it is about the operation itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject: Option<EventSubject>,
-    /// What was done.
+    /// The action.
     pub action: EventAction,
     /// How far it got.
     pub status: EventStatus,
@@ -32,7 +32,7 @@ pub struct Event {
     /// The attempt, from 1, where there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<u32>,
-    /// What is awaited, or why it was skipped.
+    /// The reason why the step waits, or was skipped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
@@ -83,12 +83,12 @@ pub enum EventAction {
     ReplaceRetained,
     /// A resource took over an object that existed already.
     Adopt,
-    /// The ledger took over what was already there.
+    /// The object's existing values were recorded in the state.
     Record,
     /// The outcome of an earlier, interrupted effect was settled.
     Resolve,
-    /// A person said what became of an earlier, interrupted create: the object that it made, or that
-    /// it made none. The note says who.
+    /// A user decided the outcome of an interrupted create: the object that it made, or that it made none. The note
+    /// names the user.
     Decide,
     /// The operation itself.
     Operation,

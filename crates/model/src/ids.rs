@@ -75,7 +75,7 @@ macro_rules! text_id {
 }
 
 text_id! {
-    /// A project: the boundary of names, references and authorisation (`proj_…`).
+    /// The id of a project (a tenant): the boundary of names, references and authorisation (`proj_…`).
     ProjectId
 }
 text_id! {
@@ -83,7 +83,7 @@ text_id! {
     StackId
 }
 text_id! {
-    /// The opaque id of a ledger row, minted once (a formation's `form_res_…`).
+    /// The opaque id of a row, which is the state's record of one resource (a formation's `form_res_…`).
     RowId
 }
 text_id! {
@@ -257,11 +257,11 @@ macro_rules! hash_id {
 pub struct NotHex;
 
 hash_id! {
-    /// SHA-256 over a plan's canonical bytes: what a person approves.
+    /// The SHA-256 of a plan's canonical bytes. An approval is for this hash.
     PlanHash
 }
 hash_id! {
-    /// What makes a repeated call the same call: `HMAC(instance key, row id ‖ generation ‖ action ‖
-    /// digest(sent))`. Providers that know it answer a repetition with the first outcome.
+    /// An idempotency token: `HMAC(instance key, row id ‖ generation ‖ action ‖ digest(sent))`. A provider that
+    /// supports tokens answers a repeated call with the first outcome.
     ClientToken
 }

@@ -1,8 +1,8 @@
-//! The journal: facts about an operation, durable before anything acts on them. For recovery only;
-//! what people see is in [`Event`](crate::Event)s.
+//! The journal: an operation's write-ahead log. Each entry is durable before anything acts on it. It serves only for
+//! recovery; users see [`Event`](crate::Event)s.
 //!
-//! Folding a row's entries over the row gives the row (`engine_core::fold`); a store's rows and its
-//! journal may never disagree.
+//! An *intent* records that a provider call is about to be made. A *row* is the state's record of one resource.
+//! Applying the entries to a row (`engine_core::fold`) must give the row that the store holds.
 
 use crate::{
     ActorId, Failure, NativeId, Object, OpenIntent, OperationId, OperationStatus, PlanHash, RowId, StepId,
@@ -39,23 +39,23 @@ pub struct Attempt {
     pub number: u32,
 }
 
-/// What kind of effect an intent is for.
+/// The kind of effect that an intent is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum IntentKind {
-    /// Makes an object.
+    /// Creates an object.
     Create,
     /// Changes the current object.
     Update,
     /// Deletes the current object.
     Delete,
-    /// Deletes a deposed object.
+    /// Deletes a deposed object: one that a replacement has superseded.
     Cleanup,
     /// Deletes what a create of the same operation made.
     Undo,
 }
 
-/// A fact.
+/// The content of a journal entry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "fact")]
 pub enum Entry {
@@ -65,7 +65,7 @@ pub enum Entry {
         plan: PlanHash,
         /// Who asked for it.
         actor: ActorId,
-        /// Where jitter comes from.
+        /// The seed for the jitter of retry delays.
         seed: u64,
         /// The ids of the plan's new rows: the n-th is `RowRef::New(n)`'s.
         minted: Vec<RowId>,
@@ -81,7 +81,7 @@ pub enum Entry {
     Accepted {
         /// Which call.
         attempt: Attempt,
-        /// What to poll with.
+        /// The id to poll with.
         request_id: String,
         /// The object, if the provider named it already.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -171,12 +171,12 @@ pub enum Outcome {
     },
     /// No effect was needed.
     NoOp,
-    /// Nothing was made: the provider says that it exists already, and the plan says what is done then.
+    /// Nothing was created, because the object already exists. The plan has a fallback step for this case.
     Collided {
-        /// What the provider says.
+        /// The provider's failure.
         failure: Failure,
     },
-    /// The ledger took over what was observed or declared.
+    /// The observed or declared values were recorded in the state, without a provider call.
     Recorded {
         /// The object as it is now known.
         object: Option<Box<Object>>,

@@ -1,4 +1,4 @@
-//! JSON as the common ground of both front ends: equality, canonical form, hashing.
+//! Equality, canonical form and hashing of JSON values.
 
 use sha2::{Digest as _, Sha256};
 

@@ -1,8 +1,8 @@
-//! The vocabulary of Formwork: what every other crate talks about, and nothing that acts.
+//! The data types that Formwork shares with plugins and clients of its API.
 //!
-//! A value has one type per phase, so that a phase cannot be mistaken for another: [`Expr`] is what
-//! a person declared, [`Planned`] what a plan knows of it, [`Inputs`] what a step will send,
-//! [`Stored`] what a ledger row keeps.
+//! A value has one type for each phase, so that phases cannot be confused: [`Expr`] is a declared value, [`Planned`] a
+//! value in a plan, [`Inputs`] one that a step will send, and [`Stored`] one in the state. A *row* is the state's
+//! record of one resource.
 //!
 //! The server does not use all of these types. It has its own, which can grow, in place of the following. They stay here
 //! as they were released, and read the records of those releases:

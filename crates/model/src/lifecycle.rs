@@ -39,14 +39,14 @@ impl Lifecycle {
 
     /// Only the dependencies in some metadata.
     pub fn dependencies_in(metadata: Option<&Json>) -> Vec<RefTarget> {
-        let listed = metadata.and_then(|it| it.get(DEPENDS_ON));
-        listed.and_then(|it| Vec::<RefTarget>::deserialize(it).ok()).unwrap_or_default()
+        let listed = metadata.and_then(|members| members.get(DEPENDS_ON));
+        listed.and_then(|list| Vec::<RefTarget>::deserialize(list).ok()).unwrap_or_default()
     }
 
     /// Only the ignored paths in some metadata.
     pub fn ignored_in(metadata: Option<&Json>) -> Vec<PathPattern> {
-        let listed = metadata.and_then(|it| it.get(IGNORE_CHANGES)?.as_array());
-        listed.into_iter().flatten().filter_map(|it| it.as_str()?.parse().ok()).collect()
+        let listed = metadata.and_then(|members| members.get(IGNORE_CHANGES)?.as_array());
+        listed.into_iter().flatten().filter_map(|text| text.as_str()?.parse().ok()).collect()
     }
 
     /// Whether a type's provider is sent the ignored paths, and leaves them alone itself.
@@ -88,8 +88,8 @@ impl Lifecycle {
     /// The key of a dependency below `DependsOn` in a source map.
     pub fn address(on: &RefTarget) -> String {
         let RefTarget::Resource { stack, type_name, label } = on else { return String::new() };
-        let stack = stack.as_ref().map_or("", |it| &*it.name);
-        format!("{stack}/{}/{label}", type_name.as_ref().map_or("", |it| it.as_str()))
+        let stack = stack.as_ref().map_or("", |key| &*key.name);
+        format!("{stack}/{}/{label}", type_name.as_ref().map_or("", |name| name.as_str()))
     }
 }
 
@@ -129,8 +129,8 @@ impl ResourceDesired {
 
     /// All that it explicitly depends on, by label or by its full name, each with its path in the source map.
     pub fn dependencies(&self) -> impl Iterator<Item = (RefTarget, Path)> {
-        let by_label = self.depends_on.iter().map(|it| {
-            (RefTarget::Resource { stack: None, type_name: None, label: it.on.clone() }, it.path.clone())
+        let by_label = self.depends_on.iter().map(|dependency| {
+            (RefTarget::Resource { stack: None, type_name: None, label: dependency.on.clone() }, dependency.path.clone())
         });
         by_label.chain(Lifecycle::dependencies_in(self.metadata.as_ref()).into_iter().map(|on| {
             let path = self.path.key("DependsOn").key(Lifecycle::address(&on));
@@ -160,7 +160,7 @@ fn split_secrets(value: &mut Expr, selectors: &[Selector]) {
             }
         }
         (Expr::Object(members), Selector::Each) => {
-            members.values_mut().for_each(|it| split_secrets(it, rest));
+            members.values_mut().for_each(|member| split_secrets(member, rest));
         }
         (Expr::Array(items), _) => {
             let within = if matches!(first, Selector::Name(_)) { selectors } else { rest };

@@ -1,4 +1,4 @@
-//! The spans of an object's members, in little room: a template has very many small objects.
+//! The source spans of an object's members, stored compactly because a template has very many small objects.
 
 use crate::SourceNode;
 use std::collections::HashMap;
@@ -6,7 +6,7 @@ use std::hash::BuildHasher;
 use std::sync::{Arc, LazyLock};
 
 /// Objects with more members than this are searched by an index.
-const FEW: usize = 8;
+const MAX_UNINDEXED: usize = 8;
 
 /// The spans of an object's members, each under another name, in their order.
 #[expect(clippy::box_collection, reason = "nearly no object has an index, so it must take no room")]
@@ -14,15 +14,15 @@ const FEW: usize = 8;
 pub struct Members {
     entries: Vec<(Arc<str>, SourceNode)>,
     /// Where each name is; only for an object with many members.
-    index: Option<Box<HashMap<Arc<str>, u32, Keyed>>>,
+    index: Option<Box<HashMap<Arc<str>, u32, KeyedHasher>>>,
 }
 
 /// The hasher of [`Members`]: keyed once per process, since the keys are the user's and must not be
 /// made to collide, and much faster than the standard one. It takes no room in the map.
 #[derive(Clone, Copy, Debug, Default)]
-struct Keyed;
+struct KeyedHasher;
 
-impl BuildHasher for Keyed {
+impl BuildHasher for KeyedHasher {
     type Hasher = ahash::AHasher;
 
     fn build_hasher(&self) -> ahash::AHasher {
@@ -78,14 +78,14 @@ impl Members {
 }
 
 impl From<Vec<(Arc<str>, SourceNode)>> for Members {
-    /// Of members of one name, the first is found by it.
+    /// If several members have the same name, a lookup finds the first.
     fn from(entries: Vec<(Arc<str>, SourceNode)>) -> Self {
-        if entries.len() <= FEW {
+        if entries.len() <= MAX_UNINDEXED {
             return Self { entries, index: None };
         }
-        let mut index = HashMap::with_capacity_and_hasher(entries.len(), Keyed);
+        let mut index = HashMap::with_capacity_and_hasher(entries.len(), KeyedHasher);
         for (at, (name, _)) in entries.iter().enumerate() {
-            // A text of 4 GiB is refused, so there are fewer.
+            // Sources of 4 GiB or more are rejected, so the position fits.
             index.entry(name.clone()).or_insert(u32::try_from(at).unwrap_or(u32::MAX));
         }
         Self { entries, index: Some(Box::new(index)) }

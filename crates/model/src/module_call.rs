@@ -42,7 +42,7 @@ pub fn is_module(type_name: &TypeName) -> bool {
     type_name.as_str() == MODULE_TYPE
 }
 
-/// What a plan does to one object of a module.
+/// The planned action on one object of a module.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -106,7 +106,7 @@ pub fn type_in(address: &str) -> &str {
 /// Whether the object at an address exists only in the state, so that it can be neither orphaned nor shared.
 pub fn is_state_only(address: &str) -> bool {
     let kind = type_in(address);
-    kind == "terraform_data" || ["null_", "random_", "time_", "tls_"].iter().any(|it| kind.starts_with(it))
+    kind == "terraform_data" || ["null_", "random_", "time_", "tls_"].iter().any(|prefix| kind.starts_with(prefix))
 }
 
 /// The user's decisions about a call's [`UNSAVED`] objects.

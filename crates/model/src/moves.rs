@@ -43,7 +43,8 @@ impl Patch {
 impl Step {
     /// Where the row comes from, if this step moves it to another stack or target.
     pub fn move_source(&self) -> Option<MoveSource<'_>> {
-        let (Action::Rename { .. }, Patch::Final(patch)) = (&self.action, &self.patch) else { return None };
+        let Action::Rename { .. } = &self.action else { return None };
+        let Patch::Final(patch) = &self.patch else { return None };
         let old = |key: &str| {
             let operation = patch.iter().find(|operation| operation.path == Path::of([key]))?;
             operation.before.as_ref()?.as_plain()?.as_str()

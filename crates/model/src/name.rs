@@ -1,18 +1,18 @@
-//! Names that people read: one rule for what may stand in them, wherever they are given.
+//! Validates the names that users give and read: no invisible characters, and no white space at either end.
 
 use formwork_rules::{is_invisible, is_joiner};
 use std::fmt;
 
-/// What is wrong with a name, as the end of a sentence that begins with what the name is of. It quotes
-/// nothing: what can't be seen is told by its number.
+/// The reason why a name is invalid. It displays as the end of a sentence, such as "must not begin or end with white
+/// space". It never quotes the name, and gives an invisible character as its code point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NameProblem {
-    /// White space at its beginning or end, which makes two names of what looks like one.
+    /// White space at its beginning or end, which would let two different names look the same.
     OuterSpace {
         /// Which character, from 1.
         at: usize,
     },
-    /// A character that is not seen, or changes how those around it are seen.
+    /// An invisible character, or one that changes how its neighbours are displayed.
     Unseen {
         /// The character.
         character: char,
@@ -36,7 +36,7 @@ impl fmt::Display for NameProblem {
     }
 }
 
-/// What is wrong with a name that people read, whatever it names.
+/// Returns the first problem in a name, if it has any.
 pub fn name_problem(name: &str) -> Option<NameProblem> {
     let mut before = None;
     let mut letters = name.chars().enumerate().peekable();

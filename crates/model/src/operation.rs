@@ -26,7 +26,7 @@ pub enum OperationStatus {
     Running,
     /// Finished as planned.
     Succeeded,
-    /// Finished otherwise.
+    /// Finished with a failure, or cancelled.
     Failed,
 }
 
@@ -50,12 +50,12 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// A failure without facts.
+    /// A failure without metadata.
     pub fn new(code: WireCode, message: impl Into<String>) -> Self {
         Self { code: code.as_str().to_owned(), message: message.into(), meta: None }
     }
 
-    /// With facts.
+    /// Sets the metadata.
     #[must_use]
     pub fn meta(mut self, meta: Json) -> Self {
         self.meta = Some(meta);
@@ -63,7 +63,7 @@ impl Failure {
     }
 }
 
-/// What the store keeps of an operation.
+/// The stored record of an operation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct OperationRecord {
     /// Its id.
@@ -76,7 +76,7 @@ pub struct OperationRecord {
     /// versions have none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<Arc<str>>,
-    /// What it is for.
+    /// The kind of operation.
     pub kind: OperationKind,
     /// How far it got.
     pub status: OperationStatus,

@@ -28,9 +28,9 @@ impl Selector {
         match self {
             Self::Name(name) | Self::Key(name) if **name == *key => true,
             Self::Name(name) => {
-                let letters = key.chars().filter(|it| *it != '_');
+                let letters = key.chars().filter(|letter| *letter != '_');
                 (at_root || !name.starts_with(char::is_uppercase))
-                    && name.trim_end_matches('_').chars().map(|it| it.to_ascii_lowercase()).eq(letters)
+                    && name.trim_end_matches('_').chars().map(|letter| letter.to_ascii_lowercase()).eq(letters)
             }
             Self::Key(_) | Self::Index(_) | Self::Each => false,
         }
@@ -112,7 +112,7 @@ fn key(mut rest: &str) -> Option<(Selector, &str)> {
             return Some((Selector::Key(key.into()), after));
         }
         let mut letters =
-            rest.strip_prefix('\\').filter(|it| it.starts_with(['"', '\\'])).unwrap_or(rest).chars();
+            rest.strip_prefix('\\').filter(|escaped| escaped.starts_with(['"', '\\'])).unwrap_or(rest).chars();
         key.push(letters.next()?);
         rest = letters.as_str();
     }

@@ -1,9 +1,9 @@
-//! Plans: what will be done, in full, before it is done.
+//! Plans: the complete list of steps that an apply will run. Each step concerns one *row*, the state's record of a
+//! resource. A *deposed* object has been replaced, but not yet deleted.
 //!
-//! A plan is deterministic (same inputs, same bytes), hashed over everything in it, and
-//! self-describing: it renders without its source, its schemas or its provider. Apply runs exactly
-//! these steps or refuses. What is known only at run time is in it as a [`Condition`]; a step may
-//! become a no-op at run time, never another action.
+//! A plan is deterministic (same inputs, same bytes), hashed over everything in it, and self-describing: it renders
+//! without its source, its schemas or its provider. An apply runs exactly these steps or fails. A decision that is
+//! possible only at run time is a [`Condition`]: a step may become a no-op then, but never another action.
 
 use crate::{
     DeletionPolicy, Generation, Inputs, Json, Label, NativeId, OnFailure, OperationKind, Ownership, Path,
@@ -24,7 +24,7 @@ pub const PLAN_FORMAT: u16 = 1;
 pub struct Plan {
     /// [`PLAN_FORMAT`] when it was made.
     pub format: u16,
-    /// What it is for.
+    /// The kind of operation.
     pub kind: OperationKind,
     /// The project.
     pub project: ProjectId,
@@ -33,7 +33,7 @@ pub struct Plan {
     /// The steps; a step's id is its index, and its dependencies have lower ids.
     #[serde(serialize_with = "crate::step_inputs::serialize_whole")]
     pub steps: Vec<Step>,
-    /// What the plan was made from, one per step that touches a row.
+    /// The rows that the plan was made from, one per step that touches a row.
     pub bases: Vec<BaseRow>,
     /// The types it uses, pinned.
     pub types: BTreeMap<TypeName, PinnedType>,
@@ -46,13 +46,13 @@ pub struct PinnedType {
     pub schema: Arc<Schema>,
     /// Its capabilities.
     pub capabilities: TypeCapabilities,
-    /// The properties of an object by which a list is told whose part it is ([`Parent::list_parameters`](crate::Parent)).
+    /// The properties that identify an object's parent in a list call ([`Parent::list_parameters`](crate::Parent)).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub list_parameters: Vec<Arc<str>>,
 }
 
 impl PinnedType {
-    /// What these rules say of a type.
+    /// Pins the type that these rules describe.
     pub fn of(rules: &dyn TypeRules) -> Self {
         let parent = rules.parent().into_iter();
         let parameters = parent.flat_map(|parent| &parent.list_parameters);
@@ -71,11 +71,11 @@ pub struct PlannedStack {
     pub id: StackId,
     /// Its name.
     pub key: StackKey,
-    /// What a failed step means for the rest.
+    /// The effect of a failed step on the others.
     pub on_failure: OnFailure,
     /// Which fields its declarations own.
     pub ownership: Ownership,
-    /// What to show once all is done.
+    /// The values to show once all is done.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub outputs: IndexMap<Arc<str>, Inputs>,
     /// Metadata to resolve once all is done.
@@ -88,13 +88,13 @@ pub struct PlannedStack {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RowRef {
-    /// A row of the ledger.
+    /// A row that is already in the state.
     Existing(RowId),
-    /// A row to come.
+    /// The n-th row that the plan creates.
     New(u32),
 }
 
-/// What a step found when it was planned; `begin` refuses a plan if any of it moved.
+/// The row that a step found when it was planned. The store's `begin` rejects a plan if any has changed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BaseRow {
     /// The first step that rests on it.
@@ -105,7 +105,7 @@ pub struct BaseRow {
     pub label: Label,
     /// The row and its revision then; `None`: there was no row that it could be.
     pub row: Option<(RowId, u64)>,
-    /// Of a row to come, the rows of this label that there were, tombstones included: of other types, or at other targets.
+    /// For a new row, the rows that already had this label, tombstones included. Their type or target differs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub beside: Vec<RowId>,
 }
@@ -134,32 +134,33 @@ pub struct Step {
     pub label: Label,
     /// The type to call: of the object, for a delete or cleanup.
     pub type_name: TypeName,
-    /// What to do.
+    /// The action.
     pub action: Action,
     /// When to do it.
     #[serde(default)]
     pub when: Condition,
-    /// What must still hold just before.
+    /// The state that must still hold just before.
     #[serde(default)]
     pub guard: Guard,
-    /// What to send, for a create, update or replace. See [`omit_repeated_inputs`](Self::omit_repeated_inputs).
+    /// The properties to send, for a create, update or replace. See
+    /// [`omit_repeated_inputs`](Self::omit_repeated_inputs).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inputs: Option<Inputs>,
-    /// What is there, as far as it is comparable, for display.
+    /// The current properties, as far as they are comparable, for display.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Stored>,
-    /// What will be there, for display.
+    /// The planned properties, for display.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Planned>,
-    /// What changes.
+    /// The changes.
     #[serde(default)]
     pub patch: Patch,
-    /// What rollback does after it succeeded.
+    /// The action of a rollback after it succeeded.
     #[serde(default)]
     pub undo: Undo,
-    /// Where.
+    /// The target to call.
     pub target: TargetRev,
-    /// What becomes of the object when it is no longer wanted.
+    /// Whether the object is deleted, retained or protected when its resource is removed.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
     /// Steps that must have succeeded first, apart from those that it [only follows](Plan::only_follows). Direct ones only.
@@ -178,14 +179,14 @@ pub struct Step {
     /// Its place in the declaration; deletes run in reverse.
     #[serde(default)]
     pub position: u32,
-    /// Why.
+    /// The reason why the step is in the plan.
     pub cause: Cause,
     /// Where it was declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<Place>,
 }
 
-/// What a step does.
+/// The action of a step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "do")]
 pub enum Action {
@@ -220,7 +221,7 @@ pub enum Action {
     },
     /// Reads the object so that others can refer to it.
     Read,
-    /// Takes what was observed, or a change of policy, metadata or order, into the ledger; no call.
+    /// Records observed values, or a change of policy, metadata or order, in the state; no call.
     Record,
     /// Settles an effect of an earlier operation whose outcome is not known.
     Resolve,
@@ -272,12 +273,11 @@ pub enum Condition {
     RefChanged(Vec<(StepId, RefPath)>),
     /// If that step replaced its object.
     Replaced(StepId),
-    /// If what that step would have made in the place of its object was there already.
+    /// If that step's replacement failed because the new object already exists.
     Collided(StepId),
 }
 
-/// What must still hold just before a step's call; otherwise the step fails as drifted, without
-/// effect.
+/// The state that must still hold just before a step's call. Otherwise the step fails as drifted, without effect.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Guard {
@@ -306,7 +306,7 @@ pub fn fingerprint(observed: &Stored) -> String {
     sha256_hex(&canonical_bytes(&observed.comparable()))
 }
 
-/// What a step changes.
+/// The changes of a step.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Patch {
@@ -315,7 +315,7 @@ pub enum Patch {
     None,
     /// Exactly this.
     Final(Vec<PatchOp>),
-    /// What `planner::diff` says once the references are known.
+    /// The changes that `planner::diff` finds once the references are known.
     AtRuntime,
 }
 
@@ -324,10 +324,10 @@ pub enum Patch {
 pub struct PatchOp {
     /// Which property.
     pub path: Path,
-    /// What it was; `None`: it was absent.
+    /// The old value; `None` if it was absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Stored>,
-    /// What it becomes; `None`: it is removed.
+    /// The new value; `None` if it is removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Planned>,
     /// Whether the change comes from outside (healing drift) rather than from the declaration.
@@ -341,8 +341,7 @@ pub struct PatchOp {
     pub place: Option<Place>,
 }
 
-/// What rollback does after a step succeeded. It runs only after a failure under
-/// [`OnFailure::RollBack`].
+/// The action of a rollback after a step succeeded. It runs only after a failure under [`OnFailure::RollBack`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Undo {
@@ -365,9 +364,9 @@ pub struct Cause(pub Vec<CauseLink>);
 /// One link of a [`Cause`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CauseLink {
-    /// What a person reads: "`vpc.cidr` changed".
+    /// The sentence for people: "`vpc.cidr` changed".
     pub text: String,
-    /// Where.
+    /// Its source location.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<Place>,
 }
@@ -397,8 +396,8 @@ impl Plan {
         self.steps.get(id.index())
     }
 
-    /// The lowest step whose base no longer holds, `rows` answering with those of a stack. Tombstones count: a plan that
-    /// did not see one would mint a second row for what it stands for.
+    /// The first step whose row has changed since it was planned. `rows` returns the current rows of a stack.
+    /// Tombstones count, because a plan that missed one would create a second row for the same resource.
     ///
     /// # Errors
     /// Those of `rows`.
@@ -406,8 +405,9 @@ impl Plan {
         &self,
         mut rows: impl FnMut(&StackId) -> Result<Vec<RowState>, E>,
     ) -> Result<Option<StepId>, E> {
-        type Known = (BTreeMap<RowId, u64>, BTreeMap<Label, Vec<RowId>>);
-        let mut stacks: BTreeMap<&StackId, Known> = BTreeMap::new();
+        // The revision of each row of a stack, and the rows with each label.
+        type StackIndex = (BTreeMap<RowId, u64>, BTreeMap<Label, Vec<RowId>>);
+        let mut stacks: BTreeMap<&StackId, StackIndex> = BTreeMap::new();
         let mut first: Option<StepId> = None;
         for base in &self.bases {
             let (revisions, labels) = match stacks.entry(&base.stack) {

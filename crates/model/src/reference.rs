@@ -1,4 +1,4 @@
-//! References: one resource's property, in another's.
+//! References: a value of one resource that is used in the properties of another.
 
 use crate::{Label, Path, StackKey, TargetName, TypeName};
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use std::sync::Arc;
 /// A reference as declared.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Ref {
-    /// What is referred to.
+    /// The resource, stack, target or policy that is referred to.
     pub to: RefTarget,
     /// Which part of it.
     pub path: RefPath,
@@ -20,7 +20,7 @@ pub struct Ref {
     pub visibility: Visibility,
 }
 
-/// What a reference points to.
+/// The referent of a reference.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RefTarget {

@@ -1,4 +1,7 @@
-//! The ledger's rows: one per resource, kept as a tombstone once it is gone.
+//! Rows: the state's record of each resource, and of the provider's objects that belong to it.
+//!
+//! A row stays as a *tombstone* after its resource is deleted. A *deposed* object has been replaced, but not yet
+//! deleted.
 
 use crate::{
     ClientToken, DeletionPolicy, Digest, Failure, Generation, InstanceKey, IntentKind, Json, Label, NativeId,
@@ -6,11 +9,10 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
-/// What the ledger knows of one resource. Its identity is the opaque id: label, type and native id
-/// are attributes.
+/// The state's record of one resource. Its identity is the opaque id: label, type and native id are attributes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Row {
-    /// Minted once.
+    /// Its id, which never changes.
     pub id: RowId,
     /// The stack that owns it.
     pub stack: StackId,
@@ -18,17 +20,17 @@ pub struct Row {
     pub label: Label,
     /// The type that was last declared.
     pub type_name: TypeName,
-    /// Which of its effects comes next.
+    /// A counter of the effects on its objects, which is part of each call's idempotency token.
     pub generation: Generation,
-    /// Rises with every write of the row; what plans are checked against.
+    /// Incremented by every write of the row, so that a stale plan can be detected.
     pub revision: u64,
-    /// Where it stood in the last declaration: deletes run in reverse.
+    /// Its position among the resources that were last declared. Deletes run in reverse order.
     pub position: u32,
     /// How far it got.
     pub status: RowStatus,
-    /// The object it stands for now.
+    /// Its current object.
     pub current: Option<Object>,
-    /// Objects it stood for before and that are not yet deleted.
+    /// Its replaced objects that are not yet deleted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deposed: Vec<Object>,
     /// An effect whose outcome is not settled. It outlives its operation.
@@ -69,29 +71,29 @@ pub struct Object {
     pub native_id: NativeId,
     /// The type it was created as.
     pub type_name: TypeName,
-    /// Where it lives: it is called with this until it is gone.
+    /// Its target, through which all calls about it are made.
     pub target: TargetRev,
-    /// What becomes of it when it is no longer wanted.
+    /// Whether it is deleted, retained or protected when its resource is removed.
     pub deletion_policy: DeletionPolicy,
-    /// What we last sent.
+    /// The properties that were last sent.
     pub sent: Stored,
     /// The provider's answer to our own last write: its spelling and defaults are never drift.
     pub echo: Stored,
-    /// What an observation last saw, and when.
+    /// The properties that an observation last saw, and when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed: Option<(Stored, Timestamp)>,
     /// When an observation first saw it drifted, if all since have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drifted_since: Option<Timestamp>,
-    /// How sure we are.
+    /// Whether the recorded properties can be trusted.
     pub certainty: Certainty,
 }
 
 impl Object {
-    /// What a secret that its type answers, and that the ledger does not hold, compares as: the same for as long as it
-    /// is the same object of the same declaration. `path` is where among its properties the secret stands.
+    /// A stand-in digest for the secret output at `path`, whose value the state does not hold. It stays the same while
+    /// the object and its declaration do.
     ///
-    /// A provider leaves secrets out of what it answers, so that nothing is known of them but whose they are.
+    /// Providers omit secrets from their responses, so the digest covers the object's identity instead of the value.
     pub fn secret_mark(&self, key: &InstanceKey, path: &Path) -> Digest {
         // A module says when a secret output changes. For any other object, only its declaration can tell.
         let version = match path.segments() {
@@ -112,7 +114,7 @@ impl Object {
     }
 }
 
-/// How sure we are of an object.
+/// Whether an object's recorded properties can be trusted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Certainty {
@@ -125,7 +127,7 @@ pub enum Certainty {
     Tainted,
 }
 
-/// An immutable revision of a target. The empty name is the type's only place.
+/// An immutable revision of a target. The name is empty for a type that needs no target.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TargetRev {
     /// The target.
@@ -147,13 +149,13 @@ pub struct OpenIntent {
     pub operation: OperationId,
     /// Its step there.
     pub step: StepId,
-    /// What kind of effect.
+    /// The kind of effect.
     pub kind: IntentKind,
     /// The attempt, from 1.
     pub attempt: u32,
     /// The row's generation when it began; an answer of another generation is not for it.
     pub generation: Generation,
-    /// What makes a repeated call the same call.
+    /// The idempotency token.
     pub token: ClientToken,
     /// No effect of the call can begin after this.
     pub not_after: Timestamp,
@@ -161,16 +163,16 @@ pub struct OpenIntent {
     pub lookup: Lookup,
     /// The type that was called.
     pub type_name: TypeName,
-    /// Where.
+    /// The target that was called.
     pub target: TargetRev,
-    /// What becomes of the object when it is no longer wanted.
+    /// Whether the object is deleted, retained or protected when its resource is removed.
     pub deletion_policy: DeletionPolicy,
-    /// What was sent.
+    /// The properties that were sent.
     pub sent: Stored,
     /// The object it acts on, or the one that an unfinished create named.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub native_id: Option<NativeId>,
-    /// What to poll with, once the provider said `IN_PROGRESS`.
+    /// The id to poll with, once the provider has answered `IN_PROGRESS`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_id: Option<String>,
 }

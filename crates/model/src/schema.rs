@@ -1,4 +1,4 @@
-//! What a type's properties are, as both front ends and the planner need to know it.
+//! The schema of a resource type: its properties, and the *hints* that tell the planner how to compare each.
 
 use crate::{EdgeKind, Json, Path, Segment, TypeName};
 use indexmap::IndexMap;
@@ -27,20 +27,20 @@ pub struct PropertySchema {
     /// The allowed values; empty is any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub allowed: Vec<Json>,
-    /// What a value is like beyond its kind, as a JSON Schema for whoever writes one. The type checks
-    /// it by rules of its own, since expressions may stand in it.
+    /// The value's structure as a JSON Schema, for documentation and editors. The type validates values by its own
+    /// rules, because they may contain expressions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shape: Option<Json>,
     /// The types whose native id the property holds (or its elements, for an array).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refers_to: Vec<TypeName>,
-    /// What the provider fills in where nothing is declared.
+    /// The provider's default, used if the property is not declared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default: Option<Json>,
     /// How the planner treats it.
     #[serde(default)]
     pub hint: FieldHint,
-    /// How it treats what is within; `None`: as values without hints, whose arrays are ordered.
+    /// The hints of its nested keys. With `None`, nested values have no hints and their arrays are ordered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within: Option<Box<NestedHints>>,
     /// One sentence for the reference page.
@@ -120,7 +120,7 @@ pub struct FieldHint {
     pub format: Option<Arc<str>>,
     /// How a collection compares.
     pub update_method: UpdateMethod,
-    /// What the references in it mean for order.
+    /// The effect of the references in it on the order of steps.
     pub edge_kind: EdgeKind,
 }
 
@@ -157,18 +157,18 @@ pub struct NestedHints {
     pub any: Option<Box<NestedKey>>,
 }
 
-/// A key with its hint, and the hints of what is within.
+/// The hint of a nested key, and the hints of the keys below it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NestedKey {
-    /// Its own.
+    /// The key's own hint.
     pub hint: FieldHint,
-    /// Those of the keys of its value.
+    /// The hints of the keys in its value.
     pub within: NestedHints,
 }
 
 impl NestedKey {
-    /// A key of which nothing is said.
+    /// The hints of a key that has none declared.
     pub fn plain() -> &'static Self {
         static PLAIN: LazyLock<NestedKey> = LazyLock::new(|| NestedKey {
             hint: FieldHint { update_method: UpdateMethod::Set, ..FieldHint::default() },
@@ -179,7 +179,7 @@ impl NestedKey {
 }
 
 impl NestedHints {
-    /// What is said of a key.
+    /// The hints of a key: its own, those for any key of a mapping, or the defaults.
     pub fn key(&self, name: &str) -> &NestedKey {
         match self.named.get(name).or(self.any.as_deref()) {
             Some(key) => key,
@@ -187,7 +187,7 @@ impl NestedHints {
         }
     }
 
-    /// Says something of a key: the names that lead to it, `*` for any key of a mapping.
+    /// Sets the hint of the key that `names` lead to. `*` stands for any key of a mapping.
     pub fn insert<'k>(&mut self, names: impl IntoIterator<Item = &'k str>, hint: FieldHint) {
         let mut names = names.into_iter();
         let Some(name) = names.next() else { return };
@@ -246,7 +246,7 @@ impl Schema {
         let is = |hint: &FieldHint| hint.edge_kind == kind;
         let mut properties = self.properties.values();
         properties
-            .any(|property| is(&property.hint) || property.within.as_ref().is_some_and(|it| it.has(&is)))
+            .any(|property| is(&property.hint) || property.within.as_ref().is_some_and(|within| within.has(&is)))
     }
 
     /// The names of all properties, in order.
@@ -292,7 +292,7 @@ impl PropertySchema {
         self
     }
 
-    /// Like this within.
+    /// Sets the JSON Schema of its value.
     #[must_use]
     pub fn shaped(mut self, schema: Json) -> Self {
         self.shape = Some(schema);
@@ -321,7 +321,7 @@ impl PropertySchema {
         self
     }
 
-    /// What the provider fills in.
+    /// Sets the provider's default.
     #[must_use]
     pub fn default(mut self, value: impl Into<Json>) -> Self {
         self.default = Some(value.into());

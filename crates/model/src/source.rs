@@ -1,4 +1,4 @@
-//! Where values came from: spans beside values, unbroken from the parser to every message.
+//! Source maps: the location of each value in its file, kept from the parser through to error messages.
 
 use crate::{Members, Path, Segment};
 use serde::{Deserialize, Serialize};
@@ -87,7 +87,7 @@ pub struct SourceNode {
     pub span: Span,
     /// Its name, where it is a member.
     pub key: Option<Span>,
-    /// What is in it.
+    /// The spans of its members or elements.
     pub children: Children,
 }
 
@@ -157,7 +157,7 @@ impl SourceMap {
         node
     }
 
-    /// A span as a place a person can go to.
+    /// Converts a span of bytes to a file name, line and column.
     pub fn resolve(&self, span: Span) -> Option<Place> {
         let file = self.files.get(usize::from(span.file))?;
         let (line, column) = file.line_column(span.start);

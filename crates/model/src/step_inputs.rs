@@ -51,7 +51,7 @@ impl Step {
 
     /// The properties of a create, if all are known and none is secret.
     fn plain_create(&self) -> Option<&Json> {
-        self.after.as_ref().filter(|_| self.action == Action::Create).and_then(Planned::as_plain)
+        if self.action == Action::Create { self.after.as_ref().and_then(Planned::as_plain) } else { None }
     }
 }
 

@@ -1,15 +1,15 @@
 //! "Did you mean": the nearest of the names that exist.
 
-/// Finds near names: at most about a third of the letters differ, case and the marks between words
-/// aside. The one rule for every "did you mean".
+/// Finds similar names for every "did you mean" hint. At most about a third of the letters may differ, ignoring case
+/// and word separators.
 ///
-/// It works within a budget: a text with very many names and very many mistakes must not cost their
-/// product. One `Suggest` serves all mistakes of a text.
+/// It has a budget, so that a file with many names and many errors does not take quadratic time. Use one `Suggest` for
+/// all errors of a file.
 pub struct Suggest {
     budget: usize,
 }
 
-/// What comparing with one name costs, when it is near enough in length to be worth it.
+/// The budget used by computing the edit distance to one candidate.
 const COMPARISON: usize = 20;
 /// Longer names are not compared.
 const LONGEST: usize = 64;
@@ -57,7 +57,7 @@ impl Suggest {
     }
 }
 
-/// A name without what people get wrong first: case, and the marks between words.
+/// A name in lower case and without word separators.
 fn fold(name: &str) -> String {
     name.chars().filter(|c| !matches!(c, '_' | '-' | ' ')).flat_map(char::to_lowercase).collect()
 }

@@ -32,9 +32,9 @@ impl Plan {
     /// Whether a step waits for one of its [`after_steps`](Step::after_steps) only because of their tiers, both being
     /// writes. It does not depend on that step: it starts once the provider has accepted that, or that has ended in any way.
     pub fn only_follows(&self, step: &Step, on: &Step) -> bool {
-        let is_tiered_write = |it: &Step| {
-            matches!(it.action, Action::Create | Action::Update | Action::Replace)
-                && self.types.get(&it.type_name).is_some_and(PinnedType::has_tiers)
+        let is_tiered_write = |step: &Step| {
+            matches!(step.action, Action::Create | Action::Update | Action::Replace)
+                && self.types.get(&step.type_name).is_some_and(PinnedType::has_tiers)
         };
         is_tiered_write(step)
             && is_tiered_write(on)

@@ -5,7 +5,7 @@ use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What can stand in a [`Tree`] beside plain data.
+/// A value in a [`Tree`] that is not plain data, such as a reference or a secret.
 pub trait Leaf: Clone {}
 
 /// JSON in which some places hold a leaf `L` instead of data.

@@ -1,4 +1,4 @@
-//! Types: what a front end, the planner and the engine may ask of one.
+//! The rules and capabilities of resource types, which the front ends, the planner and the engine consult.
 
 use crate::{
     Diagnostic, Diagnostics, Expr, Kind, NativeId, Path, ProjectId, RowId, Schema, StackId, Stored,
@@ -32,12 +32,12 @@ pub trait TypeRules: Send + Sync {
         self.schema().type_name.as_str()
     }
 
-    /// The namespace whose targets its resources name; `None` for a type that has only one place.
+    /// The namespace whose targets its resources name; `None` for a type that needs no target.
     fn target_namespace(&self) -> Option<&str> {
         None
     }
 
-    /// How resources that nobody declared are found; `None` for a type that is not discovered.
+    /// How its unmanaged objects are found; `None` for a type that is not discovered.
     fn discovery(&self) -> Option<&Discovery> {
         None
     }
@@ -53,8 +53,8 @@ pub trait TypeRules: Send + Sync {
         false
     }
 
-    /// Where in the properties stands what an object is known by: what becomes part of its native id or, once it is
-    /// discovered, its label. No secret may, since those are kept and shown in the clear.
+    /// The paths of the properties that identify an object: those that become part of its native id or, after
+    /// discovery, its label. They must not be secret, because ids and labels are stored and shown in the clear.
     fn identity(&self) -> &[Path] {
         &[]
     }
@@ -88,32 +88,31 @@ pub trait TypeRules: Send + Sync {
         false
     }
 
-    /// Why nothing of the type can be declared now: what serves it is broken. Such a type may be one of which
-    /// nothing else is known, so that its properties are not checked.
+    /// The reason why the type cannot be used, if its plugin or provider is broken. Its schema may then be unknown, so
+    /// that its properties are not checked.
     fn unavailable(&self) -> Option<&str> {
         None
     }
 
-    /// Checks what the schema cannot say. An expression may stand in place of any value at any
-    /// depth; a check passes over what it cannot know yet.
+    /// Runs the checks that the schema cannot express. Any value, at any depth, may be an expression, so a check must
+    /// skip values that are not known yet.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let _ = (properties, context);
     }
 
-    /// Where in the properties a value is a credential by its place, beyond the opaque properties
-    /// of the schema (a tool's header): whoever lowers a declaration makes what stands there a
-    /// secret, so that no plan, row or event shows it (INV-9).
+    /// The paths that hold credentials although the schema does not mark them opaque, such as a tool's header. The
+    /// front end makes these values secret, so that no plan, row or event shows them (INV-9).
     fn sensitive(&self, properties: &Expr) -> Vec<Path> {
         let _ = properties;
         Vec::new()
     }
 }
 
-/// Where a check writes what it finds.
+/// Collects the diagnostics of [`TypeRules::check`].
 pub struct CheckContext<'a> {
     /// The path of the properties bag in the source.
     pub base: Path,
-    /// What was found so far.
+    /// The diagnostics found so far.
     pub found: &'a mut Diagnostics,
 }
 
@@ -128,21 +127,21 @@ impl CheckContext<'_> {
 /// How resources of a type are discovered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Discovery {
-    /// The type whose objects theirs are part of, with what its list must be told of each.
+    /// The parent type, with the parameters that a list call needs for each parent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<Parent>,
 }
 
-/// The type whose objects those of another are part of.
+/// The parent of a type: each object of the child type lies inside an object of this one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parent {
     /// The type.
     pub type_name: TypeName,
-    /// Which property of the parent a list is told, and under which name.
+    /// The parent's properties that are passed to a list call of the child type.
     pub list_parameters: Vec<ListParameter>,
 }
 
-/// What a list is told of a parent.
+/// A property of a parent that is passed to a list call of its children.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListParameter {
     /// The parent's property.
@@ -155,8 +154,8 @@ pub struct ListParameter {
 /// the `namespace` of the types that may name it and their `config`.
 pub const TARGET_TYPE: &str = "target";
 
-/// The property that a target has while it is reaped: it was out of reach for so long that its resources are given up.
-/// Nobody can declare it, so declaring the target takes it off.
+/// The property that marks a target as *reaped*: it was unreachable for so long that its resources are no longer
+/// managed. It cannot be declared, so declaring the target again removes it.
 pub const REAPED: &str = "reaped";
 
 /// The output in which a read names the secrets that were changed outside Formwork, since it cannot return them. It has
@@ -194,13 +193,13 @@ pub trait Catalog: Send + Sync {
         false
     }
 
-    /// What configurations the targets of a namespace can have, each in itself; none where nobody says.
+    /// The alternative shapes of configuration that a namespace's targets can have; empty if none is declared.
     fn configs(&self, _namespace: &str) -> Vec<ConfigShape> {
         Vec::new()
     }
 }
 
-/// What a target's configuration can have: each key by its name, and no others.
+/// The keys that a target's configuration may have. No others are allowed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConfigShape(pub Vec<(Arc<str>, ConfigKey)>);
 
@@ -209,11 +208,11 @@ pub struct ConfigShape(pub Vec<(Arc<str>, ConfigKey)>);
 pub struct ConfigKey {
     /// Whether it must be there.
     pub required: bool,
-    /// What its value can be; anything if there are none.
+    /// The allowed JSON types of its value; any if this is empty.
     pub kinds: Vec<Kind>,
 }
 
-/// What the engine must know of a type: the only place where backends differ.
+/// The behaviour of a type's provider that the engine depends on. Backends differ only in this.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent abilities, not states")]
 pub struct TypeCapabilities {
@@ -227,9 +226,9 @@ pub struct TypeCapabilities {
     pub lookup: LookupRule,
     /// How a replacement comes about.
     pub replacement: Replacement,
-    /// What a plan does with a write-only property.
+    /// The treatment of a write-only property in a plan.
     pub write_only: WriteOnlyRule,
-    /// What a changed create-only property means.
+    /// The consequence of changing a create-only property.
     pub on_immutable: ImmutableRule,
     /// How long after `not_after` an effect may still appear, and how far reads may lag behind, in milliseconds.
     pub settle_millis: u64,
@@ -239,7 +238,7 @@ pub struct TypeCapabilities {
     pub validate: bool,
     /// Whether the type can tell beforehand that a delete would be refused.
     pub delete_blockers: bool,
-    /// Who keeps secrets that were sent.
+    /// Whether the provider or the state stores the secrets that were sent.
     pub secrets: SecretKeeping,
     /// Whether steps of one stack run side by side.
     pub concurrency: Concurrency,
@@ -255,9 +254,8 @@ pub struct TypeCapabilities {
 }
 
 impl TypeCapabilities {
-    /// What is assumed of a plugin's type that says nothing else: it can be read and listed, is
-    /// called again as error codes allow, is replaced by deleting first, leaves its secrets to the
-    /// ledger, and has no way to find an object again whose create was never answered.
+    /// The defaults for a plugin's type. It can be read and listed, is retried as error codes allow, and is replaced
+    /// delete-first. The state stores its secrets, and an object whose create was never answered cannot be looked up.
     pub fn of_plugin() -> Self {
         Self {
             read: true,
@@ -314,7 +312,7 @@ pub enum Replacement {
     Discovered,
 }
 
-/// What a plan does with a write-only property.
+/// The treatment of a write-only property in a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum WriteOnlyRule {
@@ -324,13 +322,13 @@ pub enum WriteOnlyRule {
     AlwaysSend,
 }
 
-/// What a changed create-only property means.
+/// The consequence of changing a create-only property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ImmutableRule {
     /// The deploy is refused. `{field}`, `{native_id}`, `{current}` and `{declared}` are filled in.
     Refuse {
-        /// What the refusal says.
+        /// The error message.
         message: Arc<str>,
     },
     /// A new object is created, then the old one is deleted at the end.
@@ -339,7 +337,7 @@ pub enum ImmutableRule {
     ReplaceDeleteFirst,
 }
 
-/// Who keeps secrets that were sent.
+/// Whether the provider or the state stores the secrets that were sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SecretKeeping {
@@ -365,18 +363,18 @@ pub enum Concurrency {
 pub struct IamActions {
     /// The resource type as SRNs spell it.
     pub srn_type: Arc<str>,
-    /// What creating demands.
+    /// The action that a create requires.
     pub create: Arc<str>,
-    /// What updating demands; `None` for a type without update.
+    /// The action that an update requires; `None` for a type that cannot be updated.
     pub update: Option<Arc<str>>,
-    /// What deleting demands.
+    /// The action that a delete requires.
     pub delete: Arc<str>,
-    /// Whether the admin role is demanded instead of an action.
+    /// Whether the admin role is required instead of an action.
     #[serde(default)]
     pub admin_only: bool,
 }
 
-/// What was seen of a row's object, just now or from a cache.
+/// The result of reading a row's object, fresh or cached.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Observation {

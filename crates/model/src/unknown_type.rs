@@ -1,4 +1,4 @@
-//! What is said of a type that there is none of.
+//! The error for a type that does not exist.
 
 use crate::{Diagnostic, DiagnosticCode, Path, Suggest, TypeName};
 
@@ -14,7 +14,7 @@ pub enum UnknownType<'a> {
 }
 
 impl<'a> UnknownType<'a> {
-    /// Why there is none among `names`.
+    /// Classifies a `name` that is missing from the known `names`.
     pub fn of(name: &'a TypeName, names: &'a [TypeName]) -> Self {
         let namespace = |name: &'a TypeName| name.as_str().split_once("::").map(|(namespace, _)| namespace);
         let Some(own) = namespace(name) else {
@@ -25,7 +25,7 @@ impl<'a> UnknownType<'a> {
         if beside.is_empty() { Self::NoPlugin(own) } else { Self::NotServed(beside) }
     }
 
-    /// The error at the place of the name.
+    /// Builds the error to report at `path`, with a suggestion if a known name is similar.
     pub fn told(&self, name: &TypeName, path: Path, suggest: &mut Suggest) -> Diagnostic {
         let (message, known) = match self {
             Self::NoPlugin(namespace) => {

@@ -8,17 +8,18 @@ use std::sync::Arc;
 
 /// A declared value: data with expressions in it.
 pub type Expr = Tree<ExprLeaf>;
-/// What a plan knows of a value; safe to show and store.
+/// A value as far as a plan knows it. It is safe to show and store.
 pub type Planned = Tree<PlannedLeaf>;
-/// What a step will send once its references are known; safe to store, secrets are slots.
+/// The value that a step will send once its references are known. It is safe to store, because each secret is only the
+/// name of a *slot* that holds its plaintext.
 pub type Inputs = Tree<InputLeaf>;
-/// What a row keeps of a value; safe to store.
+/// A value as the state stores it, with no secret in plaintext.
 pub type Stored = Tree<StoredLeaf>;
 
 /// The plaintexts of an operation's secret inputs, by slot. In memory only; a store gets them sealed.
 pub type SecretSlots = BTreeMap<SlotId, Secret<Json>>;
 
-/// What can stand for a value in a declaration.
+/// A placeholder for a value in a declaration.
 #[derive(Clone, Debug)]
 pub enum ExprLeaf {
     /// A reference to another resource.
@@ -45,7 +46,7 @@ pub enum Part {
     Secret(Secret<Json>),
 }
 
-/// What can stand for a value in a plan.
+/// A placeholder for a value in a plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PlannedLeaf {
@@ -62,7 +63,7 @@ pub enum PlannedLeaf {
     Kept(Digest),
 }
 
-/// What can stand for a value in the inputs of a step.
+/// A placeholder for a value in the inputs of a step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum InputLeaf {
@@ -72,9 +73,9 @@ pub enum InputLeaf {
     Template(#[serde(with = "crate::formula::stored")] Vec<InputPart>),
     /// A secret, kept in a slot of the operation.
     Secret {
-        /// Where its plaintext is.
+        /// The slot with its plaintext.
         slot: SlotId,
-        /// What it compares as.
+        /// The digest that it compares as.
         digest: Digest,
     },
     /// The provider keeps its own copy: the call names the path instead of sending a value.
@@ -91,9 +92,9 @@ pub enum InputPart {
     Ref(BoundRef),
     /// A secret, written as text.
     Secret {
-        /// Where its plaintext is.
+        /// The slot with its plaintext.
         slot: SlotId,
-        /// What it compares as.
+        /// The digest that it compares as.
         digest: Digest,
     },
 }
@@ -107,11 +108,11 @@ pub struct BoundRef {
     pub reference: Arc<Ref>,
 }
 
-/// What can stand for a value in a row.
+/// A placeholder for a value in the state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoredLeaf {
-    /// What a reference had resolved to when it was sent.
+    /// A reference, with the value that it had when it was sent.
     Resolved {
         /// The reference as declared.
         reference: Arc<Ref>,
@@ -122,7 +123,7 @@ pub enum StoredLeaf {
     Sealed {
         /// Where the sealed plaintext is.
         slot: SlotId,
-        /// What it compares as.
+        /// The digest that it compares as.
         digest: Digest,
     },
     /// A secret whose type keeps its own copy.
@@ -133,13 +134,13 @@ pub enum StoredLeaf {
         reference: Arc<Ref>,
         /// The row that it was bound to.
         row: RowId,
-        /// What it compares as.
+        /// The digest that it compares as.
         digest: Digest,
     },
 }
 
 impl StoredLeaf {
-    /// What a secret compares as; `None`: it is none.
+    /// The digest that a secret compares as; `None` if the leaf is not secret.
     pub fn digest(&self) -> Option<Digest> {
         match self {
             Self::Resolved { .. } => None,

@@ -85,7 +85,7 @@ impl FormulaError {
 
     /// The names of operands for [`message`](Self::message).
     pub fn names<'r>(references: impl IntoIterator<Item = Option<&'r Ref>>) -> Vec<Option<String>> {
-        references.into_iter().map(|it| it.map(ToString::to_string)).collect()
+        references.into_iter().map(|reference| reference.map(ToString::to_string)).collect()
     }
 
     fn reason(&self, names: &[Option<String>], is_secret: bool) -> String {

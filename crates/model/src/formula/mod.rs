@@ -224,7 +224,7 @@ impl Formula {
             match term {
                 Term::Operand(at) if is_null(*at) => Term::Literal(Json::Null),
                 Term::Call(function, arguments) => {
-                    Term::Call(*function, arguments.iter().map(|it| replaced(it, is_null)).collect())
+                    Term::Call(*function, arguments.iter().map(|argument| replaced(argument, is_null)).collect())
                 }
                 other => other.clone(),
             }
@@ -259,13 +259,13 @@ impl Formula {
                 Term::Literal(value) => serde_json::json!({ "literal": value }),
                 Term::Operand(at) => serde_json::json!({ "digest": digests.get(*at) }),
                 Term::Call(function, arguments) => {
-                    let arguments: Vec<Json> = arguments.iter().map(|it| shape(it, digests)).collect();
+                    let arguments: Vec<Json> = arguments.iter().map(|argument| shape(argument, digests)).collect();
                     serde_json::json!({ "\u{0}call": function, "of": arguments })
                 }
             }
         }
         let mut secrets = secrets.iter();
-        let digest_at = |it: &Operand| if *it == Operand::Pending { secrets.next() } else { None };
+        let digest_at = |operand: &Operand| if *operand == Operand::Pending { secrets.next() } else { None };
         let digests: Vec<Option<&Digest>> = operands.iter().map(digest_at).collect();
         Ok(match reduce(&self.0, operands)? {
             Term::Literal(value) => digest_of(key, &value),
@@ -297,11 +297,11 @@ impl Reducer<'_> {
             },
             Term::Call(Function::OrElse, arguments) => self.or_else(arguments),
             Term::Call(function, arguments) => {
-                let arguments = arguments.iter().map(|it| self.reduce(it)).collect::<Result<Vec<_>, _>>()?;
-                if !arguments.iter().all(|it| matches!(it, Term::Literal(_))) {
+                let arguments = arguments.iter().map(|argument| self.reduce(argument)).collect::<Result<Vec<_>, _>>()?;
+                if !arguments.iter().all(|argument| matches!(argument, Term::Literal(_))) {
                     return Ok(Term::Call(*function, arguments));
                 }
-                let values = arguments.into_iter().filter_map(|it| match it {
+                let values = arguments.into_iter().filter_map(|argument| match argument {
                     Term::Literal(value) => Some(value),
                     _ => None,
                 });
@@ -329,6 +329,7 @@ impl Reducer<'_> {
         }
     }
 
+    /// Returns a value as a literal, after deducting its size from the budget.
     fn charged(&mut self, value: Json) -> Result<Term, FormulaError> {
         let elements = value.as_array().map_or(0, Vec::len);
         let bytes = crate::string_bytes(&value) + elements * size_of::<Json>();

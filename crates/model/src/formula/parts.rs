@@ -31,12 +31,13 @@ impl Formula {
         let (formula, operands) = Self::of_parts(parts)?;
         let other = Self::of_parts(other).map(|(other, _)| other.0);
         let mut operands = operands.to_vec();
-        let term = concealed(&formula.0, other.as_ref(), &mut operands);
+        let term = hide_differing_literals(&formula.0, other.as_ref(), &mut operands);
         Some(Self(term).to_parts(operands))
     }
 }
 
-fn concealed(term: &Term, other: Option<&Term>, operands: &mut Vec<Part>) -> Term {
+/// Copies `term`, turning each literal that differs from its counterpart in `other` into a new secret operand.
+fn hide_differing_literals(term: &Term, other: Option<&Term>, operands: &mut Vec<Part>) -> Term {
     match term {
         Term::Literal(value) if other != Some(term) => {
             operands.push(Part::Secret(Secret::new(value.clone())));
@@ -48,7 +49,7 @@ fn concealed(term: &Term, other: Option<&Term>, operands: &mut Vec<Part>) -> Ter
                 _ => &[],
             };
             let arguments =
-                arguments.iter().enumerate().map(|(at, it)| concealed(it, others.get(at), operands));
+                arguments.iter().enumerate().map(|(at, argument)| hide_differing_literals(argument, others.get(at), operands));
             Term::Call(*function, arguments.collect())
         }
         _ => term.clone(),

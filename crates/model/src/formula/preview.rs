@@ -29,7 +29,7 @@ impl Preview<'_> {
             Term::Call(function, arguments) if !function.is_method() => (*function, arguments),
             unknown => return (self.mark)(&self.description(unknown)).into(),
         };
-        let mut values: Vec<Json> = arguments.iter().map(|it| self.value(it)).collect();
+        let mut values: Vec<Json> = arguments.iter().map(|argument| self.value(argument)).collect();
         match (function, values.as_mut_slice()) {
             (Function::Array, items) => items.iter_mut().map(Json::take).collect(),
             (Function::Object, members) => functions::object(members).unwrap_or_default(),
@@ -44,7 +44,7 @@ impl Preview<'_> {
     /// A term, much as a forma writes it.
     fn description(&self, term: &Term) -> String {
         let list =
-            |terms: &[Term]| terms.iter().map(|it| self.description(it)).collect::<Vec<_>>().join(", ");
+            |terms: &[Term]| terms.iter().map(|argument| self.description(argument)).collect::<Vec<_>>().join(", ");
         match term {
             Term::Literal(value) => documents::json(value),
             Term::Operand(at) => (self.name)(*at),

@@ -28,7 +28,7 @@ impl Tracer<'_> {
             Term::Call(function, arguments) => (*function, arguments),
         };
         let selects = matches!(function, Function::At | Function::Element);
-        let inner = arguments.iter().filter_map(|it| self.traces(it, selects));
+        let inner = arguments.iter().filter_map(|argument| self.traces(argument, selects));
         let mut found = inner.reduce(|mut all, more| {
             all.extend(more);
             all
@@ -43,10 +43,10 @@ impl Tracer<'_> {
             | Function::Concat
             | Function::Flatten => BTreeSet::new(),
             Function::Split | Function::SplitAll | Function::ParseJson if is_indexed => BTreeSet::new(),
-            Function::Json | Function::Yaml => found.iter().map(|it| documents::escaped(it)).collect(),
+            Function::Json | Function::Yaml => found.iter().map(|text| documents::escaped(text)).collect(),
             Function::HtmlSafeJson => found.iter().map(|text| documents::html_safe(text)).collect(),
-            Function::ToUpperCase => found.iter().map(|it| it.to_uppercase()).collect(),
-            Function::ToLowerCase => found.iter().map(|it| it.to_lowercase()).collect(),
+            Function::ToUpperCase => found.iter().map(|text| text.to_uppercase()).collect(),
+            Function::ToLowerCase => found.iter().map(|text| text.to_lowercase()).collect(),
             Function::Base64
             | Function::Split
             | Function::Join
