@@ -4,7 +4,7 @@
 //! final outcome.
 
 use crate::classify::is_without_effect;
-use crate::durable_state::{OutcomeKind, TrackKey, Phase};
+use crate::durable_state::{OutcomeKind, Phase, TrackKey};
 use crate::live::Activity;
 use crate::operation::Operation;
 use crate::row_objects::is_same_object;
@@ -30,7 +30,9 @@ impl Operation {
         }
         let late = call.attempt < track.attempt;
         match &track.phase {
-            Phase::Settled(ending) if ending.how == OutcomeKind::Unknown => self.succeeded_late(now, key, answer),
+            Phase::Settled(ending) if ending.how == OutcomeKind::Unknown => {
+                self.succeeded_late(now, key, answer)
+            }
             Phase::Waiting | Phase::Settled(_) => {}
             // The later delete call is still in flight, and could remove an object that a following step
             // creates.
@@ -394,7 +396,9 @@ impl Operation {
     /// Whether a step is an update that keeps its object even if it returns another native id.
     pub(crate) fn may_rename(&self, step: &Step) -> bool {
         step.action == Action::Update
-            && self.pinned(&step.type_name).is_some_and(|pinned| can_rename(&pinned.schema, &pinned.capabilities))
+            && self
+                .pinned(&step.type_name)
+                .is_some_and(|pinned| can_rename(&pinned.schema, &pinned.capabilities))
     }
 
     /// Handles a call that had no effect. An earlier attempt with an unknown outcome may still have had one.

@@ -4,7 +4,7 @@
 //! is emitted, so that its outcome can be recovered after a crash.
 
 use crate::durable_state::TrackKey;
-use crate::live::{PendingCall, Activity};
+use crate::live::{Activity, PendingCall};
 use crate::operation::Operation;
 use crate::step_properties::{ResolvedProperties, comparable_part, digest_part};
 use crate::{Act, Call, CallId, CallKind, object_for_step};
@@ -260,7 +260,7 @@ fn acted_on<'r>(
 /// `Ownership::Full`, as in the plan (INV-4).
 fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored {
     if ownership == Ownership::Full {
-    return sent.clone();
+        return sent.clone();
     }
     let Some(members) = sent.members() else { return sent.clone() };
     let declared =
@@ -272,7 +272,7 @@ fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored 
 /// unknown. They are then null here, so that the patch includes them again.
 fn surely_sent(object: &Object, schema: &Schema) -> Stored {
     if object.certainty == formwork_core_model::Certainty::Certain {
-    return object.sent.clone();
+        return object.sent.clone();
     }
     let Some(members) = object.sent.members() else { return object.sent.clone() };
     let unknown = Stored::Plain(formwork_core_model::Json::Null);
@@ -283,8 +283,8 @@ fn surely_sent(object: &Object, schema: &Schema) -> Stored {
             Ok::<_, std::convert::Infallible>(Some(leaf))
         });
         match member {
-        Some(member) if !is_write_only => (name, member),
-        _ => (name, unknown.clone()),
+            Some(member) if !is_write_only => (name, member),
+            _ => (name, unknown.clone()),
         }
     });
     Stored::object(known.collect())

@@ -93,7 +93,8 @@ impl Operation {
             return Ok(());
         }
         let mut later = self.plan.steps.iter().skip(step.id.index());
-        let Some(replacement) = later.find(|other| other.action == Action::Replace && other.row == step.row) else {
+        let Some(replacement) = later.find(|other| other.action == Action::Replace && other.row == step.row)
+        else {
             return Ok(());
         };
         let is_settled = |on: &StepId| {

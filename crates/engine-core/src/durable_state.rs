@@ -225,7 +225,9 @@ impl DurableState {
         match &entry.entry {
             Entry::Started { .. } | Entry::Reinstated { .. } => {}
             Entry::Intent { intent, .. } => {
-                let Some(track) = self.begin(TrackKey::of(intent.step, intent.kind), entry.at) else { return };
+                let Some(track) = self.begin(TrackKey::of(intent.step, intent.kind), entry.at) else {
+                    return;
+                };
                 track.phase = Phase::Calling;
                 // An intent that repeats an attempt's number only shortens its deadline, and is not a new
                 // call.
@@ -235,7 +237,9 @@ impl DurableState {
                 track.acts_on.clone_from(&intent.native_id);
             }
             Entry::Accepted { attempt, request_id, poll_at, deadline, .. } => {
-                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else { return };
+                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else {
+                    return;
+                };
                 track.attempt = attempt.number;
                 track.was_accepted = true;
                 track.phase = Phase::Accepted {
@@ -245,7 +249,9 @@ impl DurableState {
                 };
             }
             Entry::RetryAt { attempt, at, failure, in_doubt } => {
-                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else { return };
+                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else {
+                    return;
+                };
                 track.attempt = attempt.number;
                 track.phase = Phase::Backoff { at: *at };
                 track.retries += 1;
@@ -253,7 +259,9 @@ impl DurableState {
                 track.failure = Some(Box::new(failure.clone()));
             }
             Entry::Ambiguous { attempt, resolve_at, failure } => {
-                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else { return };
+                let Some(track) = self.begin(TrackKey::of(attempt.step, attempt.kind), entry.at) else {
+                    return;
+                };
                 track.attempt = attempt.number;
                 track.phase = Phase::Doubtful { resolve_at: *resolve_at };
                 track.doubts += 1;
@@ -303,12 +311,20 @@ impl DurableState {
                 let replaced = *deposes || action == Some(&Action::Replace);
                 Ending { how: OutcomeKind::Present, order, made: Some(object.native_id.clone()), replaced }
             }
-            Outcome::Partial { object, .. } => {
-                Ending { how: OutcomeKind::Partial, order, made: Some(object.native_id.clone()), replaced: false }
-            }
+            Outcome::Partial { object, .. } => Ending {
+                how: OutcomeKind::Partial,
+                order,
+                made: Some(object.native_id.clone()),
+                replaced: false,
+            },
             // Record the adopted object, so that a rollback releases it.
             Outcome::Recorded { object: Some(object) } if matches!(action, Some(Action::Adopt { .. })) => {
-                Ending { how: OutcomeKind::Recorded, order, made: Some(object.native_id.clone()), replaced: false }
+                Ending {
+                    how: OutcomeKind::Recorded,
+                    order,
+                    made: Some(object.native_id.clone()),
+                    replaced: false,
+                }
             }
             other => Ending { how: OutcomeKind::of(other), order, made: None, replaced: false },
         };

@@ -39,7 +39,13 @@ impl Operation {
     }
 
     /// Reports that a step is waiting.
-    pub(crate) fn emit_waiting(&mut self, now: Timestamp, key: TrackKey, failure: Option<Failure>, note: &str) {
+    pub(crate) fn emit_waiting(
+        &mut self,
+        now: Timestamp,
+        key: TrackKey,
+        failure: Option<Failure>,
+        note: &str,
+    ) {
         let Some(step) = self.plan.step(key.step) else { return };
         let action = action_of(step, key, None);
         let row = self.row_id(&step.row);

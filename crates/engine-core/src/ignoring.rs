@@ -36,7 +36,12 @@ impl Operation {
 
     /// The properties that an update sends: the ignored values are the live ones. A repeated call has no read of its own,
     /// and sends the values of the first.
-    pub(crate) fn with_live_values(&self, step: &Step, row: &Row, prepared: ResolvedProperties) -> ResolvedProperties {
+    pub(crate) fn with_live_values(
+        &self,
+        step: &Step,
+        row: &Row,
+        prepared: ResolvedProperties,
+    ) -> ResolvedProperties {
         let ignored = match step.action {
             Action::Resolve => IgnoredChanges::of(row.declared_metadata()),
             _ => ignored_by(step),
@@ -75,7 +80,12 @@ impl Operation {
 ///
 /// An ignored secret is kept. A plugin that does not store secrets may not know kept paths, and could take a missing value
 /// for a removal. So it is also sent the last value or, if that is lost, the declared one.
-fn with_secrets_refilled(prepared: ResolvedProperties, sent: Stored, ignored: &IgnoredChanges, pinned: &PinnedType) -> ResolvedProperties {
+fn with_secrets_refilled(
+    prepared: ResolvedProperties,
+    sent: Stored,
+    ignored: &IgnoredChanges,
+    pinned: &PinnedType,
+) -> ResolvedProperties {
     let ignored = ignored.secrets_in(&pinned.schema, &sent);
     let has = |path: &Path, digest: Digest| digest_part(&prepared.sent, path) == Some(digest);
     let mut fills = Vec::new();

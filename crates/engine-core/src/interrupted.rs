@@ -1,7 +1,7 @@
 //! Interrupted calls: the time after which they can have no effect, and the outcome of an interrupted update.
 
-use crate::durable_state::{TrackKey, Phase};
-use crate::live::{PendingCall, Activity};
+use crate::durable_state::{Phase, TrackKey};
+use crate::live::{Activity, PendingCall};
 use crate::operation::Operation;
 use crate::step_properties::{ResolvedProperties, as_planned};
 use crate::{Act, ReadAnswer, ReadCall, backoff};
@@ -103,9 +103,8 @@ impl Operation {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(key.step) else { return };
         let current = self.row_of(key.step).and_then(|row| row.current.clone());
-        let (Some(object), Ok(prepared)) = (current, self.prepare(step)) else {
-            return self.stay_uncertain(now, key);
-        };
+        let Some(object) = current else { return self.stay_uncertain(now, key) };
+        let Ok(prepared) = self.prepare(step) else { return self.stay_uncertain(now, key) };
         let may_resend = self.retries(key) && self.may_try_again(key) && !self.is_stopped(key);
         let native_id = object.native_id.clone();
         match self.remaining_change(step, object, &prepared, &seen) {

@@ -1,6 +1,6 @@
 //! The work that is outstanding in this process. This state is volatile, and empty after a replay.
 
-use crate::durable_state::{TrackKey, Phase};
+use crate::durable_state::{Phase, TrackKey};
 use crate::operation::Operation;
 use crate::step_properties::ResolvedProperties;
 use crate::{Waiting, WaitsFor};
@@ -102,7 +102,10 @@ impl Operation {
 
     /// Whether the call of a step, or of its undo, is in flight or being polled.
     pub fn has_open_call(&self, step: StepId, undo: bool) -> bool {
-        matches!(self.state(TrackKey { step, undo }), Some(Activity::Calling | Activity::PollPause | Activity::Polling))
+        matches!(
+            self.state(TrackKey { step, undo }),
+            Some(Activity::Calling | Activity::PollPause | Activity::Polling)
+        )
     }
 
     /// The steps in progress and the reason that each is waiting, for heartbeats and progress displays.

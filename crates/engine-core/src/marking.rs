@@ -29,7 +29,12 @@ impl ResolvedProperties {
 
 impl Operation {
     /// An object's sent properties with the secrecy of the new ones; `None` if that is the secrecy that they have.
-    pub(crate) fn with_new_secrecy(&self, step: &Step, object: &Object, prepared: &ResolvedProperties) -> Option<Stored> {
+    pub(crate) fn with_new_secrecy(
+        &self,
+        step: &Step,
+        object: &Object,
+        prepared: &ResolvedProperties,
+    ) -> Option<Stored> {
         let is_stored_here = self.capabilities(step)?.secrets == SecretKeeping::Ledger;
         let has_same_secrets = secret_paths_of(&object.sent) == secret_paths_of(&prepared.sent);
         if !is_stored_here || has_same_secrets && prepared.same_values.is_empty() {
@@ -114,7 +119,8 @@ impl Operation {
 
     /// Conceals the values that a record makes secret. The read before it knew only the row's earlier secrets.
     fn conceal_responses(&self, step: &Step, before: &Stored, object: &mut Object) {
-        let declared = as_planned(&ResolvedProperties { sent: object.sent.clone(), ..ResolvedProperties::default() });
+        let declared =
+            as_planned(&ResolvedProperties { sent: object.sent.clone(), ..ResolvedProperties::default() });
         let secrets = newly_secret(before, &declared);
         // No update follows for an ignored value, so its checksums are concealed here too.
         if !secrets.is_empty() && ignored_by(step).is_some() {

@@ -170,8 +170,11 @@ impl<'a> Search<'a> {
 
     fn add_named_by_written(&mut self, step: &Step) {
         let Some(planned) = &step.after else { return };
-        let scope =
-            if self.operation.has_tiers(&step.type_name) { MentionScope::Parts } else { MentionScope::Elements };
+        let scope = if self.operation.has_tiers(&step.type_name) {
+            MentionScope::Parts
+        } else {
+            MentionScope::Elements
+        };
         for named in self.named(planned.masked(), scope) {
             self.add(named, || KeepReason::NamedBy(step.label.clone()));
         }

@@ -6,7 +6,7 @@
 
 use crate::Act;
 use crate::durable_state::TrackKey;
-use crate::live::{PendingCall, Activity};
+use crate::live::{Activity, PendingCall};
 use crate::operation::Operation;
 use formwork_core_model::{
     Action, ErrorCode, Event, Failure, Guard, IntentKind, NativeId, Object, Outcome, PinnedType, RowId, Step,
@@ -87,7 +87,12 @@ impl Operation {
         true
     }
 
-    pub(crate) fn on_owners(&mut self, now: Timestamp, key: TrackKey, found: Result<Vec<OtherOwner>, Failure>) {
+    pub(crate) fn on_owners(
+        &mut self,
+        now: Timestamp,
+        key: TrackKey,
+        found: Result<Vec<OtherOwner>, Failure>,
+    ) {
         let Some(Activity::FindingOwners(native_id)) = self.state(key) else { return };
         let native_id = native_id.clone();
         let plan = Arc::clone(&self.plan);
@@ -124,14 +129,18 @@ impl Operation {
         };
         deletes
             && without_id_suffix(object.native_id.as_str()).is_some()
-            && self.pinned(&step.type_name).is_some_and(|pinned| pinned.abilities.plans && may_be_shared(pinned))
+            && self
+                .pinned(&step.type_name)
+                .is_some_and(|pinned| pinned.abilities.plans && may_be_shared(pinned))
     }
 
     /// Whether a row still has the object. If all of its rows are deleted at once, each finds the others; only the last
     /// one must not forget it.
     fn still_has(&self, other: &OtherOwner) -> bool {
-        let own =
-            self.rows.get(&other.row).filter(|row| self.plan.stacks.iter().any(|stack| stack.id == row.stack));
+        let own = self
+            .rows
+            .get(&other.row)
+            .filter(|row| self.plan.stacks.iter().any(|stack| stack.id == row.stack));
         own.is_none_or(|row| row.current.as_ref().is_some_and(|object| object.native_id == other.native_id))
     }
 

@@ -2,9 +2,9 @@
 
 use crate::bystanders::BystanderCheck;
 use crate::draft::Draft;
-use crate::durable_state::{CancelMode, DurableState, TrackKey, Phase};
+use crate::durable_state::{CancelMode, DurableState, Phase, TrackKey};
 use crate::fold::fold;
-use crate::live::{Live, Activity};
+use crate::live::{Activity, Live};
 use crate::rollback::Rollback;
 use crate::schedule::{Consequence, Layout, Schedule, StepState};
 use crate::withholding::Withholding;
@@ -304,7 +304,9 @@ impl Operation {
             }
             Phase::Accepted { poll_at, .. } => (Activity::PollPause, TimerKey::Poll(key.step, kind), poll_at),
             Phase::Backoff { at } => (Activity::Backoff, TimerKey::Retry(key.step, kind), at),
-            Phase::Doubtful { resolve_at } => (Activity::Doubt, TimerKey::Resolve(key.step, kind), resolve_at),
+            Phase::Doubtful { resolve_at } => {
+                (Activity::Doubt, TimerKey::Resolve(key.step, kind), resolve_at)
+            }
             Phase::Waiting | Phase::Settled(_) => return,
         };
         if matches!(state, Activity::Backoff) && self.is_stopped(key) {

@@ -2,7 +2,7 @@
 //! scopes.
 
 use crate::durable_state::TrackKey;
-use crate::live::{PendingCall, Activity};
+use crate::live::{Activity, PendingCall};
 use crate::operation::Operation;
 use crate::step::{adopted, drifted, recorded};
 use crate::step_properties::ResolvedProperties;
@@ -77,7 +77,7 @@ impl Operation {
     pub(crate) fn in_scope(&self, type_name: &TypeName, token: ClientToken) -> ClientToken {
         // A restored operation's calls left no receipts here, so a missing one must not prove that none was made.
         if self.restored {
-        return token;
+            return token;
         }
         self.token_scopes.get(type_name).map_or(token, |scope| scoped(token, scope))
     }
@@ -94,7 +94,14 @@ impl Operation {
                 return false;
             };
             self.pinned(&object.type_name).is_some_and(|pinned| {
-                is_null_output(&pinned.schema, &pinned.capabilities, pinned.abilities, &object.sent, &object.echo, &bound.reference)
+                is_null_output(
+                    &pinned.schema,
+                    &pinned.capabilities,
+                    pinned.abilities,
+                    &object.sent,
+                    &object.echo,
+                    &bound.reference,
+                )
             })
         };
         let nulled = |leaf: &InputLeaf| match leaf {
@@ -110,7 +117,7 @@ impl Operation {
         let mut any = false;
         inputs.for_each_leaf(&mut |_, leaf| any = any || nulled(leaf).is_some());
         if !any {
-        return None;
+            return None;
         }
         let Ok(mapped) = inputs.try_map::<_, Infallible>(&mut |_, leaf| {
             Ok(Some(nulled(leaf).unwrap_or_else(|| Inputs::Leaf(leaf.clone()))))
@@ -119,7 +126,12 @@ impl Operation {
     }
 
     /// Whether an object's only changes since the plan are to the values that its step would send, or to foreign members.
-    pub(crate) fn moved_as_declared(&self, step: &Step, prepared: &ResolvedProperties, seen: &Stored) -> bool {
+    pub(crate) fn moved_as_declared(
+        &self,
+        step: &Step,
+        prepared: &ResolvedProperties,
+        seen: &Stored,
+    ) -> bool {
         let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
         // Renaming an object also changes the objects that refer to it.
         let mut awaited = step.after_steps.iter().filter_map(|on| self.step(*on));
@@ -149,10 +161,15 @@ impl Operation {
 
     /// Continues a create, update or replacement of a type whose provider plans. If the object may already
     /// match its declaration, or the call might do more than was approved, the provider is asked first.
-    pub(crate) fn request_call_after_asking(&mut self, now: Timestamp, step: &Step, prepared: ResolvedProperties) {
+    pub(crate) fn request_call_after_asking(
+        &mut self,
+        now: Timestamp,
+        step: &Step,
+        prepared: ResolvedProperties,
+    ) {
         let key = TrackKey::forward(step.id);
         if self.is_idle(step, &prepared) {
-        return self.settle(now, key, Outcome::NoOp);
+            return self.settle(now, key, Outcome::NoOp);
         }
         let Some(row) = self.row_for(&step.row) else { return self.settle(now, key, Outcome::NoOp) };
         let asks = step.action == Action::Update || self.was_resolved(row);
@@ -205,7 +222,7 @@ impl Operation {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(step) else { return };
         if !matches!(self.state(key), Some(Activity::Asking(_))) {
-        return;
+            return;
         }
         let Some(Activity::Asking(prepared)) = self.take_live(key) else { return };
         let waits = step.action == Action::Update && self.row_for(&step.row).is_some_and(Row::is_unready);
@@ -237,8 +254,9 @@ fn unapproved(step: &Step, changes: &[Path], replaces: bool) -> Option<String> {
         (_, Patch::Final(planned)) => {
             // The elements of a set may be reordered once its values are known, so whole properties are
             // compared.
-            let is_planned =
-                |path: &Path| planned.iter().any(|change| change.path.segments().first() == path.segments().first());
+            let is_planned = |path: &Path| {
+                planned.iter().any(|change| change.path.segments().first() == path.segments().first())
+            };
             let path = changes.iter().find(|path| !is_planned(path))?;
             Some(format!("its provider now also wants to change `{path}`, which the plan did not show"))
         }

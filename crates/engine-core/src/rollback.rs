@@ -1,6 +1,6 @@
 //! Rollback: deletes the objects that a failed operation created, dependents first and newest first.
 
-use crate::durable_state::{CancelMode, OutcomeKind, Ending, TrackKey};
+use crate::durable_state::{CancelMode, Ending, OutcomeKind, TrackKey};
 use crate::live::PendingCall;
 use crate::needed::KeepReason;
 use crate::operation::Operation;
@@ -131,7 +131,11 @@ impl Operation {
                 continue;
             }
             // An earlier process may have left the undo in flight.
-            if self.facts.track(TrackKey { step, undo: true }).is_some_and(crate::durable_state::Track::is_open) {
+            if self
+                .facts
+                .track(TrackKey { step, undo: true })
+                .is_some_and(crate::durable_state::Track::is_open)
+            {
                 self.undoing.serial_busy |= self.layout.is_serial(step);
                 continue;
             }
@@ -191,7 +195,8 @@ impl Operation {
     fn is_inside(&self, step: &Step, on: StepId) -> bool {
         let Some(parent) = self.plan.step(on) else { return false };
         let Some(inputs) = &step.inputs else { return false };
-        let mut names = self.plan.types.get(&step.type_name).into_iter().flat_map(|pinned| &pinned.list_parameters);
+        let mut names =
+            self.plan.types.get(&step.type_name).into_iter().flat_map(|pinned| &pinned.list_parameters);
         names.any(|name| {
             let path: Path = name.split('.').map(|key| Segment::Key(key.into())).collect();
             matches!(inputs.at(&path), Some(Inputs::Leaf(InputLeaf::Ref(bound))) if bound.row == parent.row)
@@ -226,8 +231,10 @@ impl Operation {
 
     fn needs_undo(&self, step: StepId) -> bool {
         let declared = self.step(step).is_some_and(|step| step.undo != Undo::Nothing);
-        let undone =
-            self.facts.track(TrackKey { step, undo: true }).is_some_and(crate::durable_state::Track::is_settled);
+        let undone = self
+            .facts
+            .track(TrackKey { step, undo: true })
+            .is_some_and(crate::durable_state::Track::is_settled);
         declared && !undone && self.made_by(step).is_some()
     }
 

@@ -5,7 +5,7 @@
 //! steps of a wave whose types run one at a time.
 
 use crate::delete_guard::DeleteGuard;
-use crate::last_steps::{LastGate, GateChange};
+use crate::last_steps::{GateChange, LastGate};
 use crate::turns::Turns;
 use formwork_core_model::{Action, Concurrency, OnFailure, OperationKind, Plan, StepId};
 use rustc_hash::{FxHashMap, FxHashSet};

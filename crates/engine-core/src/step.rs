@@ -4,7 +4,7 @@
 
 use crate::durable_state::{OutcomeKind, TrackKey};
 use crate::ignoring::ignored_by;
-use crate::live::{PendingCall, Activity};
+use crate::live::{Activity, PendingCall};
 use crate::operation::Operation;
 use crate::step_properties::{ResolvedProperties, Resolver, as_planned, references_changed};
 use crate::{Act, ReadCall, object_for_step};
@@ -290,8 +290,8 @@ impl Operation {
         let Some(object) = &row.current else { return true };
         // A replacement has the declared values at ignored paths, but they are no reason for it.
         let ignored = IgnoredChanges::of(&step.metadata).zip(self.pinned(&step.type_name));
-        let compared =
-            ignored.map(|(ignored, pinned)| ignored.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent));
+        let compared = ignored
+            .map(|(ignored, pinned)| ignored.stored_as_sent(&pinned.schema, &prepared.sent, &object.sent));
         let now = compared.as_ref().unwrap_or(&prepared.sent);
         // Nor is a value that has only become secret.
         let adjusted =
@@ -361,7 +361,13 @@ impl Operation {
     }
 
     /// Requests the permit for the call, or settles the step if nothing is left to do.
-    pub(crate) fn request_call(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: ResolvedProperties) {
+    pub(crate) fn request_call(
+        &mut self,
+        now: Timestamp,
+        plan: &Plan,
+        step: &Step,
+        prepared: ResolvedProperties,
+    ) {
         let sends = matches!(step.action, Action::Create | Action::Update | Action::Replace);
         if sends && self.abilities(&step.type_name).plans {
             return self.request_call_after_asking(now, step, prepared);
@@ -374,7 +380,12 @@ impl Operation {
     }
 
     /// The call that a step needs. `Err` holds the outcome of a step that needs none.
-    fn pending_call(&self, plan: &Plan, step: &Step, prepared: ResolvedProperties) -> Result<PendingCall, Outcome> {
+    fn pending_call(
+        &self,
+        plan: &Plan,
+        step: &Step,
+        prepared: ResolvedProperties,
+    ) -> Result<PendingCall, Outcome> {
         let row = self.row_for(&step.row).ok_or(Outcome::NoOp)?;
         if self.is_idle(step, &prepared) {
             let object = row.current.as_ref().ok_or(Outcome::NoOp)?;
@@ -395,8 +406,8 @@ impl Operation {
                     _ => step.patch == Patch::AtRuntime,
                 };
                 match &row.current {
-                Some(object) if at_runtime => self.compare(plan, step, row, object, prepared),
-                _ => Ok(PendingCall::Send(prepared)),
+                    Some(object) if at_runtime => self.compare(plan, step, row, object, prepared),
+                    _ => Ok(PendingCall::Send(prepared)),
                 }
             }
         }

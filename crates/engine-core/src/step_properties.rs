@@ -298,7 +298,9 @@ impl Resolver<'_, '_> {
         let RefPath::Property(path) = &bound.reference.path else { return false };
         let object = (self.rows)(&bound.row).and_then(|row| row.current.as_ref());
         matches!(self.after.and_then(|after| after.at(at)), Some(Planned::Leaf(PlannedLeaf::Unknown { .. })))
-            && object.zip(path.segments().get(..1)).is_some_and(|(object, name)| part(&object.echo, name).is_some())
+            && object
+                .zip(path.segments().get(..1))
+                .is_some_and(|(object, name)| part(&object.echo, name).is_some())
     }
 
     /// The value that a reference had when it was last sent, for a property that the ledger lacks.

@@ -1,6 +1,6 @@
 //! Stops an operation, after a failure under `OnFailure::RollBack` or a cancel.
 
-use crate::durable_state::{CancelMode, TrackKey, Phase};
+use crate::durable_state::{CancelMode, Phase, TrackKey};
 use crate::live::Activity;
 use crate::operation::Operation;
 use crate::schedule::{Blocked, Consequence, StepState};

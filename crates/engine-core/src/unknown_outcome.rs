@@ -109,7 +109,9 @@ impl Operation {
                 let key = TrackKey::of(step, kind);
                 match self.state(key) {
                     Some(Activity::Doubt) => self.resolve(now, key),
-                    Some(Activity::CheckPause(failure)) => self.find(now, key, Activity::Checking(failure.clone())),
+                    Some(Activity::CheckPause(failure)) => {
+                        self.find(now, key, Activity::Checking(failure.clone()))
+                    }
                     _ => {}
                 }
             }

@@ -9,9 +9,15 @@ use formwork_core_model::{
 
 impl Operation {
     /// The failure for an update whose response still has an element that it should have removed.
-    pub(crate) fn unremoved(&self, key: TrackKey, native_id: &NativeId, answered: &Stored) -> Option<Failure> {
+    pub(crate) fn unremoved(
+        &self,
+        key: TrackKey,
+        native_id: &NativeId,
+        answered: &Stored,
+    ) -> Option<Failure> {
         let step = self.step(key.step).filter(|step| step.action == Action::Update)?;
-        let object = self.row_of(key.step)?.current.as_ref().filter(|object| object.native_id == *native_id)?;
+        let object =
+            self.row_of(key.step)?.current.as_ref().filter(|object| object.native_id == *native_id)?;
         if self.ownership(step) == Ownership::Additive || self.abilities(&step.type_name).plans {
             return None;
         }

@@ -6,7 +6,7 @@
 //!
 //! Parking is not journaled, so a server that takes over after a second crash runs the whole plan.
 
-use crate::durable_state::{CancelMode, TrackKey, Track};
+use crate::durable_state::{CancelMode, Track, TrackKey};
 use crate::live::Activity;
 use crate::operation::Operation;
 use crate::{Act, ReadAnswer};
@@ -78,7 +78,7 @@ impl Operation {
     pub(crate) fn is_withheld(&self, key: TrackKey) -> bool {
         let Some(withholding) = &self.withholding else { return false };
         if self.restored {
-        return false;
+            return false;
         }
         if key.undo {
             return !withholding.confirmed_undos.contains(&key.step);
@@ -155,7 +155,7 @@ impl Operation {
     pub(crate) fn polls_by_token(&self, key: TrackKey) -> bool {
         let Some(intent) = self.intent(key) else { return false };
         if !self.is_withheld(key) {
-        return false;
+            return false;
         }
         let abilities = self.abilities(&intent.type_name);
         abilities.receipts && abilities.plans && !self.plan.is_group(&intent.type_name)
@@ -200,7 +200,8 @@ impl Operation {
         // A delete that was in flight and left its object is a leak in a stack that rolls back, and otherwise a failure.
         let is_unfinished =
             self.withholding.as_ref()?.has_parked || !failures.is_empty() || !self.facts.leaks.is_empty();
-        let is_cause = is_unfinished && failures.iter().all(|step| self.is_withheld(TrackKey::forward(*step)));
+        let is_cause =
+            is_unfinished && failures.iter().all(|step| self.is_withheld(TrackKey::forward(*step)));
         let message = "The operation was interrupted. Its remaining deletes, replacements and imports were not \
                        started, and are left to the next plan.";
         is_cause.then(|| Failure::new(WireCode::Canceled, message))

@@ -130,7 +130,10 @@ impl ResourceDesired {
     /// All that it explicitly depends on, by label or by its full name, each with its path in the source map.
     pub fn dependencies(&self) -> impl Iterator<Item = (RefTarget, Path)> {
         let by_label = self.depends_on.iter().map(|dependency| {
-            (RefTarget::Resource { stack: None, type_name: None, label: dependency.on.clone() }, dependency.path.clone())
+            (
+                RefTarget::Resource { stack: None, type_name: None, label: dependency.on.clone() },
+                dependency.path.clone(),
+            )
         });
         by_label.chain(Lifecycle::dependencies_in(self.metadata.as_ref()).into_iter().map(|on| {
             let path = self.path.key("DependsOn").key(Lifecycle::address(&on));

@@ -106,7 +106,8 @@ pub fn type_in(address: &str) -> &str {
 /// Whether the object at an address exists only in the state, so that it can be neither orphaned nor shared.
 pub fn is_state_only(address: &str) -> bool {
     let kind = type_in(address);
-    kind == "terraform_data" || ["null_", "random_", "time_", "tls_"].iter().any(|prefix| kind.starts_with(prefix))
+    kind == "terraform_data"
+        || ["null_", "random_", "time_", "tls_"].iter().any(|prefix| kind.starts_with(prefix))
 }
 
 /// The user's decisions about a call's [`UNSAVED`] objects.

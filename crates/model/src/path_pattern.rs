@@ -30,7 +30,11 @@ impl Selector {
             Self::Name(name) => {
                 let letters = key.chars().filter(|letter| *letter != '_');
                 (at_root || !name.starts_with(char::is_uppercase))
-                    && name.trim_end_matches('_').chars().map(|letter| letter.to_ascii_lowercase()).eq(letters)
+                    && name
+                        .trim_end_matches('_')
+                        .chars()
+                        .map(|letter| letter.to_ascii_lowercase())
+                        .eq(letters)
             }
             Self::Key(_) | Self::Index(_) | Self::Each => false,
         }
@@ -111,8 +115,11 @@ fn key(mut rest: &str) -> Option<(Selector, &str)> {
         if let Some(after) = rest.strip_prefix("\"]") {
             return Some((Selector::Key(key.into()), after));
         }
-        let mut letters =
-            rest.strip_prefix('\\').filter(|escaped| escaped.starts_with(['"', '\\'])).unwrap_or(rest).chars();
+        let mut letters = rest
+            .strip_prefix('\\')
+            .filter(|escaped| escaped.starts_with(['"', '\\']))
+            .unwrap_or(rest)
+            .chars();
         key.push(letters.next()?);
         rest = letters.as_str();
     }

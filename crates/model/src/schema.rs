@@ -245,8 +245,9 @@ impl Schema {
     pub fn has_edges(&self, kind: EdgeKind) -> bool {
         let is = |hint: &FieldHint| hint.edge_kind == kind;
         let mut properties = self.properties.values();
-        properties
-            .any(|property| is(&property.hint) || property.within.as_ref().is_some_and(|within| within.has(&is)))
+        properties.any(|property| {
+            is(&property.hint) || property.within.as_ref().is_some_and(|within| within.has(&is))
+        })
     }
 
     /// The names of all properties, in order.

@@ -236,7 +236,7 @@ fn change(case: &mut Case, at: usize) {
 }
 
 fn report(what: &str, count: usize, timed: &(Duration, Plan)) {
-let (took, plan) = timed;
+    let (took, plan) = timed;
     let busy = plan.steps.iter().filter(|step| step.action.name() != "no-op").count();
     println!(
         "{count:>7} resources, {what:<22} {:>9.2} ms, {busy} steps that do something",

@@ -239,7 +239,7 @@ impl<'p> Checker<'p> {
 
     /// The step `on`, if it exists and comes before `step`.
     fn before(&self, step: &Step, on: StepId) -> Option<&'p Step> {
-    if on < step.id { self.plan.step(on) } else { None }
+        if on < step.id { self.plan.step(on) } else { None }
     }
 
     /// Whether a step's condition names earlier steps that are able to meet it.

@@ -25,10 +25,10 @@ mod request;
 mod secrecy;
 
 pub use change::{
-    Comparison, IgnoredChanges, DerivationOperand, Derivation, UndeclaredChanges, Verdict, changed_inner_secrets,
-    changed_secrets, declared_fingerprint, diff, drift, has_other_secrets, is_create_only, is_same,
-    is_seen_as, moved_only_as_declared, newly_secret, observed_as_declared, unabsorbed, until_ready,
-    with_declared_secrecy, with_fixed_secrecy, with_values,
+    Comparison, Derivation, DerivationOperand, IgnoredChanges, UndeclaredChanges, Verdict,
+    changed_inner_secrets, changed_secrets, declared_fingerprint, diff, drift, has_other_secrets,
+    is_create_only, is_same, is_seen_as, moved_only_as_declared, newly_secret, observed_as_declared,
+    unabsorbed, until_ready, with_declared_secrecy, with_fixed_secrecy, with_values,
 };
 pub use change::{appeared, unset_properties, with_appeared, without_shared};
 pub use change::{differ_only_in_foreign, with_foreign, without_foreign, without_system_members};

@@ -48,7 +48,7 @@ pub fn matched_rows(request: &PlanRequest<'_>) -> Vec<Option<usize>> {
 /// Resolves a reference to a row from the ledger alone; `None` if the value is secret or not stored.
 pub fn referred_value(row: &Row, reference: &Ref) -> Option<Json> {
     if reference.visibility != Visibility::Clear {
-    return None;
+        return None;
     }
     let object = row.current.as_ref()?;
     let property = |path: &Path| {
@@ -69,7 +69,7 @@ pub fn referred_operand(row: &Row, reference: &Ref) -> Operand {
     let Some(object) = &row.current else { return known_or_pending() };
     let RefPath::Property(path) = &reference.path else { return known_or_pending() };
     if reference.visibility != Visibility::Clear || omits_secret(&object.echo, path) {
-    return known_or_pending();
+        return known_or_pending();
     }
     let observed = object.observed.as_ref().map(|(seen, _)| seen);
     let mut places = std::iter::once(&object.echo).chain(observed).chain([&object.sent]);

@@ -97,7 +97,7 @@ fn joined(id: &str, sent: &Stored) -> Option<Vec<Path>> {
     /// The rest of an id that starts with a value.
     fn after<'a>(id: &'a str, value: &str) -> Option<&'a str> {
         if value.is_empty() {
-        return None;
+            return None;
         }
         let rest = id.strip_prefix(value)?;
         if rest.is_empty() { Some(rest) } else { rest.strip_prefix('_') }

@@ -39,11 +39,13 @@ impl<'s> SecrecyRule<'s> {
 
     fn key(self, name: &str) -> Self {
         match self {
-            Self::Root(schema) => match schema.property(name).map(|property| (&property.hint, property.within.as_deref())) {
-                Some((hint, within)) if hint.opaque || hint.write_only && within.is_none() => Self::Whole,
-                Some((hint, Some(within))) => Self::of(hint.write_only, within),
-                _ => Self::Shown,
-            },
+            Self::Root(schema) => {
+                match schema.property(name).map(|property| (&property.hint, property.within.as_deref())) {
+                    Some((hint, within)) if hint.opaque || hint.write_only && within.is_none() => Self::Whole,
+                    Some((hint, Some(within))) => Self::of(hint.write_only, within),
+                    _ => Self::Shown,
+                }
+            }
             Self::Within(hints) => {
                 let key = hints.key(name);
                 Self::of(key.hint.write_only, &key.within)
@@ -104,7 +106,9 @@ impl<'s> Secrecy<'s> {
 
     fn rule(&self, path: &Path) -> SecrecyRule<'_> {
         match SecrecyRule::at(self.schema, path) {
-            SecrecyRule::Strings if self.identity.iter().any(|identifying| identifying.contains(path)) => SecrecyRule::Shown,
+            SecrecyRule::Strings if self.identity.iter().any(|identifying| identifying.contains(path)) => {
+                SecrecyRule::Shown
+            }
             rule => rule,
         }
     }
@@ -232,7 +236,8 @@ impl<'s> Secrecy<'s> {
     }
 
     fn was_secret(&self, forms: &StoredForms, value: &Json) -> bool {
-        !forms.digests.is_empty() && self.stored.is_some_and(|(_, key)| forms.digests.contains(&digest_of(key, value)))
+        !forms.digests.is_empty()
+            && self.stored.is_some_and(|(_, key)| forms.digests.contains(&digest_of(key, value)))
     }
 
     /// The stored forms of the property that contains `path`. Positions are ignored, because a set may be

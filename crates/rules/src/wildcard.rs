@@ -83,7 +83,8 @@ mod tests {
             ("a?c", "abc", [false, false, true]),
             ("ab", "abc", [false, false, false]),
         ] {
-            let found = [TrailingStar, Star, StarAndQuestionMark].map(|wildcards| wildcards.matches(pattern, text));
+            let found =
+                [TrailingStar, Star, StarAndQuestionMark].map(|wildcards| wildcards.matches(pattern, text));
             assert_eq!(found, expected, "`{pattern}` on `{text}`");
         }
     }

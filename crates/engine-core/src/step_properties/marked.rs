@@ -4,7 +4,7 @@ use super::Resolver;
 use formwork_core_model::{
     BoundRef, InputLeaf, InputPart, Inputs, Json, Path, Ref, Stored, digest_of, digest_of_part, omits_secret,
 };
-use formwork_planner::{DerivationOperand, Derivation, is_create_only};
+use formwork_planner::{Derivation, DerivationOperand, is_create_only};
 
 impl Resolver<'_, '_> {
     /// The values of `resolved` that differ from the last sent ones only because an operand's secrecy has changed.

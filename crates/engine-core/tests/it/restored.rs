@@ -56,7 +56,10 @@ fn what_the_original_never_did_is_left_to_the_next_plan_and_nothing_is_rolled_ba
     partly.objects.insert(made.clone(), original.provider.objects[&made].clone());
     let run = restored(&world, &original, 1, &partly);
     let (status, failure) = run.status();
-    assert_eq!((status, failure.map(|failure| failure.code).as_deref()), (OperationStatus::Failed, Some("CANCELED")));
+    assert_eq!(
+        (status, failure.map(|failure| failure.code).as_deref()),
+        (OperationStatus::Failed, Some("CANCELED"))
+    );
     assert!(!run.row("a").is_live() && !run.row("b").is_live() && run.row("c").current.is_some());
     assert_eq!(run.row("d").current.as_ref().map(|object| object.certainty), Some(Certainty::Certain));
     assert!(!run.journal.iter().any(|record| matches!(record.entry, Entry::RollbackStarted { .. })));

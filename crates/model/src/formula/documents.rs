@@ -98,7 +98,9 @@ fn is_block(value: &Json) -> bool {
 
 fn key(name: &str, indent: &str) -> String {
     let is_plain = name.starts_with(|letter: char| letter.is_ascii_alphabetic())
-        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.' | '/' | '-'))
+        && name
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.' | '/' | '-'))
         && !RESERVED.iter().any(|word| word.eq_ignore_ascii_case(name));
     let written = if is_plain { name.to_owned() } else { quoted(name) };
     if written.chars().count() > MAX_SIMPLE_KEY { format!("? {written}\n{indent}") } else { written }
@@ -143,7 +145,7 @@ pub(super) fn escaped(text: &str) -> String {
 /// A number as Pkl prints it, except that a whole one has no fraction, and an exponent has the sign that YAML 1.1 needs.
 fn number(number: &serde_json::Number) -> String {
     if !number.is_f64() {
-    return number.to_string();
+        return number.to_string();
     }
     let Some(float) = number.as_f64() else { return number.to_string() };
     if float.fract() == 0.0 && float.abs() < EXACT || (1e-3..1e7).contains(&float.abs()) {

@@ -223,9 +223,10 @@ impl Formula {
         fn replaced(term: &Term, is_null: &dyn Fn(usize) -> bool) -> Term {
             match term {
                 Term::Operand(at) if is_null(*at) => Term::Literal(Json::Null),
-                Term::Call(function, arguments) => {
-                    Term::Call(*function, arguments.iter().map(|argument| replaced(argument, is_null)).collect())
-                }
+                Term::Call(function, arguments) => Term::Call(
+                    *function,
+                    arguments.iter().map(|argument| replaced(argument, is_null)).collect(),
+                ),
                 other => other.clone(),
             }
         }
@@ -259,7 +260,8 @@ impl Formula {
                 Term::Literal(value) => serde_json::json!({ "literal": value }),
                 Term::Operand(at) => serde_json::json!({ "digest": digests.get(*at) }),
                 Term::Call(function, arguments) => {
-                    let arguments: Vec<Json> = arguments.iter().map(|argument| shape(argument, digests)).collect();
+                    let arguments: Vec<Json> =
+                        arguments.iter().map(|argument| shape(argument, digests)).collect();
                     serde_json::json!({ "\u{0}call": function, "of": arguments })
                 }
             }
@@ -297,7 +299,8 @@ impl Reducer<'_> {
             },
             Term::Call(Function::OrElse, arguments) => self.or_else(arguments),
             Term::Call(function, arguments) => {
-                let arguments = arguments.iter().map(|argument| self.reduce(argument)).collect::<Result<Vec<_>, _>>()?;
+                let arguments =
+                    arguments.iter().map(|argument| self.reduce(argument)).collect::<Result<Vec<_>, _>>()?;
                 if !arguments.iter().all(|argument| matches!(argument, Term::Literal(_))) {
                     return Ok(Term::Call(*function, arguments));
                 }

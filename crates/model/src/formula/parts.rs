@@ -48,8 +48,10 @@ fn hide_differing_literals(term: &Term, other: Option<&Term>, operands: &mut Vec
                 Some(Term::Call(_, others)) => others.as_slice(),
                 _ => &[],
             };
-            let arguments =
-                arguments.iter().enumerate().map(|(at, argument)| hide_differing_literals(argument, others.get(at), operands));
+            let arguments = arguments
+                .iter()
+                .enumerate()
+                .map(|(at, argument)| hide_differing_literals(argument, others.get(at), operands));
             Term::Call(*function, arguments.collect())
         }
         _ => term.clone(),

@@ -43,8 +43,9 @@ impl Preview<'_> {
 
     /// A term, much as a forma writes it.
     fn description(&self, term: &Term) -> String {
-        let list =
-            |terms: &[Term]| terms.iter().map(|argument| self.description(argument)).collect::<Vec<_>>().join(", ");
+        let list = |terms: &[Term]| {
+            terms.iter().map(|argument| self.description(argument)).collect::<Vec<_>>().join(", ")
+        };
         match term {
             Term::Literal(value) => documents::json(value),
             Term::Operand(at) => (self.name)(*at),

@@ -74,7 +74,8 @@ fn a_preview_shows_the_known_text() {
     let members = [literal("host"), element(0), literal("port"), Term::Operand(1)];
     let formula = Formula(call(Function::Base64, [call(Function::Yaml, [call(Function::Object, members)])]));
     let operands = [Operand::Pending, Operand::Known(json!(80))];
-    let shown = formula.preview(&operands, &|_| "db.hosts".to_owned(), &|description| format!("<{description}>"));
+    let shown =
+        formula.preview(&operands, &|_| "db.hosts".to_owned(), &|description| format!("<{description}>"));
     assert_eq!(shown, "base64(host: \"<db.hosts.split(\\\",\\\").at(0)>\"\nport: 80\n)");
 }
 

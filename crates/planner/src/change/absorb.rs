@@ -43,7 +43,8 @@ pub fn unabsorbed(
         if View::of(&object.sent).member(name).is_none() {
             return unabsorbed_appearance(schema, name, observed, declared);
         }
-        let [before, live] = [&object.echo, observed].map(|state| state.at(&change.path).map(|value| value.comparable()));
+        let [before, live] =
+            [&object.echo, observed].map(|state| state.at(&change.path).map(|value| value.comparable()));
         if live.is_some_and(|live| {
             let wanted = declared.at(&change.path).unwrap_or_default().masked();
             keeps_changes(&before.unwrap_or_default(), &live, &wanted)

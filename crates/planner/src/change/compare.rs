@@ -62,7 +62,11 @@ pub(crate) fn compare<A: ComparableLeaf, B: ComparableLeaf>(
     }
 }
 
-fn compare_objects<A: ComparableLeaf, B: ComparableLeaf>(left: View<'_, A>, right: View<'_, B>, secrets: Secrets) -> Sameness {
+fn compare_objects<A: ComparableLeaf, B: ComparableLeaf>(
+    left: View<'_, A>,
+    right: View<'_, B>,
+    secrets: Secrets,
+) -> Sameness {
     let absent = |hidden: bool| same_if(hidden && secrets == Secrets::Hidden);
     let shared = worst(left.members().map(|(name, member)| match right.member(name) {
         Some(other) => compare(member, other, secrets),
@@ -77,7 +81,11 @@ fn compare_objects<A: ComparableLeaf, B: ComparableLeaf>(left: View<'_, A>, righ
 
 /// Compares two arrays as multisets. If a side may omit secrets and either contains one, they are compared by
 /// position instead.
-fn compare_sets<A: ComparableLeaf, B: ComparableLeaf>(left: View<'_, A>, right: View<'_, B>, secrets: Secrets) -> Sameness {
+fn compare_sets<A: ComparableLeaf, B: ComparableLeaf>(
+    left: View<'_, A>,
+    right: View<'_, B>,
+    secrets: Secrets,
+) -> Sameness {
     if left.item_count() != right.item_count() {
         return Sameness::Different;
     }

@@ -97,9 +97,8 @@ pub(crate) fn compare_hinted<A: ComparableLeaf, B: ComparableLeaf>(
     if left.member_count().is_some() && right.member_count().is_some() {
         return compare_objects(hints, left, right, options);
     }
-    let (Some(count), Some(other)) = (left.item_count(), right.item_count()) else {
-        return compare(left, right, options.secrets());
-    };
+    let Some(count) = left.item_count() else { return compare(left, right, options.secrets()) };
+    let Some(other) = right.item_count() else { return compare(left, right, options.secrets()) };
     match &hints.hint.update_method {
         UpdateMethod::EntitySet(index) => match (by_index(&index.0, left), by_index(&index.0, right)) {
             (Some(entities), Some(others)) => {
@@ -288,7 +287,11 @@ fn find_partner(
 }
 
 /// Collects the nested keys that a value declares.
-pub(crate) fn declared_keys<L: ComparableLeaf>(hints: Hints<'_>, value: View<'_, L>, into: &mut DeclaredKeys) {
+pub(crate) fn declared_keys<L: ComparableLeaf>(
+    hints: Hints<'_>,
+    value: View<'_, L>,
+    into: &mut DeclaredKeys,
+) {
     value.items().for_each(|item| declared_keys(hints, item, into));
     for (name, member) in value.members() {
         let key = hints.key(name);

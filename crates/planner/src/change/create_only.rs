@@ -31,7 +31,8 @@ pub(crate) fn find_create_only_changes<A: ComparableLeaf, B: ComparableLeaf>(
     right: View<'_, B>,
     options: CompareOptions<'_>,
 ) -> Vec<CreateOnlyChange> {
-    let mut finder = CreateOnlyFinder { options, found: Vec::new(), path: Path::root(), before: Path::root() };
+    let mut finder =
+        CreateOnlyFinder { options, found: Vec::new(), path: Path::root(), before: Path::root() };
     if hints.within.has(&is_fixed) {
         finder.value(hints, left, right);
     }
@@ -47,7 +48,12 @@ struct CreateOnlyFinder<'d> {
 }
 
 impl CreateOnlyFinder<'_> {
-    fn value<A: ComparableLeaf, B: ComparableLeaf>(&mut self, hints: Hints<'_>, left: View<'_, A>, right: View<'_, B>) {
+    fn value<A: ComparableLeaf, B: ComparableLeaf>(
+        &mut self,
+        hints: Hints<'_>,
+        left: View<'_, A>,
+        right: View<'_, B>,
+    ) {
         if hints.hint.update_method == UpdateMethod::Atomic {
             return;
         }
@@ -94,7 +100,12 @@ impl CreateOnlyFinder<'_> {
         }
     }
 
-    fn elements<A: ComparableLeaf, B: ComparableLeaf>(&mut self, hints: Hints<'_>, left: View<'_, A>, right: View<'_, B>) {
+    fn elements<A: ComparableLeaf, B: ComparableLeaf>(
+        &mut self,
+        hints: Hints<'_>,
+        left: View<'_, A>,
+        right: View<'_, B>,
+    ) {
         for (at, other) in pairs(hints, left, right, self.options) {
             let Some(left) = left.items().nth(at) else { continue };
             let Some(right) = right.items().nth(other) else { continue };

@@ -54,7 +54,8 @@ pub fn observed_as_declared(object: &Object, observed: &Stored) -> Stored {
         let [echo, seen] = [&object.echo, observed].map(|state| property_of(state, name));
         let declared = &all_sent[name];
         let before = &all_before[name];
-        let [was, is] = [before, &all_now[name]].map(|returned| narrowed(returned, &[declared], Some(&[before])));
+        let [was, is] =
+            [before, &all_now[name]].map(|returned| narrowed(returned, &[declared], Some(&[before])));
         let value = if same(&was.unwrap_or_default(), is.as_ref().unwrap_or(&Json::Null)) {
             echo
         } else {
@@ -91,10 +92,10 @@ fn narrowed(value: &Json, sent: &[&Json], echo: Option<&[&Json]>) -> Option<Json
             let kept = members.iter().filter_map(|(name, member)| {
                 let sent = members_named(sent, name);
                 let echo = echo.map(|echo| members_named(echo, name));
-                let counts =
-                    !sent.is_empty() || echo.as_ref().is_some_and(|echo| echo.iter().all(|returned| is_empty(returned)));
+                let counts = !sent.is_empty()
+                    || echo.as_ref().is_some_and(|echo| echo.iter().all(|returned| is_empty(returned)));
                 if !counts {
-                return None;
+                    return None;
                 }
                 Some((name.clone(), narrowed(member, &sent, echo.as_deref())?))
             });

@@ -10,7 +10,8 @@ pub(super) fn keeps_changes(before: &Json, live: &Json, declared: &Json) -> bool
     }
     match (before, live, declared) {
         (Json::Object(_) | Json::Null, Json::Object(members), Json::Object(_)) => {
-            let mut names = members.keys().chain(before.as_object().into_iter().flat_map(|earlier| earlier.keys()));
+            let mut names =
+                members.keys().chain(before.as_object().into_iter().flat_map(|earlier| earlier.keys()));
             names.all(|name| keeps_changes(&before[name], &live[name], &declared[name]))
         }
         (Json::Array(before), Json::Array(live), Json::Array(declared)) => {

@@ -32,13 +32,13 @@ pub use ignored::IgnoredChanges;
 pub use ignored::co_owned::{differ_only_in_foreign, with_foreign, without_foreign, without_system_members};
 pub use marking::{is_create_only, newly_secret, with_declared_secrecy, with_fixed_secrecy, with_values};
 pub use omitted::{appeared, unset_properties, with_appeared};
-pub use recipe::{DerivationOperand, Derivation};
+pub use recipe::{Derivation, DerivationOperand};
 pub use reverted::UndeclaredChanges;
 pub use shared::without_shared;
 pub use unready::until_ready;
 
 pub(crate) use bag::{DeclaredProperties, Member};
-pub(crate) use grow::{MergeRules, Lifted, grow, lift};
+pub(crate) use grow::{Lifted, MergeRules, grow, lift};
 pub(crate) use rule::{ExistingObject, grown, growth_base, hint, is_always_sent, is_private, judge};
 pub(crate) use unread::{has_unread, taken_as_given};
 pub(crate) use view::View;

@@ -27,7 +27,9 @@ pub(crate) fn verdict(
     let declared = bag.to_planned();
     let drifted = drifted(subject);
     if opinion.changes.is_empty() && opinion.replace_paths.is_empty() {
-        let is_as_sent = declared.comparable().is_some_and(|comparable| same(&comparable, &subject.object.sent.comparable()));
+        let is_as_sent = declared
+            .comparable()
+            .is_some_and(|comparable| same(&comparable, &subject.object.sent.comparable()));
         let is_known = is_as_sent && drifted.is_empty() && subject.certainty == Certainty::Certain;
         return if is_known { Verdict::NoOp } else { Verdict::Record };
     }
@@ -105,7 +107,8 @@ pub(crate) fn unchanged(opinion: &Opinion) -> impl Iterator<Item = Path> {
 
 /// Turns a replacement into an update if a dry run accepted every change that would force it.
 pub(crate) fn in_place_if_accepted(verdict: Verdict, opinion: &Opinion) -> Verdict {
-    let is_accepted = |change: &PatchOp| opinion.changes.iter().any(|accepted| accepted.path.contains(&change.path));
+    let is_accepted =
+        |change: &PatchOp| opinion.changes.iter().any(|accepted| accepted.path.contains(&change.path));
     match verdict {
         Verdict::Replace { mut patch, .. }
             if opinion.problems.is_empty()
@@ -174,7 +177,8 @@ fn values(
 /// The unknown references in the changed properties or, if they have none, in all properties.
 fn waits_for(bag: &DeclaredProperties<'_>, patch: &[PatchOp]) -> Vec<Ref> {
     let mut waits = Vec::new();
-    for (_, member) in bag.0.iter().filter(|(name, _)| patch.iter().any(|change| property_name(&change.path) == name))
+    for (_, member) in
+        bag.0.iter().filter(|(name, _)| patch.iter().any(|change| property_name(&change.path) == name))
     {
         member.collect_waits(&mut waits);
     }

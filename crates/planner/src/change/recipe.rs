@@ -111,7 +111,12 @@ impl Derivation<'_> {
     }
 
     /// The digest that it has if the operands with the `varied` digests have the other secrecy.
-    fn digest(self, ingredients: &[DerivationOperand], varied: &[Digest], key: &InstanceKey) -> Option<Digest> {
+    fn digest(
+        self,
+        ingredients: &[DerivationOperand],
+        varied: &[Digest],
+        key: &InstanceKey,
+    ) -> Option<Digest> {
         let mut operands = Vec::new();
         let mut secrets = Vec::new();
         let mut pieces = Vec::new();

@@ -65,7 +65,7 @@ impl<'a> UndeclaredChanges<'a> {
     pub fn of_group(object: &'a Object, observed: &Stored) -> Option<Self> {
         let [before, live] = states(object, observed)?;
         if object.certainty != Certainty::Certain {
-        return None;
+            return None;
         }
         let objects = before[RESOURCES].as_object()?;
         let secrets = changed_inner_secrets(&object.echo, observed);
@@ -75,7 +75,8 @@ impl<'a> UndeclaredChanges<'a> {
                 || differs(&before, &live, &path)
                 || secrets.iter().any(|secret| path.contains(secret))
         };
-        let names: Vec<Arc<str>> = objects.keys().filter(is_changed).map(|address| address.as_str().into()).collect();
+        let names: Vec<Arc<str>> =
+            objects.keys().filter(is_changed).map(|address| address.as_str().into()).collect();
         (!names.is_empty()).then_some(Self { object, is_group: true, names, before, live, secrets })
     }
 
@@ -121,7 +122,8 @@ impl<'a> UndeclaredChanges<'a> {
                 && now.is_some_and(|now| same(&now, change.path.get(&sent).unwrap_or(&Json::Null)))
         };
         let property = |name: &Arc<str>| {
-            let mut changes = patch.iter().filter(|change| self.is_changed_at(name, &change.path)).filter(is_unasked);
+            let mut changes =
+                patch.iter().filter(|change| self.is_changed_at(name, &change.path)).filter(is_unasked);
             if self.is_group {
                 // No edit of a group's inputs is known to keep a change inside it.
                 let kept =

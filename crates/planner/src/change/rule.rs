@@ -48,13 +48,13 @@ impl<'a> ExistingObject<'a> {
             observed: if comparison.capabilities.read { comparison.observed } else { None },
             certainty: object.certainty,
             adopts: false,
-                    }
-                }
-            
-            /// The observed properties, unless a read may leave out the property that has this hint.
-            fn observed_unless_private(&self, hint: &FieldHint) -> Option<&'a Stored> {
-            if is_private(hint) { None } else { self.observed }
-            }
+        }
+    }
+
+    /// The observed properties, unless a read may leave out the property that has this hint.
+    fn observed_unless_private(&self, hint: &FieldHint) -> Option<&'a Stored> {
+        if is_private(hint) { None } else { self.observed }
+    }
 }
 
 /// The hints of a property, or the defaults if the schema does not have it.
@@ -183,7 +183,13 @@ struct PropertyFindings {
 
 impl PropertyFindings {
     /// Compares one declared property with its sent and observed values. `place` is its position in the declaration.
-    fn check_declared(&mut self, subject: &ExistingObject<'_>, place: usize, name: &str, member: &Member<'_>) {
+    fn check_declared(
+        &mut self,
+        subject: &ExistingObject<'_>,
+        place: usize,
+        name: &str,
+        member: &Member<'_>,
+    ) {
         let property = subject.schema.property(name);
         let hint = property.map_or_else(|| hint(subject.schema, name), |property| &property.hint);
         let rules = CompareRules { method: &hint.update_method, hints: property.and_then(Hints::of) };
@@ -207,7 +213,8 @@ impl PropertyFindings {
             }
             return;
         }
-        let there = !always && seen.is_some_and(|seen| is_already_there(rules, view, sent, seen, place, name));
+        let there =
+            !always && seen.is_some_and(|seen| is_already_there(rules, view, sent, seen, place, name));
         if there {
             self.recorded = true;
             return;
@@ -281,7 +288,8 @@ impl PropertyFindings {
         for changed in changed_secrets(subject.schema, subject.object, observed) {
             for (name, member) in &bag.0 {
                 let property = Path::of([&**name]);
-                if property.contains(&changed.path) && self.patch.iter().all(|change| change.path != property) {
+                if property.contains(&changed.path) && self.patch.iter().all(|change| change.path != property)
+                {
                     self.change(subject, name, member, true);
                 }
             }
@@ -395,7 +403,8 @@ fn create_only_changes(
     if let (Some(seen), Some(echo)) = (drifted.and_then(part), part(&subject.object.echo)) {
         // A difference that the provider's response already had is normalisation, not drift.
         let declared = declared_in(hints, part(&subject.object.sent));
-        let outside = find_create_only_changes(hints, echo, seen, CompareOptions::new(Operands::Drift(&declared)));
+        let outside =
+            find_create_only_changes(hints, echo, seen, CompareOptions::new(Operands::Drift(&declared)));
         add(seen, Operands::Seen, &|change| outside.iter().any(|other| other.before == change.before));
     }
     fixed.is_all &= !fixed.changes.is_empty();

@@ -89,7 +89,13 @@ fn one_sided<A: ComparableLeaf, B: ComparableLeaf>(
         // Only the types of plugins have nested hints. The others say themselves what a change of such a value means.
         let Some(within) = property.within.as_deref() else { continue };
         let others = Vec::from_iter(other.member(name));
-        search.value(&Path::of([name]), InheritedHints::default().enter(&property.hint), within, value, &others);
+        search.value(
+            &Path::of([name]),
+            InheritedHints::default().enter(&property.hint),
+            within,
+            value,
+            &others,
+        );
     }
     search.found
 }
@@ -128,9 +134,9 @@ impl OneSidedSearch {
             return;
         }
         if !items.is_empty() {
-        for (index, item) in own.items().enumerate() {
-        self.value(&path.index(index), place, within, item, &items);
-        }
+            for (index, item) in own.items().enumerate() {
+                self.value(&path.index(index), place, within, item, &items);
+            }
         }
         let known = self.found.len();
         let mut whole = 0;

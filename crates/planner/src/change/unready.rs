@@ -13,7 +13,8 @@ pub fn until_ready(verdict: Verdict, object: &Object) -> Verdict {
         Verdict::NoOp | Verdict::Record => Verdict::Update { patch: Vec::new() },
         Verdict::Undetermined { patch, .. } => Verdict::Update { patch },
         Verdict::Replace { mut patch, .. }
-            if patch.iter().any(is_spelling) && patch.iter().all(|change| !change.immutable || is_spelling(change)) =>
+            if patch.iter().any(is_spelling)
+                && patch.iter().all(|change| !change.immutable || is_spelling(change)) =>
         {
             patch.retain(|change| !change.immutable);
             Verdict::Update { patch }

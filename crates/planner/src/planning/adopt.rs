@@ -6,7 +6,7 @@
 
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place};
-use super::draft::{PlanDraft, NativeIdEffect};
+use super::draft::{NativeIdEffect, PlanDraft};
 use super::request_index::{ReadResult, matches_target};
 use super::resolve::SecretSource;
 use super::tiers::text_at;
@@ -70,11 +70,17 @@ impl<'a> PlanDraft<'_, 'a> {
     /// Whether creating a resource makes the very object that it imports.
     fn declares_id(&self, case: &DeclaredResource<'_, '_>, native_id: &NativeId) -> bool {
         let rules = self.world.kind(case.node.kind).rules.as_deref();
-        rules.is_some_and(|rules| rules.declares_id(native_id, &|path| text_at(&case.resource().properties, path)))
+        rules.is_some_and(|rules| {
+            rules.declares_id(native_id, &|path| text_at(&case.resource().properties, path))
+        })
     }
 
     /// The row as it will be after the import, or the reason why the import is not possible.
-    fn importable(&self, case: &DeclaredResource<'_, 'a>, native_id: &'a NativeId) -> Result<&'a Row, String> {
+    fn importable(
+        &self,
+        case: &DeclaredResource<'_, 'a>,
+        native_id: &'a NativeId,
+    ) -> Result<&'a Row, String> {
         let type_name = &case.resource().type_name;
         if case.is_resolving() {
             return Err("has an earlier create whose outcome is unknown: resolve that first".to_owned());

@@ -62,8 +62,10 @@ impl RequestIndex<'_> {
         };
         // A template's alias cannot be a logical id that is still in use.
         let by_name = match alias {
-        Some((label, row)) if self.stack(node.stack).matching != Matching::Label => format!("set `alias = \"{}\"` on `{label}`", self.full_alias(row)),
-        _ => format!("give `{label}` a logical id that is not in use"),
+            Some((label, row)) if self.stack(node.stack).matching != Matching::Label => {
+                format!("set `alias = \"{}\"` on `{label}`", self.full_alias(row))
+            }
+            _ => format!("give `{label}` a logical id that is not in use"),
         };
         let hint = format!(
             "to rename, free each name in one apply and use it in the next; a swap needs a temporary name. To leave \

@@ -2,7 +2,7 @@
 
 use super::case::DeclaredResource;
 use super::cause::cause_about;
-use super::draft::{PlanDraft, NativeIdEffect};
+use super::draft::{NativeIdEffect, PlanDraft};
 use formwork_core_model::{Action, Json, Object, Row, RowId, RowRef, same};
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ impl PlanDraft<'_, '_> {
     pub(crate) fn rename(&mut self, case: &DeclaredResource<'_, '_>) {
         let Some(row) = case.row else { return };
         if !case.is_renamed() {
-        return;
+            return;
         }
         let mut step = self.step(case, Action::Rename { from: row.label.clone() });
         step.cause = cause_about(self.world, case.resource(), &format!("is renamed from `{}`", row.label));
@@ -48,7 +48,12 @@ impl PlanDraft<'_, '_> {
     }
 
     /// Describes each change that only the ledger must record; empty if there is none.
-    pub(crate) fn amendments(&self, case: &DeclaredResource<'_, '_>, row: &Row, object: &Object) -> Vec<String> {
+    pub(crate) fn amendments(
+        &self,
+        case: &DeclaredResource<'_, '_>,
+        row: &Row,
+        object: &Object,
+    ) -> Vec<String> {
         let resource = case.resource();
         let label = &resource.label;
         let mut changed = Vec::new();

@@ -68,7 +68,9 @@ impl RequestIndex<'_> {
         let stays = is_aliased || self.has_aliased_row(index) || self.staying.contains(&index);
         let may_leave = self.removes(node.stack) && !stays && row.type_name == resource.type_name;
         let name = if may_leave { node.row.and_then(|row| self.name_of(row)) } else { None };
-        name.is_some_and(|name| self.declared_name(index, &name.paths).is_some_and(|declared| declared != name.values))
+        name.is_some_and(|name| {
+            self.declared_name(index, &name.paths).is_some_and(|declared| declared != name.values)
+        })
     }
 
     /// Indexes by name the rows that the `seeking` declarations may take. `yielding` are their own current rows.
@@ -80,7 +82,7 @@ impl RequestIndex<'_> {
             let is_offered =
                 types.contains(&row.type_name) && (yielding.contains(&at) || self.is_claimable(at));
             if !is_offered {
-            continue;
+                continue;
             }
             let Some(name) = self.name_of(at) else { continue };
             let sets = offers.entry(row.type_name.clone()).or_default();
@@ -122,7 +124,7 @@ impl RequestIndex<'_> {
     pub(super) fn name_of(&self, row: usize) -> Option<ObjectName> {
         let row = &self.request.rows[row];
         if row.intent.is_some() {
-        return None;
+            return None;
         }
         let object = row.current.as_ref()?;
         ObjectName::of(self.kind(self.kind_of(&object.type_name)?).rules.as_deref()?, object)

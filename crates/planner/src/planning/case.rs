@@ -73,7 +73,9 @@ impl<'a> DeclaredResource<'_, 'a> {
     /// The observed properties, unless the type cannot be read or an open intent makes them unreliable.
     pub(crate) fn observed(&self) -> Option<&'a Stored> {
         match self.seen {
-            ReadResult::Present(properties) if self.capabilities.read && !self.is_resolving() => Some(properties),
+            ReadResult::Present(properties) if self.capabilities.read && !self.is_resolving() => {
+                Some(properties)
+            }
             _ => None,
         }
     }

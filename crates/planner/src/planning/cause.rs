@@ -24,7 +24,7 @@ pub(crate) fn link(text: impl Into<String>, place: Option<Place>) -> CauseLink {
 pub(crate) fn declaration_place(world: &RequestIndex<'_>, resource: &ResourceDesired) -> Option<Place> {
     // A resource that was rebuilt from its row is not in the source.
     if resource.handling.follows.is_some() {
-    return None;
+        return None;
     }
     world.request.desired.source_map.key_place(&resource.path)
 }
@@ -36,7 +36,7 @@ pub(crate) fn property_place(
     path: &Path,
 ) -> Option<Place> {
     if resource.handling.follows.is_some() {
-    return None;
+        return None;
     }
     world.request.desired.source_map.place(&resource.properties_path.join(path))
 }

@@ -15,7 +15,8 @@ impl PlanDraft<'_, '_> {
         let row = &self.world.request.rows[draft.row];
         self.pin_name(&draft.type_name);
         let action = Action::Cleanup { native_id: draft.native_id };
-        let mut step = blank_step(&row.stack, &row.label, existing(row), draft.type_name, draft.target, action);
+        let mut step =
+            blank_step(&row.stack, &row.label, existing(row), draft.type_name, draft.target, action);
         if let Condition::Replaced(on) = draft.when {
             step.after_steps.push(on);
         }

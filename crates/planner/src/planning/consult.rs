@@ -214,7 +214,12 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
     }
 
     /// Whether a [trusted](Opinions::trusted) resource would be sent what it was sent last.
-    fn is_trusted_as_sent(&self, case: &DeclaredResource<'_, '_>, bag: &DeclaredProperties<'_>, sent: &Stored) -> bool {
+    fn is_trusted_as_sent(
+        &self,
+        case: &DeclaredResource<'_, '_>,
+        bag: &DeclaredProperties<'_>,
+        sent: &Stored,
+    ) -> bool {
         if !case.row.is_some_and(|row| self.consultation.opinions.trusted.contains(&row.id)) {
             return false;
         }
@@ -374,7 +379,11 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
     }
 
     /// Records that the plan relies on an answer, so that its problems and warnings are reported.
-    pub(crate) fn rely_on(&mut self, case: &DeclaredResource<'_, '_>, asked: QuestionState<'w>) -> QuestionState<'w> {
+    pub(crate) fn rely_on(
+        &mut self,
+        case: &DeclaredResource<'_, '_>,
+        asked: QuestionState<'w>,
+    ) -> QuestionState<'w> {
         let is_ignored = self.consultation.opinions.ignores_dry_runs
             && !case.node.abilities.plans
             && case.node.abilities.dry_runs;
@@ -476,7 +485,8 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
     /// The target for a question, and a fingerprint of its declaration if the plan changes it.
     fn question_target(&mut self, case: &DeclaredResource<'_, '_>) -> Option<MarkedTarget> {
         let name = case.resource().target.clone().unwrap_or_else(|| TargetName::from(""));
-        let changes = |node: u32| self.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled);
+        let changes =
+            |node: u32| self.planned_outcomes[node as usize].is_some_and(|outcome| !outcome.settled);
         let node = match self.world.find_target(case.node.stack, &name) {
             Referent::Node(node) if changes(node) => node,
             _ => return Some((Arc::new(QuestionTarget { name, declared: None }), Vec::new())),
@@ -525,7 +535,9 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let sources = Sources::default();
         let entry = self.world.kind(node.kind);
         let Some(schema) = entry.schema() else { return (DeclaredProperties::default(), sources) };
-        let Some(capabilities) = entry.capabilities() else { return (DeclaredProperties::default(), sources) };
+        let Some(capabilities) = entry.capabilities() else {
+            return (DeclaredProperties::default(), sources);
+        };
         let row = self.world.row_of(Referent::Node(index));
         let seen = super::request_index::ReadResult::NotRead;
         let case = DeclaredResource { index, node, schema, capabilities, row, seen, adopts: false };

@@ -18,7 +18,7 @@ impl PlanDraft<'_, '_> {
     pub(super) fn recreated_parent(&self, case: &DeclaredResource<'_, '_>) -> Option<Label> {
         let world = self.world;
         if !self.any_goes_first {
-        return None;
+            return None;
         }
         let parent = world.kind(case.node.kind).rules.as_deref()?.parent()?;
         parent.list_parameters.iter().find_map(|mapping| {

@@ -6,7 +6,7 @@
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place};
 use super::consult::{QuestionState, ReferenceValues};
-use super::draft::{PlanDraft, NativeIdEffect};
+use super::draft::{NativeIdEffect, PlanDraft};
 use super::resolve::SecretSource;
 use crate::opinion::data_id;
 use formwork_core_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Object, same};
@@ -28,7 +28,8 @@ impl<'a> PlanDraft<'_, 'a> {
         let planned = self.bag(case, previous, SecretSource::MustSend).to_planned();
         let target = resource.target.as_ref().map_or("", |name| name.as_str());
         let applied: Option<&Object> = case.object().filter(|object| {
-            let is_as_sent = planned.comparable().is_some_and(|inputs| same(&inputs, &object.sent.comparable()));
+            let is_as_sent =
+                planned.comparable().is_some_and(|inputs| same(&inputs, &object.sent.comparable()));
             is_as_sent && object.type_name == resource.type_name && object.target.name.as_str() == target
         });
         // A caller who may only plan must not make the provider read with inputs that were never applied.

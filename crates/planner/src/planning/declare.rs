@@ -5,12 +5,12 @@
 use super::case::DeclaredResource;
 use super::cause::{cause_about, declaration_place, setting_links, unknown_refs};
 use super::consult::ReferenceValues;
-use super::draft::{CleanupDraft, PlanDraft, NativeIdEffect, PlannedOutcome, blank_step};
+use super::draft::{CleanupDraft, NativeIdEffect, PlanDraft, PlannedOutcome, blank_step};
 use super::in_place::{can_rename, renames};
 use super::inputs::Binder;
 use super::request_index::{ReadResult, is_tombstone};
 use super::resolve::{Resolver, SecretSource};
-use crate::change::{DeclaredProperties, MergeRules, ExistingObject, Verdict, grow, grown, growth_base};
+use crate::change::{DeclaredProperties, ExistingObject, MergeRules, Verdict, grow, grown, growth_base};
 use formwork_core_model::{
     Action, Cause, CauseKind, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule,
     Inputs, Json, Object, OnFailure, Ownership, Patch, PatchOp, Path, Ref, Replacement, Row, RowId, RowRef,
@@ -45,7 +45,9 @@ impl<'a> PlanDraft<'_, 'a> {
         }
         match (row, case.object()) {
             (Some(row), Some(object)) => match seen {
-                ReadResult::Gone => self.create(&case, CauseKind::Drift, "was deleted outside", Some(&object.sent)),
+                ReadResult::Gone => {
+                    self.create(&case, CauseKind::Drift, "was deleted outside", Some(&object.sent))
+                }
                 // The new target reaches the same object, so it is not replaced.
                 _ if node.row.is_some_and(|at| world.new_target(at).is_some()) => {
                     self.compare(&case, row, object);
@@ -258,7 +260,12 @@ impl<'a> PlanDraft<'_, 'a> {
 
     /// Adds a step that stores the observed state (`before`) of an object that already matches its
     /// declaration.
-    fn record(&mut self, case: &DeclaredResource<'_, 'a>, change: PendingChange<'a>, amendments: Vec<String>) {
+    fn record(
+        &mut self,
+        case: &DeclaredResource<'_, 'a>,
+        change: PendingChange<'a>,
+        amendments: Vec<String>,
+    ) {
         let mut step = self.step(case, Action::Record);
         let text = format!("`{}` is already as declared", case.resource().label);
         step.cause = Cause::of(text, step.place.clone());
@@ -376,7 +383,11 @@ impl<'a> PlanDraft<'_, 'a> {
     }
 
     /// The steps that the references wait for, each with the path that is referred to.
-    fn awaited(&self, case: &DeclaredResource<'_, '_>, waits_for: &[Ref]) -> Vec<(StepId, formwork_core_model::RefPath)> {
+    fn awaited(
+        &self,
+        case: &DeclaredResource<'_, '_>,
+        waits_for: &[Ref],
+    ) -> Vec<(StepId, formwork_core_model::RefPath)> {
         let mut awaited = Vec::with_capacity(waits_for.len());
         for reference in waits_for {
             let entry = self
@@ -390,7 +401,11 @@ impl<'a> PlanDraft<'_, 'a> {
     }
 
     /// The planned outcome of the declared resource that a reference names.
-    pub(crate) fn planned_outcome_of(&self, case: &DeclaredResource<'_, '_>, reference: &Ref) -> Option<PlannedOutcome> {
+    pub(crate) fn planned_outcome_of(
+        &self,
+        case: &DeclaredResource<'_, '_>,
+        reference: &Ref,
+    ) -> Option<PlannedOutcome> {
         match self.world.find(case.node.stack, &reference.to) {
             super::request_index::Referent::Node(node) => self.planned_outcomes[node as usize],
             _ => None,
@@ -418,7 +433,8 @@ impl<'a> PlanDraft<'_, 'a> {
         let objects = || referred().filter_map(|at| world.request.rows[*at].current.as_ref());
         patch.iter().filter(|operation| operation.immutable).any(|operation| {
             let named = operation.before.as_ref().map(Stored::comparable);
-            let anew = unknown_refs(operation).into_iter().any(|reference| self.surely_changes(case, reference));
+            let anew =
+                unknown_refs(operation).into_iter().any(|reference| self.surely_changes(case, reference));
             anew && objects().any(|object| named == Some(Json::from(object.native_id.as_str())))
         })
     }

@@ -77,7 +77,7 @@ impl Slots {
 pub(crate) struct PlanDraft<'w, 'a> {
     /// The request, with its declarations matched to rows.
     pub(crate) world: &'w RequestIndex<'a>,
-        pub(crate) links: &'w Links,
+    pub(crate) links: &'w Links,
     pub(crate) consultation: Consultation<'w>,
     pub(crate) steps: Vec<Step>,
     pub(crate) bases: Vec<BaseRow>,

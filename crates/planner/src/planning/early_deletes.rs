@@ -131,8 +131,10 @@ impl Waits<'_, '_> {
         let mut waits = Vec::new();
         for referrer in self.steps {
             let named = self.row(referrer).into_iter().flat_map(|row| &row.references);
-            for named in
-                named.filter_map(|row| deletions.get(row)).flatten().filter(|delete| delete.row != referrer.row)
+            for named in named
+                .filter_map(|row| deletions.get(row))
+                .flatten()
+                .filter(|delete| delete.row != referrer.row)
             {
                 let wait = (named.id.index(), referrer.id.index());
                 waits.extend(self.referred(named, referrer).map(|reason| (reason, wait)));
@@ -172,8 +174,11 @@ impl Waits<'_, '_> {
         if named.type_name.as_str() == TARGET_TYPE {
             return WaitReason::Contains;
         }
-        let current =
-            if is_leftover(referrer) { None } else { self.row(referrer).and_then(|row| row.current.as_ref()) };
+        let current = if is_leftover(referrer) {
+            None
+        } else {
+            self.row(referrer).and_then(|row| row.current.as_ref())
+        };
         let sent = current.map(|object| &object.sent).or(referrer.before.as_ref());
         match sent.zip(self.row(named)).map(|(sent, to)| bond(self.world, &referrer.type_name, sent, to)) {
             Some(Bond::Part) => WaitReason::Contains,

@@ -35,7 +35,7 @@ impl<'w, 'a> Children<'w, 'a> {
         let user = world.node(node);
         let entry = world.kind(user.kind);
         if !entry.has_runtime_dependencies || self.of_type.is_empty() {
-        return Vec::new();
+            return Vec::new();
         }
         let Some(schema) = entry.schema() else { return Vec::new() };
         let mut used = Vec::new();

@@ -1,6 +1,6 @@
 //! Gives each step the hooks that it runs. They can depend on the whole plan, so this pass comes last.
 
-use super::request_index::{RequestIndex, ReadResult};
+use super::request_index::{ReadResult, RequestIndex};
 use formwork_core_model::{
     Action, Catalog, HookQuery, Json, Observation, Plan, Row, RowId, RowRef, Step, StepHooks,
 };

@@ -14,7 +14,11 @@ use std::collections::BTreeSet;
 
 impl RequestIndex<'_> {
     /// The rules for which values of a resource are secret, given the properties that were last sent.
-    pub(crate) fn secrecy<'s>(&'s self, case: &DeclaredResource<'s, '_>, previous: Option<&'s Stored>) -> Secrecy<'s> {
+    pub(crate) fn secrecy<'s>(
+        &'s self,
+        case: &DeclaredResource<'s, '_>,
+        previous: Option<&'s Stored>,
+    ) -> Secrecy<'s> {
         let rules = self.kind(case.node.kind).rules.as_ref();
         Secrecy {
             schema: case.schema,
@@ -27,7 +31,11 @@ impl RequestIndex<'_> {
 
 impl<'a> PlanDraft<'_, 'a> {
     /// Rejects a secret in a property from which the provider derives the object's id.
-    pub(crate) fn reject_secret_identity(&mut self, case: &DeclaredResource<'_, 'a>, bag: &DeclaredProperties<'_>) {
+    pub(crate) fn reject_secret_identity(
+        &mut self,
+        case: &DeclaredResource<'_, 'a>,
+        bag: &DeclaredProperties<'_>,
+    ) {
         let Some(rules) = &self.world.kind(case.node.kind).rules else { return };
         let resource = case.resource();
         for path in rules.identity() {
@@ -53,7 +61,11 @@ impl<'a> PlanDraft<'_, 'a> {
 
     /// Rejects a string in a target's configuration that embeds a reference which turns out to yield a secret. Only
     /// its digest would be stored, so the target could not be reached.
-    pub(crate) fn reject_embedded_secret(&mut self, case: &DeclaredResource<'_, 'a>, bag: &DeclaredProperties<'_>) {
+    pub(crate) fn reject_embedded_secret(
+        &mut self,
+        case: &DeclaredResource<'_, 'a>,
+        bag: &DeclaredProperties<'_>,
+    ) {
         let resource = case.resource();
         if resource.type_name.as_str() != TARGET_TYPE {
             return;
@@ -125,7 +137,8 @@ impl RequestIndex<'_> {
                 Secrecy::of_type(&*rules).hides_strings(&path)
                     || rules.capabilities().credential_outputs.contains(name)
             });
-            let type_name = node.map(|node| &node.resource.type_name).or(object.map(|(object, _)| &object.type_name));
+            let type_name =
+                node.map(|node| &node.resource.type_name).or(object.map(|(object, _)| &object.type_name));
             let mut sources = vec![path.clone()];
             for content in type_name.into_iter().flat_map(|name| self.request.hints.contents(name)) {
                 if content.checksum_paths().contains(&path) {
@@ -157,7 +170,8 @@ impl RequestIndex<'_> {
                 }
             }
             // A value that is kept from an earlier apply is secret if it was stored as one.
-            let kept = if is_kept { object.map(|(object, _)| leaves_in(&object.sent, &sources)) } else { None };
+            let kept =
+                if is_kept { object.map(|(object, _)| leaves_in(&object.sent, &sources)) } else { None };
             if is_secret || kept.into_iter().flatten().any(|leaf| leaf.digest().is_some()) {
                 return true;
             }
@@ -176,7 +190,9 @@ fn leaves_at<'t, L>(tree: &'t Tree<L>, path: &[Segment]) -> Vec<&'t L> {
     let (child, rest) = match (tree, path) {
         (Tree::Leaf(leaf), _) => return vec![leaf],
         (Tree::Array(items), []) => return items.iter().flat_map(|item| leaves_at(item, &[])).collect(),
-        (Tree::Object(members), []) => return members.values().flat_map(|member| leaves_at(member, &[])).collect(),
+        (Tree::Object(members), []) => {
+            return members.values().flat_map(|member| leaves_at(member, &[])).collect();
+        }
         (Tree::Array(items), [first, rest @ ..]) => (first.position().and_then(|at| items.get(at)), rest),
         (Tree::Object(members), [Segment::Key(key), rest @ ..]) => (members.get(key), rest),
         _ => return Vec::new(),

@@ -4,7 +4,7 @@ use super::case::DeclaredResource;
 use super::cause::declaration_place;
 use super::declare::PendingChange;
 use super::draft::PlanDraft;
-use super::request_index::{RequestIndex, ReadResult};
+use super::request_index::{ReadResult, RequestIndex};
 use crate::change::{DeclaredProperties, ExistingObject, Verdict, judge};
 use formwork_core_model::{
     CHANGED_SECRETS, Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Path, Planned, Stored,
@@ -28,7 +28,9 @@ impl<'a> RequestIndex<'a> {
     pub(super) fn use_observations(&mut self, quiet: &'a [(usize, Stored)]) {
         for (at, properties) in quiet {
             let Some(row) = self.nodes[*at].row else { continue };
-            if let ReadResult::Present(live) = std::mem::replace(&mut self.seen[row], ReadResult::Present(properties)) {
+            if let ReadResult::Present(live) =
+                std::mem::replace(&mut self.seen[row], ReadResult::Present(properties))
+            {
                 self.nodes[*at].live = Some(live);
             }
         }
@@ -42,9 +44,17 @@ impl<'a> DeclaredResource<'_, 'a> {
     }
 
     /// The declared properties with the ignored values as they were last sent; `None` if nothing is ignored.
-    pub(super) fn as_sent(&self, declared: &DeclaredProperties<'_>, object: &Object) -> Option<DeclaredProperties<'a>> {
+    pub(super) fn as_sent(
+        &self,
+        declared: &DeclaredProperties<'_>,
+        object: &Object,
+    ) -> Option<DeclaredProperties<'a>> {
         let ignored = self.node.ignored.as_ref()?;
-        Some(DeclaredProperties::owning(&ignored.planned_as_sent(self.schema, &declared.to_planned(), &object.sent)))
+        Some(DeclaredProperties::owning(&ignored.planned_as_sent(
+            self.schema,
+            &declared.to_planned(),
+            &object.sent,
+        )))
     }
 
     /// The change rule, apart from the ignored paths.
@@ -84,7 +94,10 @@ impl<'a> DeclaredResource<'_, 'a> {
         let is_new = |change: &PatchOp| {
             patch.iter().all(|known| known.path.segments().first() != change.path.segments().first())
         };
-        all.into_iter().filter(is_new).map(|change| PatchOp { drift: false, immutable: false, ..change }).collect()
+        all.into_iter()
+            .filter(is_new)
+            .map(|change| PatchOp { drift: false, immutable: false, ..change })
+            .collect()
     }
 }
 

@@ -35,7 +35,10 @@ pub fn can_rename(schema: &Schema, capabilities: &TypeCapabilities) -> bool {
 /// Whether a step of a plan renames its object, or may do so once its values are known.
 pub fn renames_object(plan: &Plan, step: &Step) -> bool {
     step.action == Action::Update
-        && plan.types.get(&step.type_name).is_some_and(|pinned| renames(step, &pinned.schema, &pinned.capabilities))
+        && plan
+            .types
+            .get(&step.type_name)
+            .is_some_and(|pinned| renames(step, &pinned.schema, &pinned.capabilities))
 }
 
 /// Like [`renames_object`], for an update of a plan under construction.

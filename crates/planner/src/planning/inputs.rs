@@ -45,7 +45,8 @@ impl Binder<'_, '_> {
     fn value(&mut self, expr: &Expr, path: &mut Path) -> Option<Inputs> {
         match expr {
             Expr::Plain(value) => {
-                let split = self.secrecy.and_then(|secrecy| secrecy.split(value, path, |secret| self.secret(secret)));
+                let split =
+                    self.secrecy.and_then(|secrecy| secrecy.split(value, path, |secret| self.secret(secret)));
                 split.or_else(|| Some(Inputs::Plain(value.clone())))
             }
             Expr::Array(items) => {

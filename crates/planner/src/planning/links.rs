@@ -126,7 +126,9 @@ impl Linker<'_, '_> {
             }
         }
         // A resource that is derived from its row also keeps the row's references, which include its dependencies.
-        if node.resource.handling.follows.is_some() && let Some(row) = node.row {
+        if node.resource.handling.follows.is_some()
+            && let Some(row) = node.row
+        {
             for reference in &world.request.rows[row].references {
                 if let Some(row) = world.row_index.get(reference).copied() {
                     self.link(from, world.row_nodes[row].map_or(Referent::Row(row), Referent::Node));

@@ -253,8 +253,11 @@ pub(super) fn conceal_old_values(world: &RequestIndex<'_>, steps: &mut [Step]) {
 pub fn conceal_like(step: &Step, value: &mut Stored, key: Option<&InstanceKey>) {
     let Some(before) = &step.before else { return };
     before.for_each_leaf(&mut |path, leaf| {
-        let is_plain = || matches!(step.after.as_ref().and_then(|after| after.at(path)), Some(Planned::Plain(_)));
-        if let Some(digest) = leaf.digest() && !is_plain() {
+        let is_plain =
+            || matches!(step.after.as_ref().and_then(|after| after.at(path)), Some(Planned::Plain(_)));
+        if let Some(digest) = leaf.digest()
+            && !is_plain()
+        {
             conceal_at(value, path, &|plain| key.map_or(digest, |key| digest_of(key, plain)));
         }
     });

@@ -36,7 +36,7 @@ pub(crate) fn make(
     let links = Links::new(&world, &mut found);
     report_outputs(&world, &mut found);
     if found.has_errors() {
-    return Err(found);
+        return Err(found);
     }
     let Some(mut links) = links else { return Err(found) };
     links.order = covering_last(&world, &links);

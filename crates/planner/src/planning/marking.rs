@@ -5,8 +5,8 @@ use super::consult::ReferenceValues;
 use super::draft::PlanDraft;
 use super::resolve::{Resolver, SecretSource};
 use crate::change::{
-    DeclaredProperties, ExistingObject, Verdict, is_create_only, newly_secret, with_declared_secrecy, with_fixed_secrecy,
-    with_values,
+    DeclaredProperties, ExistingObject, Verdict, is_create_only, newly_secret, with_declared_secrecy,
+    with_fixed_secrecy, with_values,
 };
 use formwork_core_model::{
     Diagnostics, Object, PatchOp, Path, Planned, PlannedLeaf, SecretKeeping, Segment, Stored, StoredLeaf,
@@ -86,7 +86,13 @@ impl<'a> PlanDraft<'_, 'a> {
         }
     }
 
-    fn note_marking(&mut self, case: &DeclaredResource<'_, 'a>, object: &Object, declared: &Planned, patch: &[PatchOp]) {
+    fn note_marking(
+        &mut self,
+        case: &DeclaredResource<'_, 'a>,
+        object: &Object,
+        declared: &Planned,
+        patch: &[PatchOp],
+    ) {
         if declared.as_plain().is_some() && object.sent.as_plain().is_some() {
             return;
         }

@@ -172,7 +172,7 @@ impl<'a> RequestIndex<'a> {
     pub(crate) fn new_target(&self, row: usize) -> Option<&'a TargetName> {
         let node = self.row_nodes[row]? as usize;
         if !self.moved.contains(&row) || self.is_on_target(node, &self.request.rows[row]) {
-        return None;
+            return None;
         }
         self.nodes[node].resource.target.as_ref()
     }
@@ -208,7 +208,7 @@ impl<'a> RequestIndex<'a> {
         for (at, row) in self.request.rows.iter().enumerate() {
             let Some(sent) = sent(row) else { continue };
             if !self.is_claimable(at) {
-            continue;
+                continue;
             }
             let mut keys = vec![RowKey::Label(row.label.to_string())];
             keys.extend(row.current.as_ref().map(|object| RowKey::Id(object.native_id.to_string())));

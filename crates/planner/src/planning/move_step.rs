@@ -2,7 +2,7 @@
 
 use super::case::DeclaredResource;
 use super::cause::cause_about;
-use super::draft::{PlanDraft, NativeIdEffect};
+use super::draft::{NativeIdEffect, PlanDraft};
 use super::request_index::{Referent, RequestIndex};
 use formwork_core_model::{
     Action, BaseRow, Diagnostic, DiagnosticCode, ErrorCode, Patch, PlannedStack, Row, RowRef, StackKey, Step,
@@ -77,8 +77,9 @@ impl PlanDraft<'_, '_> {
                 "{change} (`{keys}`). Its plugin reports the same place, so nothing is created at the new address or deleted at the old one"
             );
             let mut declared = world.nodes.iter().map(|node| node.resource);
-            let target =
-                declared.find(|resource| resource.type_name.as_str() == TARGET_TYPE && resource.label.as_str() == new.as_str());
+            let target = declared.find(|resource| {
+                resource.type_name.as_str() == TARGET_TYPE && resource.label.as_str() == new.as_str()
+            });
             let path = target.map(|resource| resource.path.clone()).unwrap_or_default();
             let place = target.and_then(|resource| world.request.desired.source_map.place(&resource.path));
             let settings = world.request.hints.clone_settings();
@@ -125,7 +126,7 @@ impl PlanDraft<'_, '_> {
     pub(crate) fn follow_move(&self, step: &mut Step, at: usize) {
         let world = self.world;
         if !world.moved.contains(&at) {
-        return;
+            return;
         }
         let Some(stack) = world.row_stacks[at] else { return };
         step.stack = world.stack(stack).id.clone();

@@ -13,7 +13,11 @@ use formwork_core_model::{
 impl<'a> PlanDraft<'_, 'a> {
     /// Rejects a new object that needs a previous secret whose plaintext is not stored. This fails at plan time rather
     /// than during the apply. Other fields that were never stored are dropped.
-    pub(crate) fn reject_missing_previous(&mut self, case: &DeclaredResource<'_, 'a>, previous: Option<&'a Stored>) {
+    pub(crate) fn reject_missing_previous(
+        &mut self,
+        case: &DeclaredResource<'_, 'a>,
+        previous: Option<&'a Stored>,
+    ) {
         if self.world.request.incomplete {
             return;
         }
@@ -54,7 +58,12 @@ impl PlanDraft<'_, '_> {
     }
 
     /// Rejects an update that removes a content which its object cannot be without. The provider would leave it.
-    pub(super) fn reject_removed_content(&mut self, case: &DeclaredResource<'_, '_>, bag: &DeclaredProperties<'_>, patch: &[PatchOp]) {
+    pub(super) fn reject_removed_content(
+        &mut self,
+        case: &DeclaredResource<'_, '_>,
+        bag: &DeclaredProperties<'_>,
+        patch: &[PatchOp],
+    ) {
         let resource = case.resource();
         let contents = self.world.request.hints.contents(&resource.type_name);
         for content in contents.iter().filter(|content| content.required) {

@@ -23,7 +23,7 @@ impl PlanDraft<'_, '_> {
         for (at, row) in rows.iter().enumerate() {
             let Some(intent) = &row.intent else { continue };
             if self.world.row_stacks[at].is_none() {
-            continue;
+                continue;
             }
             if self.world.is_reaped_target(&intent.target.name) || self.is_unrelated_target(at) {
                 continue;
@@ -31,7 +31,8 @@ impl PlanDraft<'_, '_> {
             self.pin_name(&intent.type_name);
             let type_name = intent.type_name.clone();
             let target = intent.target.clone();
-            let mut step = blank_step(&row.stack, &row.label, existing(row), type_name, target, Action::Resolve);
+            let mut step =
+                blank_step(&row.stack, &row.label, existing(row), type_name, target, Action::Resolve);
             step.deletion_policy = intent.deletion_policy;
             step.position = row.position;
             let text =

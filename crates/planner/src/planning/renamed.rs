@@ -72,7 +72,8 @@ impl PlanDraft<'_, '_> {
 
     /// Only templates match by label alone, and they write an alias in their own syntax.
     fn alias_hint(&self, gone: &Step) -> String {
-        let is_template = self.world.request.desired.stacks.iter().all(|stack| stack.matching == Matching::Label);
+        let is_template =
+            self.world.request.desired.stacks.iter().all(|stack| stack.matching == Matching::Label);
         format!("if this is a rename, set `alias{} \"{}\"`", if is_template { ":" } else { " =" }, gone.label)
     }
 

@@ -4,7 +4,7 @@ use super::case::DeclaredResource;
 use super::cause::{declaration_place, link};
 use super::containment::has_natural_key;
 use super::declare::{PendingChange, disposal, existing, kept_paths, settled_patch};
-use super::draft::{CleanupDraft, PlanDraft, NativeIdEffect, PlannedOutcome, blank_step};
+use super::draft::{CleanupDraft, NativeIdEffect, PlanDraft, PlannedOutcome, blank_step};
 use super::edges::held_by;
 use super::links::for_each_ref;
 use super::request_index::Referent;
@@ -20,7 +20,12 @@ use rustc_hash::FxHashSet;
 
 impl<'a> PlanDraft<'_, 'a> {
     /// Replaces an object whose type or target changes, or whose target is replaced.
-    pub(crate) fn replace_moved(&mut self, case: &DeclaredResource<'_, 'a>, row: &'a Row, object: &'a Object) {
+    pub(crate) fn replace_moved(
+        &mut self,
+        case: &DeclaredResource<'_, 'a>,
+        row: &'a Row,
+        object: &'a Object,
+    ) {
         let resource = case.resource();
         let label = &resource.label;
         let retyped = object.type_name != resource.type_name;
@@ -179,7 +184,7 @@ impl<'a> PlanDraft<'_, 'a> {
     pub(crate) fn reject_embedded_references(&mut self, case: &DeclaredResource<'_, '_>) {
         let resource = case.resource();
         if resource.handling.follows.is_none() {
-        return;
+            return;
         }
         let Some(follows) = case.row else { return };
         let mut referents = Vec::new();
@@ -257,7 +262,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let row = &world.request.rows[at];
         let Some(intent) = &row.intent else { return };
         if row.current.is_some() {
-        return;
+            return;
         }
         let creates = self.steps[planned_outcome.step.index()].action == Action::Create;
         let is_kept =
@@ -396,7 +401,12 @@ impl<'a> PlanDraft<'_, 'a> {
     /// A tainted object may hold a unique name and has no
     /// dependents, so it is deleted first unless its type specifies otherwise. So is an object whose
     /// create-only property refers to one that is deleted first.
-    pub(crate) fn deletes_first(&self, case: &DeclaredResource<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
+    pub(crate) fn deletes_first(
+        &self,
+        case: &DeclaredResource<'_, '_>,
+        object: &Object,
+        patch: &[PatchOp],
+    ) -> bool {
         if object.type_name != case.resource().type_name {
             return false;
         }

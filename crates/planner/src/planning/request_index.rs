@@ -332,7 +332,7 @@ impl<'a> RequestIndex<'a> {
             let Node { stack, resource, row, .. } = self.nodes[node];
             let Some(alias) = &resource.alias else { continue };
             if row.is_some_and(is_live) {
-            continue;
+                continue;
             }
             let matching = match self.stack(stack).matching {
                 Matching::Label | Matching::TypeLabel => Matching::TypeLabel,
@@ -375,12 +375,12 @@ impl<'a> RequestIndex<'a> {
         }
         let at = self.types.len();
         let rules = self.request.catalog.get(name);
-        let has_private =
-            rules.as_ref().is_some_and(|rules| {
-                rules.schema().properties.values().any(|property| {
-                    is_private(&property.hint) || property.within.as_ref().is_some_and(|within| within.has(&is_private))
-                })
-            });
+        let has_private = rules.as_ref().is_some_and(|rules| {
+            rules.schema().properties.values().any(|property| {
+                is_private(&property.hint)
+                    || property.within.as_ref().is_some_and(|within| within.has(&is_private))
+            })
+        });
         let has_edges = |kind| rules.as_ref().is_some_and(|rules| rules.schema().has_edges(kind));
         let has_runtime_dependencies = has_edges(EdgeKind::RuntimeDependency);
         let attaches = has_edges(EdgeKind::AttachesTo);

@@ -15,7 +15,7 @@ use super::draft::{NativeIdEffect, PlannedOutcome};
 use super::in_place::name_paths;
 use super::marking::SecrecyChanges;
 use super::request_index::{Referent, RequestIndex};
-use crate::change::{DeclaredProperties, DerivationOperand, Member, Derivation, View, hint};
+use crate::change::{DeclaredProperties, Derivation, DerivationOperand, Member, View, hint};
 use crate::opinion::{Opinion, Piece};
 use crate::secrecy::Secrecy;
 use formwork_core_model::{
@@ -93,9 +93,9 @@ impl<'a> Resolver<'_, 'a> {
     /// The declared properties, as far as they are known.
     pub(crate) fn bag(&mut self) -> DeclaredProperties<'a> {
         match &self.resource.properties {
-            Expr::Plain(Json::Object(members)) => {
-                DeclaredProperties(members.iter().map(|(name, value)| (name.into(), self.literal(name, value))).collect())
-            }
+            Expr::Plain(Json::Object(members)) => DeclaredProperties(
+                members.iter().map(|(name, value)| (name.into(), self.literal(name, value))).collect(),
+            ),
             Expr::Object(members) => {
                 let resolved = members.iter().filter_map(|(name, value)| {
                     let member = match value {
@@ -113,10 +113,14 @@ impl<'a> Resolver<'_, 'a> {
             whole => {
                 let resolved = self.value(whole, &mut Path::root());
                 let members = resolved.and_then(|value| value.members()).unwrap_or_default();
-                DeclaredProperties(members
-                    .into_iter()
-                    .map(|(name, value)| (Cow::Owned(name.to_string()), Member::Planned(Cow::Owned(value))))
-                    .collect())
+                DeclaredProperties(
+                    members
+                        .into_iter()
+                        .map(|(name, value)| {
+                            (Cow::Owned(name.to_string()), Member::Planned(Cow::Owned(value)))
+                        })
+                        .collect(),
+                )
             }
         }
     }
@@ -184,7 +188,8 @@ impl<'a> Resolver<'_, 'a> {
             }
             ExprLeaf::Once(value) => match self.previous_at(path) {
                 Some(previous)
-                    if self.secret_source != SecretSource::MustSend || !self.secret_source.is_lost(&previous) =>
+                    if self.secret_source != SecretSource::MustSend
+                        || !self.secret_source.is_lost(&previous) =>
                 {
                     Some(
                         marked_once(value, &previous)
@@ -317,11 +322,12 @@ impl<'a> Resolver<'_, 'a> {
                             Some(name) => return select(name, reference.json.as_ref()),
                             None => self.is_declared_fixed(node, &reference.path),
                         },
-                        NativeIdEffect::MayChange | NativeIdEffect::Changes => match self.repeated_value(node, reference)
-                        {
-                            Some(value) => return select(value, reference.json.as_ref()),
-                            None => false,
-                        },
+                        NativeIdEffect::MayChange | NativeIdEffect::Changes => {
+                            match self.repeated_value(node, reference) {
+                                Some(value) => return select(value, reference.json.as_ref()),
+                                None => false,
+                            }
+                        }
                     };
                     (self.world.object_of(node), planned_outcome.identity, planned_outcome.settled || fixed)
                 }

@@ -3,7 +3,7 @@
 use super::case::DeclaredResource;
 use super::declare::existing;
 use super::draft::{PlanDraft, blank_step};
-use super::request_index::{RequestIndex, ReadResult};
+use super::request_index::{ReadResult, RequestIndex};
 use formwork_core_model::{
     Action, BaseRow, Cause, Certainty, DeletionPolicy, Guard, Object, PinnedType, Row, RowRef, Step, stricter,
 };
@@ -77,11 +77,11 @@ impl PlanDraft<'_, '_> {
             let row = &world.request.rows[at];
             let Some(object) = &row.current else { continue };
             if row.intent.is_some() {
-            continue;
+                continue;
             }
             let policy = self.removal_policy(at, object.deletion_policy);
-            let exists =
-                !matches!(world.seen[at], ReadResult::Gone) && !world.abilities(&object.type_name).data_source;
+            let exists = !matches!(world.seen[at], ReadResult::Gone)
+                && !world.abilities(&object.type_name).data_source;
             if exists && policy != object.deletion_policy {
                 self.pin_name(&object.type_name);
                 self.push(policy_record(row, object, policy), Some(at));
@@ -109,7 +109,8 @@ impl PlanDraft<'_, '_> {
 fn policy_record(row: &Row, object: &Object, policy: DeletionPolicy) -> Step {
     let label = &row.label;
     let type_name = object.type_name.clone();
-    let mut step = blank_step(&row.stack, label, existing(row), type_name, object.target.clone(), Action::Record);
+    let mut step =
+        blank_step(&row.stack, label, existing(row), type_name, object.target.clone(), Action::Record);
     step.guard =
         Guard::Unchanged { native_id: object.native_id.clone(), generation: row.generation, baseline: None };
     step.deletion_policy = policy;

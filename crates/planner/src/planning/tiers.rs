@@ -88,7 +88,8 @@ struct Write {
 
 /// The orders of the writes, within each stack and target.
 fn write_orders(steps: &[Step], writes: &[(usize, Tier)]) -> Vec<Turns> {
-    let of_row: FxHashMap<&RowRef, (usize, Tier)> = writes.iter().map(|&(at, tier)| (&steps[at].row, (at, tier))).collect();
+    let of_row: FxHashMap<&RowRef, (usize, Tier)> =
+        writes.iter().map(|&(at, tier)| (&steps[at].row, (at, tier))).collect();
     // For each step, the highest rank that has to be written before it starts, and before it ends.
     let mut starts = vec![0; steps.len()];
     let mut ends = vec![0; steps.len()];
@@ -99,7 +100,7 @@ fn write_orders(steps: &[Step], writes: &[(usize, Tier)]) -> Vec<Turns> {
         starts[at] = needs.max().unwrap_or_default();
         ends[at] = awaited(step).map(|on| ends[on]).max().unwrap_or_default();
         if step.action == Action::Resolve {
-        continue;
+            continue;
         }
         let Some(&(last, tier)) = of_row.get(&step.row) else { continue };
         ends[at] = ends[at].max(if tier.is_awaited { tier.rank } else { u8::MAX });

@@ -27,7 +27,8 @@ fn error(path: &[&str], is_embedded: bool) -> Option<String> {
 #[test]
 fn a_missing_element_or_member_is_an_error_and_an_unanswered_property_is_not() {
     for is_embedded in [false, true] {
-        let ends = |path: &[&str], end: &str| error(path, is_embedded).is_some_and(|message| message.ends_with(end));
+        let ends =
+            |path: &[&str], end: &str| error(path, is_embedded).is_some_and(|message| message.ends_with(end));
         assert!(ends(&["list", "1"], "which does not exist: the list has 1 element"));
         assert!(ends(&["map", "b"], "which does not exist"));
         for path in [&["list", "0"][..], &["map", "a"], &["unanswered"], &["unanswered", "0"]] {

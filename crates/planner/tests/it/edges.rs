@@ -247,7 +247,8 @@ fn a_part_that_cannot_go_first_is_told_and_costs_the_others_nothing() {
     let found = replacing("deleteFirst", &[stuck], &rows);
     assert_order(&found.plan, "delete inner", "delete gone");
     assert_order(&found.plan, "delete gone", "delete whole");
-    let told: Vec<_> = found.warnings.iter().map(|warning| (warning.code, warning.path.to_string())).collect();
+    let told: Vec<_> =
+        found.warnings.iter().map(|warning| (warning.code, warning.path.to_string())).collect();
     assert_eq!(told, [(DiagnosticCode::BlockedDeletion, "resources.stuck".to_owned())]);
 }
 

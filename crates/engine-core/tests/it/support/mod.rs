@@ -446,7 +446,8 @@ impl Run {
             }
             Act::FindOwners(OwnerQuery { step, kind, row, native_id }) => {
                 let has_it = |other: &&Row| {
-                    other.id != row && other.current.as_ref().is_some_and(|object| object.native_id == native_id)
+                    other.id != row
+                        && other.current.as_ref().is_some_and(|object| object.native_id == native_id)
                 };
                 let owner = |other: &Row| OtherOwner {
                     row: other.id.clone(),

@@ -19,7 +19,11 @@ pub(in crate::change) fn edited<L: ComparableLeaf>(tree: &Tree<L>, edits: Vec<Ed
     tree
 }
 
-fn put<L: ComparableLeaf>(tree: Option<Tree<L>>, segments: &[Segment], value: Option<Tree<L>>) -> Option<Tree<L>> {
+fn put<L: ComparableLeaf>(
+    tree: Option<Tree<L>>,
+    segments: &[Segment],
+    value: Option<Tree<L>>,
+) -> Option<Tree<L>> {
     let Some((first, rest)) = segments.split_first() else { return value };
     Some(match first {
         Segment::Key(name) => {
@@ -73,5 +77,7 @@ pub(super) fn items<L: ComparableLeaf>(tree: Tree<L>) -> Vec<Tree<L>> {
 
 /// The value at a path, also within the value of a reference.
 pub(super) fn at<L: ComparableLeaf>(tree: &Tree<L>, path: &Path) -> Option<Tree<L>> {
-    tree.at(path).or_else(|| path.segments().iter().try_fold(tree.clone(), |tree, segment| opened(tree).child(segment)))
+    tree.at(path).or_else(|| {
+        path.segments().iter().try_fold(tree.clone(), |tree, segment| opened(tree).child(segment))
+    })
 }

@@ -15,7 +15,10 @@ pub(super) struct Merge {
 
 impl Merge {
     /// The live value, with `own`'s secrets and write-only values, which no read returns.
-    pub(super) fn value<L: ComparableLeaf>(&mut self, path: &mut Path, place: PathHints<'_>,
+    pub(super) fn value<L: ComparableLeaf>(
+        &mut self,
+        path: &mut Path,
+        place: PathHints<'_>,
         own: Option<Tree<L>>,
         live: Option<Stored>,
     ) -> Option<Tree<L>> {
@@ -26,7 +29,7 @@ impl Merge {
         }
         if let Some(View::Digest(digest)) = live_view {
             if own.is_some() {
-            self.concealed.push((path.clone(), digest));
+                self.concealed.push((path.clone(), digest));
             }
             return own;
         }
@@ -49,7 +52,10 @@ impl Merge {
     }
 
     /// Merges the members of an object by name.
-    fn object<L: ComparableLeaf>(&mut self, path: &mut Path, place: PathHints<'_>,
+    fn object<L: ComparableLeaf>(
+        &mut self,
+        path: &mut Path,
+        place: PathHints<'_>,
         own: Option<Tree<L>>,
         live: Option<Stored>,
     ) -> IndexMap<std::sync::Arc<str>, Tree<L>> {
@@ -59,8 +65,7 @@ impl Merge {
         let mut merged = IndexMap::new();
         for name in names {
             path.push(Segment::Key(name.clone()));
-            let member =
-                self.value(path, place.key(&name), own.swap_remove(&name), live.swap_remove(&name));
+            let member = self.value(path, place.key(&name), own.swap_remove(&name), live.swap_remove(&name));
             path.pop();
             merged.extend(member.map(|member| (name, member)));
         }
@@ -68,7 +73,10 @@ impl Merge {
     }
 
     /// Merges each live element with its counterpart in `own`, in the live order.
-    fn list<L: ComparableLeaf>(&mut self, path: &mut Path, place: PathHints<'_>,
+    fn list<L: ComparableLeaf>(
+        &mut self,
+        path: &mut Path,
+        place: PathHints<'_>,
         own: Vec<Tree<L>>,
         live: Vec<Stored>,
     ) -> Tree<L> {

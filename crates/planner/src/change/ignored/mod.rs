@@ -77,7 +77,9 @@ impl IgnoredChanges {
     /// the response too: they may derive from it, as a file's digest does.
     pub fn as_answered(&self, schema: Option<&Schema>, observed: &Stored, echo: &Stored) -> Stored {
         let mut edits = self.differences(schema, observed, echo);
-        if !edits.is_empty() && let Some(schema) = schema {
+        if !edits.is_empty()
+            && let Some(schema) = schema
+        {
             let is_output =
                 |name: &str| schema.property(name).is_none() && name != formwork_core_model::OMITTED_SECRETS;
             let outputs = echo.members().into_iter().flatten().filter(|(name, _)| is_output(name));
@@ -100,7 +102,10 @@ impl IgnoredChanges {
         });
         let sent = sent.unwrap_or_default();
         let selected = self.pairs(Some(schema), declared, &sent).into_iter();
-        edited(declared, selected.map(|pair| (pair.own, pair.other.and_then(|other| at(&sent, &other)))).collect())
+        edited(
+            declared,
+            selected.map(|pair| (pair.own, pair.other.and_then(|other| at(&sent, &other)))).collect(),
+        )
     }
 
     /// The same for the resolved properties of a step. An earlier value is no longer a reference, since the declaration
@@ -197,7 +202,7 @@ impl IgnoredChanges {
             let was_there = before.is_some();
             let value = merge.value((&mut own, place), before, there);
             if was_there || value.is_some() {
-            edits.push((own, value));
+                edits.push((own, value));
             }
         }
         (edited(properties, edits), merge.concealed)

@@ -92,8 +92,9 @@ impl<'s> PathHints<'s> {
         for (anywhere, must_resemble) in [(false, true), (true, true), (false, false)] {
             for (at, partner) in partners.iter_mut().enumerate().filter(|(_, partner)| partner.is_none()) {
                 let mut candidates = if anywhere { 0..MAX_PAIRED } else { at..at + 1 };
-                *partner = candidates
-                    .find(|candidate| taken.get(*candidate) == Some(&false) && (!must_resemble || resembles(at, *candidate)));
+                *partner = candidates.find(|candidate| {
+                    taken.get(*candidate) == Some(&false) && (!must_resemble || resembles(at, *candidate))
+                });
                 if let Some(found) = *partner {
                     taken[found] = true;
                 }
@@ -126,8 +127,10 @@ pub(super) fn pairs<'s, A: ComparableLeaf, B: ComparableLeaf>(
     other: View<'_, B>,
 ) -> Vec<Pair<'s>> {
     const EACH: &[Selector] = &[Selector::Each];
-    let rests: RemainingSelectors<'_> =
-        patterns.iter().map(|pattern| if pattern.selectors().is_empty() { EACH } else { pattern.selectors() }).collect();
+    let rests: RemainingSelectors<'_> = patterns
+        .iter()
+        .map(|pattern| if pattern.selectors().is_empty() { EACH } else { pattern.selectors() })
+        .collect();
     let mut walk = Walk { is_loose, own: Path::root(), other: Path::root(), found: Vec::new() };
     walk.objects(&rests, PathHints { schema, ..PathHints::default() }, Some(own), Some(other));
     walk.found
@@ -196,7 +199,9 @@ impl<'s> Walk<'s> {
             let own_member = own.and_then(|object| object.member(name));
             let other_member = other.and_then(|object| object.member(name));
             let key = Segment::Key(name.into());
-            self.enter(key.clone(), key, |walk| walk.member(&within, place.key(name), own_member, other_member, is_property));
+            self.enter(key.clone(), key, |walk| {
+                walk.member(&within, place.key(name), own_member, other_member, is_property)
+            });
         }
     }
 
@@ -251,7 +256,9 @@ impl<'s> Walk<'s> {
         other: View<'_, B>,
     ) -> RemainingSelectors<'p> {
         fn is_block<L: ComparableLeaf>(object: View<'_, L>, next: &Selector) -> bool {
-            object.members().any(|(name, member)| scalar(member).is_some() || next.names_provider_key(name, false))
+            object
+                .members()
+                .any(|(name, member)| scalar(member).is_some() || next.names_provider_key(name, false))
         }
         let stripped = |rest: &&'p [Selector]| {
             let rest: &'p [Selector] = rest;
@@ -333,7 +340,11 @@ impl<'s> Walk<'s> {
 }
 
 /// The patterns that lead into the element of a list that has this position and identity.
-fn element<'p>(rests: &[&'p [Selector]], position: Option<usize>, identity: Option<&str>) -> RemainingSelectors<'p> {
+fn element<'p>(
+    rests: &[&'p [Selector]],
+    position: Option<usize>,
+    identity: Option<&str>,
+) -> RemainingSelectors<'p> {
     let step = |rest: &&'p [Selector]| {
         let rest: &'p [Selector] = rest;
         match rest.split_first()? {

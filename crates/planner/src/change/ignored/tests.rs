@@ -15,7 +15,8 @@ fn schema() -> Schema {
 }
 
 fn ignoring(paths: &[&str]) -> IgnoredChanges {
-    IgnoredChanges::new(paths.iter().map(|path| path.parse().expect("a path")).collect(), false).expect("paths")
+    IgnoredChanges::new(paths.iter().map(|path| path.parse().expect("a path")).collect(), false)
+        .expect("paths")
 }
 
 /// Checks rows of a path, a declaration, the sent properties and the declaration as it is compared.
@@ -85,8 +86,9 @@ fn a_guard_accepts_changes_to_ignored_values_only() {
         generation: formwork_core_model::Generation(0),
         baseline: baseline.clone(),
     };
-    let holds =
-        |live: Json| IgnoredChanges::of_guard(&guard).map(|ignored| ignored.baseline(&live.into(), &sent)) == baseline;
+    let holds = |live: Json| {
+        IgnoredChanges::of_guard(&guard).map(|ignored| ignored.baseline(&live.into(), &sent)) == baseline
+    };
     assert!(holds(json!({ "a": { "x y": 2 }, "b": 1, "size": 2 })));
     assert!(!holds(json!({ "a": { "x y": 1 }, "b": 2 })));
 }
@@ -95,7 +97,9 @@ fn a_guard_accepts_changes_to_ignored_values_only() {
 fn an_update_gets_the_live_values_and_keeps_those_that_no_read_shows() {
     let mut sent = Stored::Plain(json!({ "a": 1, "b": 1, "login": { "user": "a", "token": 1, "key": "k" } }));
     let key = Path::of(["login", "key"]);
-    sent.replace_plain(&key, |value| StoredLeaf::Digest(digest_of(&InstanceKey::from_bytes([7; 32]), &value)));
+    sent.replace_plain(&key, |value| {
+        StoredLeaf::Digest(digest_of(&InstanceKey::from_bytes([7; 32]), &value))
+    });
     let ignored = ignoring(&["a", "login"]);
     let (merged, _) =
         ignored.with_live(&schema(), &sent, &json!({ "b": 2, "login": { "user": "b" } }).into());
@@ -128,7 +132,10 @@ fn absorbing_a_property_edits_none_of_its_ignored_paths() {
         let open =
             ignoring(&["a.owner"]).unabsorbed(&schema(), &capabilities, &object, &stored(live), &declared);
         assert!(open.iter().all(|property| !property.conflict));
-        open.iter().flat_map(|property| &property.amendments).map(|amendment| amendment.path.to_string()).collect()
+        open.iter()
+            .flat_map(|property| &property.amendments)
+            .map(|amendment| amendment.path.to_string())
+            .collect()
     };
     assert_eq!(edited_paths(json!({ "owner": "live", "x": 2 })), ["a.x"]);
     assert_eq!(edited_paths(json!({ "owner": "live", "x": 1 })), [""; 0]);

@@ -151,7 +151,7 @@ fn gap_in(object: &Object, answered: &Stored, path: &Path) -> Option<Gap> {
     let segments = path.segments();
     let found = gap(answered, segments, 1)?;
     if omits_secret(answered, path) {
-    return None;
+        return None;
     }
     let mark = [Segment::Key(secret_marks_property(&object.type_name).into()), segments.get(1)?.clone()];
     if subtree(answered, &mark).is_some() {

@@ -29,7 +29,9 @@ impl Resolver<'_, '_> {
         let outcome = self.planned_outcomes[node as usize]?;
         Some(match self.values {
             ReferenceValues::Planned => outcome,
-            ReferenceValues::Present => PlannedOutcome { identity: NativeIdEffect::Stays, settled: true, ..outcome },
+            ReferenceValues::Present => {
+                PlannedOutcome { identity: NativeIdEffect::Stays, settled: true, ..outcome }
+            }
         })
     }
 
@@ -49,7 +51,8 @@ impl Resolver<'_, '_> {
                 None => RefValue::Unknown,
             });
         }
-        let stays = self.planned_outcomes[node as usize].is_some_and(|outcome| outcome.identity == NativeIdEffect::Stays);
+        let stays = self.planned_outcomes[node as usize]
+            .is_some_and(|outcome| outcome.identity == NativeIdEffect::Stays);
         let Some(path) = property(reference) else { return Prediction::Nothing };
         if self.values != ReferenceValues::Planned || !(stays || self.is_new_output(node, &path)) {
             return Prediction::Nothing;
@@ -60,10 +63,13 @@ impl Resolver<'_, '_> {
         if let Some(planned) = self.planned_secret(node, reference) {
             return Prediction::Value(RefValue::Secret(self.part(planned.mark, reference)));
         }
-        let after = if !change.unknown && is_within(&path, &change.path) { change.after.as_ref() } else { None };
+        let after =
+            if !change.unknown && is_within(&path, &change.path) { change.after.as_ref() } else { None };
         let rest: Path = path.segments().iter().skip(change.path.segments().len()).cloned().collect();
         Prediction::Value(
-            after.and_then(|after| rest.get(after)).map_or(RefValue::Unknown, |value| select(value.clone(), json)),
+            after
+                .and_then(|after| rest.get(after))
+                .map_or(RefValue::Unknown, |value| select(value.clone(), json)),
         )
     }
 
@@ -92,16 +98,24 @@ impl Resolver<'_, '_> {
         let stays = self.outcome(node).is_some_and(|outcome| outcome.settled)
             || matches!(self.foresee(node, reference), Prediction::Unchanged);
         if !stays {
-        return RefValue::Unknown;
+            return RefValue::Unknown;
         }
         let read = self.foreseen.get(&node).and_then(|opinion| opinion.values.as_ref());
-                let nothing = Stored::empty_object();
+        let nothing = Stored::empty_object();
         let stored = self.world.object_of(node).map(|(object, answered)| (&object.sent, answered));
         let rules = self.world.kind(self.world.node(node).kind).rules.as_ref();
-        let is_null =
-            rules.zip(read.map(|values| (&nothing, values)).or(stored)).is_some_and(|(rules, (sent, answered))| {
-            is_null_output(rules.schema(), rules.capabilities(), rules.abilities(), sent, answered, reference)
-            });
+        let is_null = rules.zip(read.map(|values| (&nothing, values)).or(stored)).is_some_and(
+            |(rules, (sent, answered))| {
+                is_null_output(
+                    rules.schema(),
+                    rules.capabilities(),
+                    rules.abilities(),
+                    sent,
+                    answered,
+                    reference,
+                )
+            },
+        );
         if is_null { RefValue::Value(Json::Null) } else { RefValue::Unknown }
     }
 
@@ -151,7 +165,9 @@ impl Resolver<'_, '_> {
         };
         let (type_name, native_id, target) = match read {
             Some((resource, id)) => (resource.type_name.clone(), id, resource.target.clone()?),
-            None => object.map(|object| (object.type_name.clone(), object.native_id.clone(), object.target.name.clone()))?,
+            None => object.map(|object| {
+                (object.type_name.clone(), object.native_id.clone(), object.target.name.clone())
+            })?,
         };
         let written = match object.and_then(|object| subtree(&object.sent, path.segments())) {
             Some(Stored::Leaf(StoredLeaf::Sealed { slot, .. })) => Some(slot),

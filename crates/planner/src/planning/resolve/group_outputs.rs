@@ -36,7 +36,7 @@ impl Resolver<'_, '_> {
             && self.world.abilities(&self.resource.type_name).plans
             && self.outcome(node)?.identity == NativeIdEffect::Stays;
         if !applies {
-        return None;
+            return None;
         }
         let output = outputs.0.expose().get(&**name)?;
         let within: Path = within.iter().cloned().collect();

@@ -2,7 +2,7 @@
 
 use super::foreseen::property;
 use super::{RefValue, Resolver, select_part, subtree};
-use crate::change::{DerivationOperand, Derivation};
+use crate::change::{Derivation, DerivationOperand};
 use crate::opinion::overlap;
 use crate::planning::request_index::Referent;
 use formwork_core_model::{
@@ -77,7 +77,10 @@ impl Resolver<'_, '_> {
             Part::Text(text) => return Some(DerivationOperand::public(Json::from(&**text), None)),
             Part::Secret(secret) => {
                 let value = secret.expose();
-                return Some(DerivationOperand::secret(digest_of(key, value), Some(Stored::Plain(value.clone()))));
+                return Some(DerivationOperand::secret(
+                    digest_of(key, value),
+                    Some(Stored::Plain(value.clone())),
+                ));
             }
             Part::Ref(reference) => reference,
         };

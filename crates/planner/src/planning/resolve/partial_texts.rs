@@ -39,7 +39,15 @@ impl PlanDraft<'_, '_> {
         let entry = self.world.kind(node.kind);
         let Some(schema) = entry.schema() else { return };
         let Some(capabilities) = entry.capabilities() else { return };
-        let case = DeclaredResource { index, node, schema, capabilities, row: None, seen: ReadResult::NotRead, adopts: false };
+        let case = DeclaredResource {
+            index,
+            node,
+            schema,
+            capabilities,
+            row: None,
+            seen: ReadResult::NotRead,
+            adopts: false,
+        };
         let resolver = Resolver {
             world: self.world,
             planned_outcomes: &self.planned_outcomes,

@@ -51,7 +51,8 @@ fn a_create_is_retried_after_each_retriable_code() {
 
 #[test]
 fn a_create_that_runs_out_of_attempts_has_failed_and_is_not_unknown() {
-    for (lookup, code) in lookups().into_iter().flat_map(|lookup| RETRIED.map(|code| (lookup.clone(), code))) {
+    for (lookup, code) in lookups().into_iter().flat_map(|lookup| RETRIED.map(|code| (lookup.clone(), code)))
+    {
         let run = create(lookup, &vec![Reply::Fail(code); 20]);
         assert_eq!(run.provider.attempts.len(), Limits::default().attempts as usize);
         assert_eq!((failure_code(&run).as_str(), &run.row("a").intent), (code.as_str(), &None));
@@ -79,7 +80,8 @@ fn a_create_that_may_have_happened_is_never_sent_again_blindly() {
 
 #[test]
 fn a_type_that_is_never_retried_is_called_once() {
-    for (lookup, code) in lookups().into_iter().flat_map(|lookup| RETRIED.map(|code| (lookup.clone(), code))) {
+    for (lookup, code) in lookups().into_iter().flat_map(|lookup| RETRIED.map(|code| (lookup.clone(), code)))
+    {
         let world = creating(lookup).with(|found| found.retry = RetryRule::Never);
         let run = world.run(Provider::default().on("a", "create", &[Reply::Fail(code)]));
         assert_eq!((failure_code(&run).as_str(), run.provider.attempts.len()), (code.as_str(), 1));
@@ -122,7 +124,8 @@ fn an_object_that_already_exists_is_not_ours_whoever_named_it() {
         Reply::FailLeaving(Code::AlreadyExists, "theirs"),
         Reply::NamedThenFail("theirs", Code::AlreadyExists),
     ];
-    for (lookup, reply) in lookups().into_iter().flat_map(|lookup| named.clone().map(|reply| (lookup.clone(), reply)))
+    for (lookup, reply) in
+        lookups().into_iter().flat_map(|lookup| named.clone().map(|reply| (lookup.clone(), reply)))
     {
         let run = create(lookup, &[Reply::Fail(Code::Throttling), reply]);
         assert_eq!(failure_code(&run), "ALREADY_EXISTS");
@@ -195,10 +198,13 @@ fn a_type_may_have_more_attempts() {
 
 #[test]
 fn the_pause_that_a_failure_asks_for_is_kept_up_to_ten_minutes() {
-    for (code, (asked, waited)) in RETRIED.into_iter().flat_map(|code| [(code, (8, 8)), (code, (u64::MAX, 600))]) {
+    for (code, (asked, waited)) in
+        RETRIED.into_iter().flat_map(|code| [(code, (8, 8)), (code, (u64::MAX, 600))])
+    {
         let replies = [Reply::Advised(0, code, json!({"retry_after_seconds": asked}))];
-        let changes =
-            ["update", "delete"].map(|verb| change(verb, &replies)).map(|(world, provider)| world.run(provider));
+        let changes = ["update", "delete"]
+            .map(|verb| change(verb, &replies))
+            .map(|(world, provider)| world.run(provider));
         for run in changes.into_iter().chain(lookups().map(|lookup| create(lookup, &replies))) {
             assert_eq!(run.status(), (OperationStatus::Succeeded, None), "{code}");
             let [(_, first), (_, second)] = run.provider.attempts[..] else { panic!("two attempts") };
