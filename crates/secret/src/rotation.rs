@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use crate::key::{KEY_LENGTH, Lineage};
 use crate::{InstanceKey, KeyId, OpenError, Sealed, Secret};
 
-/// What an inheritance is bound to.
+/// The associated data with which an inheritance is sealed.
 const INHERITANCE: &[u8] = b"formwork/v1/inheritance";
 
 impl InstanceKey {

@@ -1,4 +1,5 @@
-//! Sealing: plaintext that must live on, encrypted and bound to the record it belongs to.
+//! Encrypts secrets for storage.¶A *sealed* value is encrypted with the instance key and bound to the record that it
+//! belongs to.
 
 use std::fmt;
 
@@ -138,13 +139,13 @@ impl InstanceKey {
     }
 }
 
-/// What the cipher authenticates besides the ciphertext. The header has a fixed length, so header
-/// and `aad` cannot be taken for another pair.
+/// Builds the associated data, which the cipher authenticates besides the ciphertext. The header has a fixed length,
+/// so two different pairs of header and `aad` never give the same bytes.
 fn bound_data(header: &str, aad: &[u8]) -> Vec<u8> {
     [header.as_bytes(), aad].concat()
 }
 
-/// A sealed text taken apart.
+/// The parts of a sealed value's text.
 struct Parts<'a> {
     /// The text up to and with the second dot, as it is spelled.
     header: &'a str,

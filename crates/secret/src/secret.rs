@@ -45,17 +45,17 @@ pub struct Secret<T: Wipe>(
 );
 
 impl<T: Wipe> Secret<T> {
-    /// Takes a value into keeping. Copies made of it before are not wiped.
+    /// Wraps a value. Earlier copies of it are not wiped.
     pub fn new(value: T) -> Self {
         Self(Some(value))
     }
 
-    /// The plaintext, to look at.
+    /// Borrows the plaintext.
     pub fn expose(&self) -> &T {
         self.0.as_ref().expect("only `into_exposed` takes the value, and it consumes the secret")
     }
 
-    /// The plaintext, out of keeping: nothing will wipe it any more.
+    /// Unwraps the plaintext, which will then not be wiped on drop.
     pub fn into_exposed(mut self) -> T {
         self.0.take().expect("only `into_exposed` takes the value, and it consumes the secret")
     }

@@ -1,4 +1,4 @@
-//! Overwriting a value in memory before it is let go.
+//! Overwrites a value in memory before it is freed.
 
 use serde_json::Value;
 use zeroize::Zeroize;

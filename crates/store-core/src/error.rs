@@ -15,7 +15,7 @@ pub enum StoreError {
     /// The store can't be reached or written; whether the write is durable is not known.
     #[error("the store failed while {doing}")]
     Fault {
-        /// What it was doing.
+        /// The action that failed.
         doing: &'static str,
         /// Why.
         #[source]
@@ -138,7 +138,7 @@ pub enum DomainError {
     Refused {
         /// The wire code (`AGENT_NOT_FOUND`).
         code: String,
-        /// What to tell a person.
+        /// The message for the user.
         message: String,
         /// Facts.
         meta: Option<formwork_core_model::Json>,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct InstanceRecord {
     /// The key's public id.
     pub key_id: String,
-    /// What the key [inherits](formwork_core_model::InstanceKey::inherit), if it has replaced another.
+    /// The key's [inheritance](formwork_core_model::InstanceKey::inherit), if it has replaced another key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inheritance: Option<Sealed>,
 }

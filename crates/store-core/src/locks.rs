@@ -64,7 +64,7 @@ impl Lock {
             let access = parts.next()?;
             let project = parts.next()?;
             let label = parts.next()?;
-            let access = TargetAccess::ALL.into_iter().find(|it| it.as_str() == access)?;
+            let access = TargetAccess::ALL.into_iter().find(|known| known.as_str() == access)?;
             Some(Self::Target { project: project.into(), label: label.into(), access })
         };
         target().unwrap_or_else(|| Self::Stack(id.clone()))

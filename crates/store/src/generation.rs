@@ -76,11 +76,10 @@ pub(crate) fn check(database: &Path, was_used: bool) -> Result<(), Incomplete> {
         _ => {}
     }
     let number = |at: usize| Some(u32::from_be_bytes(*header.get(at..)?.first_chunk()?));
-    let (true, Some(schema), Some(generation)) =
-        (header.starts_with(b"SQLite format 3\0"), number(40), number(60))
-    else {
+    if !header.starts_with(b"SQLite format 3\0") {
         return Ok(());
-    };
+    }
+    let (Some(schema), Some(generation)) = (number(40), number(60)) else { return Ok(()) };
     // An earlier version keeps no generation, but a file without tables has lost them with its log.
     let needs_log = generation % 2 == 1 || (schema == 0 && was_used);
     if needs_log && !had_log && size(&log) == 0 {

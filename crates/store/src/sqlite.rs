@@ -300,7 +300,7 @@ impl Connection for SqliteConnection {
         Ok(())
     }
 
-    fn is_spoiled(&self) -> bool {
+    fn has_failed_statement(&self) -> bool {
         self.spoiled
     }
 }

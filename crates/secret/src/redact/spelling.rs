@@ -89,7 +89,7 @@ fn json_escaped(text: &str) -> String {
     unquoted(&Zeroizing::new(quoted))
 }
 
-/// What stands between the first and the last byte, which are quotes.
+/// Strips the first and the last byte, which are quotes.
 fn unquoted(quoted: &str) -> String {
     quoted[1..quoted.len() - 1].to_owned()
 }

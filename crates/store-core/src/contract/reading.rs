@@ -278,7 +278,7 @@ pub async fn history_entries_come_by_key_newest_first(world: &dyn World) {
     let first = reader.history(&key, None, 1).await.unwrap().remove(0);
     assert_eq!((first.operation.unwrap().id, first.body), (id("x"), body("x")));
     let rest = reader.history(&key, Some(first.number), 9).await.unwrap();
-    assert_eq!(rest.into_iter().map(|it| it.body).collect::<Vec<_>>(), [body("z")]);
+    assert_eq!(rest.into_iter().map(|entry| entry.body).collect::<Vec<_>>(), [body("z")]);
     assert_eq!(reader.history_of(&id("x"), &key).await.unwrap(), Some(body("x")));
     assert_eq!(reader.history_of(&id("y"), &key).await.unwrap(), None);
     let of_stack = HistoryKey::of_stack(&"proj".into(), "site");

@@ -20,7 +20,7 @@ pub enum Fault {
     LeaseLost,
 }
 
-/// Why a call failed that was told to.
+/// The error of a call that an injected fault made fail.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Injected {
     #[error("a fault was asked for")]

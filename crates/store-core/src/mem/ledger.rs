@@ -1,7 +1,7 @@
 //! Leases, operations and rows in memory.
 
 use super::MemTables;
-use super::state::Numbered;
+use super::state::NumberedOperation;
 use crate::backend::{
     Holder, Lease, LeaseTables, OperationTables, RowHead, RowTables, Standing, Stored, is_going,
 };
@@ -13,18 +13,18 @@ use formwork_core_model::{
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What SQL databases refuse by their primary keys.
+/// The error for an insert that a SQL database would reject for its primary key.
 #[derive(Debug, thiserror::Error)]
 #[error("`{0}` exists already")]
-pub(super) struct Exists(pub(super) String);
+pub(super) struct DuplicateKey(pub(super) String);
 
-impl Exists {
+impl DuplicateKey {
     pub(super) fn error(id: &(impl ToString + ?Sized)) -> StoreError {
         StoreError::Fault { doing: "storing a record", source: Box::new(Self(id.to_string())) }
     }
 }
 
-/// One page of something.
+/// Collects one page of a listing.
 pub(super) fn page<T>(all: impl Iterator<Item = T>, limit: usize, offset: usize) -> Page<T> {
     let mut items = Vec::new();
     let mut total = 0;
@@ -90,7 +90,7 @@ impl OperationTables for MemTables<'_> {
     fn insert_operation(&mut self, record: &OperationRecord, plan: &Arc<Plan>) -> Stored<()> {
         let state = &mut *self.state;
         if state.operations.get(&record.id).is_some() {
-            return Err(Exists::error(&record.id));
+            return Err(DuplicateKey::error(&record.id));
         }
         let number = state.numbers.next_number();
         state.numbers.insert(number, record.id.clone());
@@ -100,7 +100,9 @@ impl OperationTables for MemTables<'_> {
         }
         state.project_operations.insert((record.project.clone(), number), record.id.clone());
         state.plans.insert(record.id.clone(), plan.clone());
-        state.operations.insert(record.id.clone(), Arc::new(Numbered { number, record: record.clone() }));
+        state
+            .operations
+            .insert(record.id.clone(), Arc::new(NumberedOperation { number, record: record.clone() }));
         Ok(())
     }
 
@@ -113,7 +115,9 @@ impl OperationTables for MemTables<'_> {
         if let Some(at) = record.finished_at {
             state.ended.insert((at, record.id.clone()), ());
         }
-        state.operations.insert(record.id.clone(), Arc::new(Numbered { number, record: record.clone() }));
+        state
+            .operations
+            .insert(record.id.clone(), Arc::new(NumberedOperation { number, record: record.clone() }));
         Ok(())
     }
 
@@ -165,7 +169,7 @@ impl OperationTables for MemTables<'_> {
         for entry in entries {
             let place = (entry.key.clone(), number);
             if self.state.history.get(&place).is_some() {
-                return Err(Exists::error(entry.key.as_str()));
+                return Err(DuplicateKey::error(entry.key.as_str()));
             }
             self.state.history.insert(place, Arc::new(entry.body.clone()));
         }
@@ -234,7 +238,7 @@ impl OperationTables for MemTables<'_> {
     fn insert_slot(&mut self, operation: &OperationId, slot: &SlotId, sealed: &Sealed) -> Stored<()> {
         let key = (operation.clone(), slot.clone());
         if self.state.slots.get(&key).is_some() {
-            return Err(Exists::error(slot));
+            return Err(DuplicateKey::error(slot));
         }
         self.state.slots.insert(key, sealed.clone());
         Ok(())
@@ -296,7 +300,7 @@ impl RowTables for MemTables<'_> {
 
     fn insert_row(&mut self, row: &Row) -> Stored<()> {
         if self.state.rows.get(&row.id).is_some() {
-            return Err(Exists::error(&row.id));
+            return Err(DuplicateKey::error(&row.id));
         }
         self.state.stack_rows.insert((row.stack.clone(), row.id.clone()), ());
         self.state.rows.insert(row.id.clone(), Arc::new(row.clone()));

@@ -21,7 +21,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
-/// For how long the stranger of [`Fault::LeaseLost`] takes a lease.
+/// The duration of the lease that the other process takes in [`Fault::LeaseLost`].
 const STRANGER_TTL_MILLIS: u64 = 60_000;
 
 /// When acknowledged writes are durable.
@@ -80,13 +80,13 @@ struct Shared {
 
 #[derive(Clone, Default)]
 struct Inner {
-    /// What readers see.
+    /// The current state, which readers see.
     volatile: State,
-    /// What a crash leaves, under [`Durability::None`]; otherwise that is `volatile`.
+    /// The state that survives a crash under [`Durability::None`]. Otherwise `volatile` survives.
     durable: State,
     /// How many writes there were.
     writes: u64,
-    /// What happens at which write.
+    /// The scheduled faults, by the number of the write.
     faults: BTreeMap<u64, Fault>,
     /// Whether the process is dead.
     gone: bool,
@@ -175,7 +175,7 @@ impl Shared {
                 inner.gone = true;
                 return Err(Injected::Asked.error(write.doing).into());
             }
-            Some(Fault::LeaseLost) => inner.estrange(&write.stacks, self.options.clock.now())?,
+            Some(Fault::LeaseLost) => inner.simulate_takeover(&write.stacks, self.options.clock.now())?,
             Some(Fault::FailAfter | Fault::UnavailableAfter) | None => {}
         }
         let answer = job(&mut inner.tables(&self.options));
@@ -184,7 +184,7 @@ impl Shared {
             return answer;
         }
         inner.volatile.keep();
-        self.tell(&inner);
+        self.signal_events(&inner);
         let error = match fault {
             Some(Fault::FailAfter) => Injected::Asked.error(write.doing),
             Some(Fault::UnavailableAfter) => Injected::outage(write.doing),
@@ -194,7 +194,7 @@ impl Shared {
         Err(error.into())
     }
 
-    fn tell(&self, inner: &Inner) {
+    fn signal_events(&self, inner: &Inner) {
         let last = inner.volatile.events.last_key().copied().unwrap_or_default();
         self.signal.send_if_modified(|told| std::mem::replace(told, last) != last);
     }
@@ -211,8 +211,8 @@ impl Inner {
         }
     }
 
-    /// Passes leases to a stranger, as a take-over by another process would.
-    fn estrange(&mut self, stacks: &[StackId], now: Timestamp) -> Result<(), StoreError> {
+    /// Gives the leases of `stacks` to another owner, as a takeover by another process would.
+    fn simulate_takeover(&mut self, stacks: &[StackId], now: Timestamp) -> Result<(), StoreError> {
         let mut tables = MemTables { state: &mut self.volatile, now, check_fence: true };
         for stack in stacks {
             let Some(mut lease) = tables.lease(stack)? else { continue };

@@ -1,8 +1,8 @@
 //! Objects, events and audit in memory.
 
 use super::MemTables;
-use super::ledger::{Exists, page};
-use super::state::Kept;
+use super::ledger::{DuplicateKey, page};
+use super::state::IndexedObject;
 use crate::backend::{DUMPED, Lease, ObjectTables, RecordTables, Stored};
 use crate::{AuditRecord, Link, ListQuery, Page, StoreError, StoredObject, UniqueKey};
 use formwork_core_model::{ClientToken, Event, Json, OperationId, ProjectId};
@@ -15,9 +15,9 @@ fn place(project: Option<&ProjectId>) -> String {
 }
 
 impl MemTables<'_> {
-    fn change_object(&mut self, id: &str, change: impl FnOnce(&mut Kept)) {
+    fn change_object(&mut self, id: &str, change: impl FnOnce(&mut IndexedObject)) {
         if let Some(kept) = self.state.objects.get(id) {
-            let mut kept = Kept::clone(kept);
+            let mut kept = IndexedObject::clone(kept);
             change(&mut kept);
             self.state.objects.insert(id.to_owned(), Arc::new(kept));
         }
@@ -36,12 +36,12 @@ impl ObjectTables for MemTables<'_> {
     fn insert_object(&mut self, object: &StoredObject) -> Stored<()> {
         let state = &mut *self.state;
         if state.objects.get(&object.id).is_some() {
-            return Err(Exists::error(&object.id));
+            return Err(DuplicateKey::error(&object.id));
         }
         let number = state.object_numbers.next_number();
         state.object_numbers.insert(number, ());
         state.typed.insert((object.type_name.clone(), number), object.id.clone());
-        let kept = Kept { number, object: object.clone(), keys: Vec::new(), links: Vec::new() };
+        let kept = IndexedObject { number, object: object.clone(), keys: Vec::new(), links: Vec::new() };
         state.objects.insert(object.id.clone(), Arc::new(kept));
         Ok(())
     }

@@ -11,22 +11,22 @@ use std::sync::Arc;
 
 /// An operation with its place in the order of operations.
 #[derive(Clone, Debug)]
-pub(super) struct Numbered {
+pub(super) struct NumberedOperation {
     pub(super) number: u64,
     pub(super) record: OperationRecord,
 }
 
 /// An object with its place in lists, its keys and its links.
 #[derive(Clone, Debug)]
-pub(super) struct Kept {
+pub(super) struct IndexedObject {
     pub(super) number: u64,
     pub(super) object: StoredObject,
     pub(super) keys: Vec<UniqueKey>,
     pub(super) links: Vec<Link>,
 }
 
-/// Who has a unique key: project (empty for what is global), type, key.
-pub(super) type KeyPlace = (String, String, UniqueKey);
+/// A unique key with its scope: the project (empty for a global object), the type and the key.
+pub(super) type ScopedKey = (String, String, UniqueKey);
 
 macro_rules! state {
     ($($(#[$doc:meta])* $name:ident: $table:ty,)+) => {
@@ -37,12 +37,12 @@ macro_rules! state {
         }
 
         impl State {
-            /// Keeps what the transaction did.
+            /// Commits the transaction's changes.
             pub(super) fn keep(&mut self) {
                 $(self.$name.keep();)+
             }
 
-            /// Undoes what the transaction did.
+            /// Rolls back the transaction's changes.
             pub(super) fn undo(&mut self) {
                 $(self.$name.undo();)+
             }
@@ -54,7 +54,7 @@ state! {
     leases: Table<StackId, Lease>,
     /// Which stacks an unfinished operation has.
     leased: Table<(OperationId, StackId), ()>,
-    operations: Table<OperationId, Arc<Numbered>>,
+    operations: Table<OperationId, Arc<NumberedOperation>>,
     /// Numbers of all operations.
     numbers: Table<u64, OperationId>,
     /// Those that are not finished.
@@ -79,12 +79,12 @@ state! {
     row_slots: Table<(RowId, SlotId), Sealed>,
     events: Table<u64, Arc<Event>>,
     operation_events: Table<(OperationId, u64), ()>,
-    objects: Table<String, Arc<Kept>>,
+    objects: Table<String, Arc<IndexedObject>>,
     /// A type's objects in the order of lists.
     typed: Table<(String, u64), String>,
     object_numbers: Table<u64, ()>,
-    keys: Table<KeyPlace, String>,
-    /// From the id that is linked to, to who links and through which field.
+    keys: Table<ScopedKey, String>,
+    /// For each linked id, the objects that link to it and the fields that hold the links.
     linkers: Table<(String, (String, String)), ()>,
     effects: Table<ClientToken, Arc<Json>>,
     audit: Table<u64, Arc<AuditRecord>>,

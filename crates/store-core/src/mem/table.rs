@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;
 
-/// A sorted map with an undo log. What a transaction did costs its own size to undo, and nothing
-/// is copied for one that succeeds.
+/// A sorted map with an undo log. A rollback takes time in proportion to the transaction's changes, and the map is
+/// never copied.
 #[derive(Debug)]
 pub(super) struct Table<K, V> {
     map: BTreeMap<K, V>,
@@ -63,12 +63,12 @@ impl<K: Ord + Clone, V> Table<K, V> {
         self.map.last_key_value().map(|(key, _)| key)
     }
 
-    /// Keeps what was done.
+    /// Commits the changes.
     pub(super) fn keep(&mut self) {
         self.undo.clear();
     }
 
-    /// Undoes what was done since it was last kept.
+    /// Undoes the changes since the last commit.
     pub(super) fn undo(&mut self) {
         while let Some((key, before)) = self.undo.pop() {
             match before {

@@ -1,4 +1,6 @@
-//! Leases: who may write for a stack or a target, and until when.
+//! Leases: which operation may write for a stack or a target, and until when.¶A lease has a *fence*, a number that
+//! rises whenever the lease changes its holder. A write that carries an older fence is rejected, so a process that has
+//! lost its lease stores nothing.
 
 use crate::backend::{Holder, Lease, Stored, Tables};
 use crate::locks::{is_temporary, own_lease};
@@ -7,24 +9,24 @@ use formwork_core_model::{Fence, OperationId, OwnerId, StackId, Timestamp};
 use std::collections::BTreeSet;
 
 impl Lease {
-    /// The lease of a stack that nobody has had yet.
+    /// The lease of a stack that has never been locked.
     fn unheld(stack: &StackId) -> Self {
         Self { stack: stack.clone(), fence: Fence(0), holder: None }
     }
 
-    /// The lease under its next fence, in other hands.
+    /// Returns the lease with a new holder and the next fence.
     fn pass_to(&mut self, holder: Holder) {
         self.fence = Fence(self.fence.0 + 1);
         self.holder = Some(holder);
     }
 
-    /// Whether somebody has it who has not run out of time.
+    /// Whether the lease has a holder and has not expired.
     pub(crate) fn is_running(&self, now: Timestamp) -> bool {
         self.holder.as_ref().is_some_and(|holder| holder.expires_at > now)
     }
 }
 
-/// The public form of a lease that somebody has.
+/// Converts a lease that has a holder to its public form.
 pub(crate) fn holder_of(lease: Lease) -> Option<LeaseHolder> {
     let Lease { stack, holder, .. } = lease;
     holder.map(|Holder { operation, owner, since, expires_at }| LeaseHolder {

@@ -35,7 +35,7 @@ fn insert(tables: &mut dyn Tables, new: NewObject) -> Stored<StoredObject> {
         created_at: now,
         updated_at: now,
     };
-    refuse_taken(tables, &object, &new.keys)?;
+    ensure_keys_free(tables, &object, &new.keys)?;
     tables.insert_object(&object)?;
     tables.set_keys(&object, &distinct(new.keys))?;
     tables.set_links(&object.id, &distinct(new.links))?;
@@ -52,7 +52,7 @@ fn update(tables: &mut dyn Tables, change: ObjectChange) -> Stored<StoredObject>
         let found = object.version;
         return Err(DomainError::VersionConflict { id: change.id, expected, found }.into());
     }
-    refuse_taken(tables, &object, &change.keys)?;
+    ensure_keys_free(tables, &object, &change.keys)?;
     object.doc = change.doc;
     object.version += 1;
     object.updated_at = tables.now()?;
@@ -68,7 +68,7 @@ fn distinct<T: Ord>(mut items: Vec<T>) -> Vec<T> {
     items
 }
 
-fn refuse_taken(tables: &mut dyn Tables, object: &StoredObject, keys: &[UniqueKey]) -> Stored<()> {
+fn ensure_keys_free(tables: &mut dyn Tables, object: &StoredObject, keys: &[UniqueKey]) -> Stored<()> {
     for UniqueKey { key, value } in keys {
         let wanted = UniqueKey { key: key.clone(), value: value.clone() };
         if let Some(by) = tables.key_owner(object.project.as_ref(), &object.type_name, &wanted)?

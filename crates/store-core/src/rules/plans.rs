@@ -8,7 +8,7 @@ use formwork_core_model::Timestamp;
 const KEPT_MILLIS: i64 = 30 * 24 * 60 * 60 * 1_000;
 /// How many plans are kept.
 const KEPT: usize = 1_000;
-/// How many one save deletes: more than it adds, so a heap from before shrinks.
+/// The most plans that one save deletes. It is more than a save adds, so a backlog shrinks.
 const AT_ONCE: usize = 50;
 
 /// [`Store::save_plan`](crate::Store::save_plan). Nobody applies a plan that is long outdated, so

@@ -1,10 +1,11 @@
-//! Writes ledger rows, with their revisions, references and observations.
+//! Writes ledger rows, with their revisions, references and observations.¶The *ledger* is Formwork's state, and a
+//! *row* is its record of one resource.
 
 use crate::backend::{RowHead, Standing, Stored, Tables, is_going};
 use crate::{Claim, LeaseGuard, Lock, ObservationWrite, OwnedObject, StoreError, TargetAccess};
 use formwork_core_model::{Label, Row, RowId, StackId};
 
-/// How many rows a refusal names.
+/// The most rows that an error lists.
 const MOST_REFERRERS: usize = 10;
 
 /// Stores a row that must not exist yet, with revision 1.
@@ -12,7 +13,7 @@ pub(super) fn insert(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> S
     put(tables, guard, row, None)
 }
 
-/// Stores a row as the facts leave it, one revision on.
+/// Stores the new state of a row and increments its revision.
 pub(super) fn write(tables: &mut dyn Tables, guard: &LeaseGuard, row: Row) -> Stored<()> {
     let before = tables.row_head(&row.id)?;
     put(tables, guard, row, before)
@@ -27,7 +28,7 @@ fn put(tables: &mut dyn Tables, guard: &LeaseGuard, mut row: Row, before: Option
         return Err(StoreError::LeaseLost { operation: guard.operation.clone() });
     }
     if is_going(&row) && !before.as_ref().is_some_and(|head| head.going) {
-        refuse_if_referenced(tables, &row, guard)?;
+        ensure_unreferenced(tables, &row, guard)?;
     }
     row.revision = before.as_ref().map_or(1, |head| head.revision + 1);
     match &before {
@@ -42,7 +43,7 @@ fn put(tables: &mut dyn Tables, guard: &LeaseGuard, mut row: Row, before: Option
         }
     }
     let objects = objects_of(&row);
-    // A row that is new is found by nothing yet.
+    // A new row has no index entries yet.
     if (!is_new || !objects.is_empty()) && tables.objects_of(&row.id)? != objects {
         tables.set_objects(&row.id, &objects)?;
     }
@@ -75,7 +76,7 @@ fn has_or_takes(tables: &mut dyn Tables, row: &RowId, object: &OwnedObject) -> S
     let row = match tables.row(row) {
         Ok(Some(row)) => row,
         Ok(None) => return Ok(false),
-        // Nobody can say what a damaged row has.
+        // It is not known which objects a damaged row owns.
         Err(StoreError::Unreadable { .. }) => return Ok(true),
         Err(error) => return Err(error),
     };
@@ -83,7 +84,7 @@ fn has_or_takes(tables: &mut dyn Tables, row: &RowId, object: &OwnedObject) -> S
     Ok(taken || tables.lease(&row.stack)?.is_some_and(|lease| lease.holder.is_some()))
 }
 
-/// Lets a row be found by an object that it is about to take over, until the row is written again.
+/// Indexes a row under an object that it is about to import, until the row is written again.
 pub(super) fn claim(tables: &mut dyn Tables, claim: Claim) -> Stored<()> {
     let Claim { row, object, elsewhere } = claim;
     for owner in
@@ -104,7 +105,7 @@ pub(super) fn claim(tables: &mut dyn Tables, claim: Claim) -> Stored<()> {
 /// A delete begins with its intent, so that is where references are checked again; once the effect
 /// may have happened, its outcome must always be storable. Writers take turns, so no reference can
 /// be added in between. In all stacks and targets that the operation holds, the plan's order decides.
-fn refuse_if_referenced(tables: &mut dyn Tables, row: &Row, guard: &LeaseGuard) -> Stored<()> {
+fn ensure_unreferenced(tables: &mut dyn Tables, row: &Row, guard: &LeaseGuard) -> Stored<()> {
     let mut by = tables.foreign_referrers(row, &guard.operation, MOST_REFERRERS + guard.fences.len())?;
     by.retain(|from| access(guard, &from.stack, &from.label).is_none());
     by.truncate(MOST_REFERRERS);
@@ -126,7 +127,7 @@ pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrit
     for seen in observations {
         let mut row = match tables.row(&seen.row) {
             Ok(Some(row)) => row,
-            // What can't be read is left for whoever reads it; the other rows are not affected.
+            // An unreadable row is skipped, so that the other rows are not affected.
             Ok(None) | Err(StoreError::Unreadable { .. }) => continue,
             Err(error) => return Err(error),
         };

@@ -154,7 +154,7 @@ impl Connection for PostgresConnection {
         Err(fault("connecting to the database", Unavailable(Box::new(error))))
     }
 
-    fn is_spoiled(&self) -> bool {
+    fn has_failed_statement(&self) -> bool {
         self.spoiled
     }
 }

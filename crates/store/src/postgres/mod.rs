@@ -64,7 +64,7 @@ impl PostgresStore {
     /// Opens the store in a database (`postgres://user:password@host/database`, or `host=… …`),
     /// makes its schema if it is not there, and brings it to the newest format.
     ///
-    /// What the string leaves out is found as libpq finds it: in this process's `PG*` variables and home directory.
+    /// Settings that the string lacks are found as in libpq: in this process's `PG*` variables and home directory.
     /// Leases run by the server's clock. [`event_signal`](crate::Store::event_signal) rises with the
     /// events of this process; those of others are seen by whoever reads again after a while.
     ///

@@ -23,7 +23,7 @@ const LARGE: usize = 4 << 10;
 /// The tables whose column `body` may be packed.
 pub(super) const PACKED: [&str; 5] = ["rows", "plans", "journal", "events", "history"];
 
-/// What of a record goes into blobs.
+/// The parts of a record that are stored as shared blobs.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Sharing<'a> {
     /// The large strings that are blobs already. A row adds none, since it is overwritten and would leave them behind.
@@ -34,7 +34,7 @@ pub(super) enum Sharing<'a> {
     Whole(&'a str),
 }
 
-/// What a packed record is made of.
+/// The list of the blobs that a packed record consists of.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Header {

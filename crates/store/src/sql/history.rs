@@ -52,7 +52,9 @@ impl SqlTables<'_> {
     pub(super) fn insert_entries(&mut self, entries: &[JournalEntry]) -> Stored<()> {
         const INSERT: &str = "INSERT INTO journal (operation, sequence, body) VALUES ($1, $2, $3)";
         for run in entries.chunk_by(|first, second| is_quiet(first) && is_quiet(second)) {
-            if let Some(last) = run.last().filter(|_| run.len() >= SHORTEST_RUN) {
+            if run.len() >= SHORTEST_RUN
+                && let Some(last) = run.last()
+            {
                 let id = last.operation.as_str();
                 let body = self.pack("journal of", id, run, Sharing::Whole(id))?;
                 self.execute(INSERT, params![id, last.sequence, &body])?;

@@ -1,5 +1,4 @@
-//! What SQLite and PostgreSQL have in common: one text of SQL, one schema, one way to group
-//! commits.
+//! The code that the SQLite and PostgreSQL stores share: the queries, the schema and the group commit.
 //!
 //! The SQL here is what both understand. Parameters are `$1`, `$2`, … and stand in that order: to
 //! SQLite such a parameter is a name, numbered by its first appearance.
@@ -46,7 +45,7 @@ impl<'a> From<&'a String> for Param<'a> {
 }
 
 impl From<u64> for Param<'_> {
-    /// Counters and limits: more than `i64::MAX` of anything is as good as that.
+    /// Converts a counter or a limit, saturating at `i64::MAX`.
     fn from(number: u64) -> Self {
         Self::Int(i64::try_from(number).unwrap_or(i64::MAX))
     }
@@ -111,7 +110,7 @@ impl dyn SqlRow + '_ {
 
 /// Statements within one transaction.
 pub(crate) trait SqlTx {
-    /// Runs a statement without a result; answers how many rows it changed.
+    /// Runs a statement without a result, and returns the number of rows that it changed.
     fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> Stored<u64>;
 
     /// Runs a query and passes its rows.

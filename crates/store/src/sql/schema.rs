@@ -5,7 +5,7 @@ use crate::{HistoryEntry, HistoryKey, StoreError};
 use formwork_core_model::Row;
 use formwork_store_core::backend::{OperationTables as _, RowTables as _, Stored, objects_of};
 
-/// Where the databases spell the same thing differently.
+/// The pieces of SQL that differ between the databases.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Dialect {
     /// Text that sorts by its bytes.
@@ -145,8 +145,8 @@ pub(crate) fn migrate(tx: &mut dyn SqlTx, dialect: Dialect) -> Stored<()> {
     Ok(())
 }
 
-/// Notes what the rows of a store of the first format are found by. A row that can't be read is
-/// passed over: it is a fault of its own wherever it is used.
+/// Indexes the rows of a store of the first format by their provider objects. An unreadable row is skipped: it gives
+/// an error wherever it is used.
 fn index_objects(tx: &mut dyn SqlTx) -> Stored<()> {
     let mut tables = SqlTables::new(tx);
     let mut last = String::new();

@@ -1,6 +1,6 @@
 //! A store over a SQL database: hands jobs to the threads that own its connections.
 
-use super::worker::{Connection, Lost, Ran, Readers, Writer};
+use super::worker::{Connection, JobError, JobResult, Readers, Writer};
 use super::{Control, SqlTables};
 use crate::{InstanceRecord, StoreError};
 use formwork_store_core::Record as _;
@@ -93,7 +93,7 @@ impl<Database: 'static> Backend for SqlStore<Database> {
         let Write { doing, .. } = write;
         let key_id = self.key_id.get().cloned();
         let (answer, answered) = oneshot::channel();
-        let job = Box::new(move |tables: Result<&mut SqlTables<'_>, Lost>| {
+        let job = Box::new(move |tables: Result<&mut SqlTables<'_>, JobError>| {
             let done = match tables {
                 Ok(tables) => match require_key(tables, key_id.as_deref(), doing) {
                     Ok(()) => job(tables),
@@ -102,7 +102,7 @@ impl<Database: 'static> Backend for SqlStore<Database> {
                 Err(lost) => Err(lost.while_(doing).into()),
             };
             let keep = done.is_ok();
-            let tell = Box::new(move |durable: Result<(), Lost>| {
+            let notify = Box::new(move |durable: Result<(), JobError>| {
                 let told = match (done, durable) {
                     (Ok(value), Ok(())) => Ok(value),
                     (Err(error), _) => Err(error),
@@ -111,10 +111,10 @@ impl<Database: 'static> Backend for SqlStore<Database> {
                 // Nobody may be waiting any more; what was stored stays stored.
                 drop(answer.send(told));
             });
-            Ran { keep, tell }
+            JobResult { keep, notify }
         });
         self.writer.send(job).await.map_err(|lost| lost.while_(doing))?;
-        answered.await.map_err(|_| Lost::Closed.while_(doing))?
+        answered.await.map_err(|_| JobError::Closed.while_(doing))?
     }
 }
 
@@ -125,7 +125,7 @@ impl Snapshots for SqlReader {
     ) -> Result<T, StoreError> {
         const DOING: &str = "reading";
         let (answer, answered) = oneshot::channel();
-        let job = Box::new(move |tables: Result<&mut SqlTables<'_>, Lost>| {
+        let job = Box::new(move |tables: Result<&mut SqlTables<'_>, JobError>| {
             let read = match tables {
                 Ok(tables) => job(tables),
                 Err(lost) => Err(lost.while_(DOING)),
@@ -133,6 +133,6 @@ impl Snapshots for SqlReader {
             drop(answer.send(read));
         });
         self.readers.send(job).await.map_err(|lost| lost.while_(DOING))?;
-        answered.await.map_err(|_| Lost::Closed.while_(DOING))?
+        answered.await.map_err(|_| JobError::Closed.while_(DOING))?
     }
 }

@@ -1,4 +1,6 @@
-//! Threads that own connections: one that writes, in group commits, and some that read.
+//! The threads that own database connections: one writer and several readers.¶The writer uses *group commit*: it runs
+//! the waiting jobs in one transaction, so that they share one fsync. A *unit* is the writes of one job, which are
+//! kept or rolled back together.
 
 use super::{SqlTables, SqlTx};
 use crate::StoreError;
@@ -10,17 +12,17 @@ use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, watch};
 
 /// How many units share one fsync at most.
-const GROUP: usize = 256;
+const MAX_GROUP_SIZE: usize = 256;
 
-/// How long a group waits for those who were answered with the last one and may be about to hand
-/// over their next unit. A fraction of an fsync; a lone caller never waits.
-const GATHERING: Duration = Duration::from_millis(1);
+/// How long a group waits for the callers of the previous group, which may be about to send their next unit. It is a
+/// fraction of an fsync, and a single caller never waits.
+const GROUP_WAIT: Duration = Duration::from_millis(1);
 
-/// How often a group that waits looks for more.
-const GLANCE: Duration = Duration::from_micros(20);
+/// How often a waiting group polls the queue.
+const POLL_INTERVAL: Duration = Duration::from_micros(20);
 
 /// How many jobs may wait for the writer; beyond that, callers wait to hand theirs over.
-const WAITING: usize = 1024;
+const QUEUE_CAPACITY: usize = 1024;
 
 /// A statement that steers the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,13 +33,13 @@ pub(crate) enum Control {
     BeginSnapshot,
     /// Makes everything durable.
     Commit,
-    /// Gives everything up.
+    /// Rolls back the transaction.
     RollBack,
     /// Begins a unit within the transaction.
     Savepoint,
     /// Keeps the unit.
     Release,
-    /// Gives the unit up.
+    /// Rolls back the unit.
     RollBackTo,
 }
 
@@ -50,12 +52,12 @@ pub(crate) trait Connection: SqlTx + Send + 'static {
 
     /// Whether a statement failed since the last savepoint: such a unit must not be kept, even if
     /// its job thinks it went well.
-    fn is_spoiled(&self) -> bool;
+    fn has_failed_statement(&self) -> bool;
 }
 
 /// Why a job was not run, or its outcome is not known.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(super) enum Lost {
+pub(super) enum JobError {
     #[error("the store is closed")]
     Closed,
     #[error("the transaction it belonged to failed")]
@@ -64,24 +66,24 @@ pub(super) enum Lost {
     Spoiled,
 }
 
-impl Lost {
+impl JobError {
     pub(super) fn while_(self, doing: &'static str) -> StoreError {
         StoreError::Fault { doing, source: Box::new(self) }
     }
 }
 
-/// What a job says when it ran: whether to keep what it did, and how to tell its caller, once it is
-/// known whether that is durable.
-pub(super) struct Ran {
+/// The result of a write job: whether to keep its changes, and a callback that notifies its caller once it is known
+/// whether they are durable.
+pub(super) struct JobResult {
     pub(super) keep: bool,
-    pub(super) tell: Box<dyn FnOnce(Result<(), Lost>) + Send>,
+    pub(super) notify: Box<dyn FnOnce(Result<(), JobError>) + Send>,
 }
 
-/// A job of the writer. It is told beforehand if it can't run.
-pub(super) type WriteJob = Box<dyn FnOnce(Result<&mut SqlTables<'_>, Lost>) -> Ran + Send>;
+/// A job of the writer. It is passed an error in place of the tables if it can't run.
+pub(super) type WriteJob = Box<dyn FnOnce(Result<&mut SqlTables<'_>, JobError>) -> JobResult + Send>;
 
 /// A job of a reader.
-pub(super) type ReadJob = Box<dyn FnOnce(Result<&mut SqlTables<'_>, Lost>) + Send>;
+pub(super) type ReadJob = Box<dyn FnOnce(Result<&mut SqlTables<'_>, JobError>) + Send>;
 
 /// The thread that writes. Ends when it is dropped, after what it was given is done.
 pub(super) struct Writer {
@@ -91,16 +93,16 @@ pub(super) struct Writer {
 
 impl Writer {
     pub(super) fn start(connection: impl Connection, signal: watch::Sender<u64>) -> std::io::Result<Self> {
-        let (jobs, queue) = mpsc::channel(WAITING);
+        let (jobs, queue) = mpsc::channel(QUEUE_CAPACITY);
         let thread = thread::Builder::new()
             .name("store-writer".to_owned())
             .spawn(move || write_groups(connection, queue, &signal))?;
         Ok(Self { jobs: Some(jobs), thread: Some(thread) })
     }
 
-    pub(super) async fn send(&self, job: WriteJob) -> Result<(), Lost> {
-        let jobs = self.jobs.as_ref().ok_or(Lost::Closed)?;
-        jobs.send(job).await.map_err(|_| Lost::Closed)
+    pub(super) async fn send(&self, job: WriteJob) -> Result<(), JobError> {
+        let jobs = self.jobs.as_ref().ok_or(JobError::Closed)?;
+        jobs.send(job).await.map_err(|_| JobError::Closed)
     }
 }
 
@@ -132,9 +134,8 @@ fn write_groups(
     }
 }
 
-/// Runs a job and those that wait, each under its own savepoint, and makes them durable together.
-/// Answers how many it ran. The signal rises before anybody is told: who waited for a write sees the
-/// number of its events.
+/// Runs a job and the queued ones, each under its own savepoint, and commits them together. Returns how many it ran.
+/// The event signal is raised before any caller is notified, so a caller sees the number of its own events.
 fn write_group(
     connection: &mut impl Connection,
     first: WriteJob,
@@ -143,17 +144,17 @@ fn write_group(
     signal: &watch::Sender<u64>,
 ) -> usize {
     if let Err(error) = connection.revive().and_then(|()| connection.control(Control::Begin)) {
-        // What may be half begun is given up, so that the next group starts afresh.
+        // Roll back a transaction that may have begun, so that the next group starts afresh.
         drop(connection.control(Control::RollBack));
-        let lost = Lost::Group(Arc::new(error));
-        (first(Err(lost.clone())).tell)(Err(lost));
+        let lost = JobError::Group(Arc::new(error));
+        (first(Err(lost.clone())).notify)(Err(lost));
         return 1;
     }
     let mut told = Vec::new();
     let mut last_event = None;
     let mut next = Some(first);
     let mut size = 0;
-    let mut patience = GATHERING;
+    let mut patience = GROUP_WAIT;
     let outcome = loop {
         let Some(job) = next else { break connection.control(Control::Commit) };
         // Most groups are one unit, which stands or falls with the transaction: it needs no
@@ -168,20 +169,20 @@ fn write_group(
         }
         size += 1;
         next = match size {
-            GROUP.. => None,
+            MAX_GROUP_SIZE.. => None,
             _ if size >= expected => queue.try_recv().ok(),
             _ => receive_within(queue, &mut patience),
         };
     };
     let outcome = outcome.map_err(|error| {
         drop(connection.control(Control::RollBack));
-        Lost::Group(Arc::new(error))
+        JobError::Group(Arc::new(error))
     });
     if let (Ok(()), Some(last)) = (&outcome, last_event) {
         raise(signal, last);
     }
-    for tell in told {
-        tell(outcome.clone());
+    for notify in told {
+        notify(outcome.clone());
     }
     size
 }
@@ -194,13 +195,13 @@ fn raise(signal: &watch::Sender<u64>, last: u64) {
     });
 }
 
-/// The next job, if it comes while there is patience left.
+/// Waits for the next job for at most `patience`, and subtracts the time that it waited.
 fn receive_within(queue: &mut mpsc::Receiver<WriteJob>, patience: &mut Duration) -> Option<WriteJob> {
     let started = Instant::now();
     let job = loop {
         match queue.try_recv() {
             Ok(job) => break Some(job),
-            Err(TryRecvError::Empty) if started.elapsed() < *patience => thread::sleep(GLANCE),
+            Err(TryRecvError::Empty) if started.elapsed() < *patience => thread::sleep(POLL_INTERVAL),
             Err(_) => break None,
         }
     };
@@ -208,14 +209,14 @@ fn receive_within(queue: &mut mpsc::Receiver<WriteJob>, patience: &mut Duration)
     job
 }
 
-type Tell = Box<dyn FnOnce(Result<(), Lost>) + Send>;
+type Notify = Box<dyn FnOnce(Result<(), JobError>) + Send>;
 
 /// Runs the first job of a transaction, which begins afresh if the job is not to be kept. An error
 /// here is one of the whole transaction.
-fn run_first(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Tell>) -> Stored<Option<u64>> {
+fn run_first(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Notify>) -> Stored<Option<u64>> {
     let (ran, last_event) = run(connection, job);
-    if let Some(tell) = kept(connection, ran) {
-        told.push(tell);
+    if let Some(notify) = kept(connection, ran) {
+        told.push(notify);
         return Ok(last_event);
     }
     connection.control(Control::RollBack)?;
@@ -224,15 +225,15 @@ fn run_first(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Tel
 }
 
 /// Runs one job under a savepoint. An error here is one of the whole transaction.
-fn run_unit(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Tell>) -> Stored<Option<u64>> {
+fn run_unit(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Notify>) -> Stored<Option<u64>> {
     if let Err(error) = connection.control(Control::Savepoint) {
-        let lost = Lost::Group(Arc::new(error));
-        told.push(job(Err(lost.clone())).tell);
+        let lost = JobError::Group(Arc::new(error));
+        told.push(job(Err(lost.clone())).notify);
         return Err(lost.while_("beginning a unit"));
     }
     let (ran, last_event) = run(connection, job);
-    if let Some(tell) = kept(connection, ran) {
-        told.push(tell);
+    if let Some(notify) = kept(connection, ran) {
+        told.push(notify);
         connection.control(Control::Release)?;
         return Ok(last_event);
     }
@@ -241,24 +242,24 @@ fn run_unit(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Tell
     Ok(None)
 }
 
-/// Runs a job; answers the last event it stored, too.
-fn run(connection: &mut impl Connection, job: WriteJob) -> (Ran, Option<u64>) {
+/// Runs a job. Returns its result and the number of the last event that it stored.
+fn run(connection: &mut impl Connection, job: WriteJob) -> (JobResult, Option<u64>) {
     let mut tables = SqlTables::new(connection);
     let ran = job(Ok(&mut tables));
     (ran, tables.last_event())
 }
 
-/// How to tell the caller of a job that is to be kept; that of any other is told at once.
-fn kept(connection: &impl Connection, ran: Ran) -> Option<Tell> {
-    let Ran { keep, tell } = ran;
-    if keep && !connection.is_spoiled() {
-        return Some(tell);
+/// Returns the job's callback if its changes are to be committed. Otherwise it notifies the caller at once.
+fn kept(connection: &impl Connection, ran: JobResult) -> Option<Notify> {
+    let JobResult { keep, notify } = ran;
+    if keep && !connection.has_failed_statement() {
+        return Some(notify);
     }
     if keep {
-        tell(Err(Lost::Spoiled));
+        notify(Err(JobError::Spoiled));
     } else {
         // Its own error stands, whatever becomes of the others.
-        tell(Ok(()));
+        notify(Ok(()));
     }
     None
 }
@@ -271,7 +272,7 @@ pub(super) struct Readers {
 
 impl Readers {
     pub(super) fn start<C: Connection>(connections: Vec<C>) -> std::io::Result<Self> {
-        let (jobs, queue) = mpsc::channel(WAITING);
+        let (jobs, queue) = mpsc::channel(QUEUE_CAPACITY);
         let queue = Arc::new(Mutex::new(queue));
         let start = |connection| {
             let queue = queue.clone();
@@ -282,9 +283,9 @@ impl Readers {
         Ok(Self { jobs: Some(jobs), threads })
     }
 
-    pub(super) async fn send(&self, job: ReadJob) -> Result<(), Lost> {
-        let jobs = self.jobs.as_ref().ok_or(Lost::Closed)?;
-        jobs.send(job).await.map_err(|_| Lost::Closed)
+    pub(super) async fn send(&self, job: ReadJob) -> Result<(), JobError> {
+        let jobs = self.jobs.as_ref().ok_or(JobError::Closed)?;
+        jobs.send(job).await.map_err(|_| JobError::Closed)
     }
 }
 
@@ -302,7 +303,7 @@ fn read_all(mut connection: impl Connection, queue: &Mutex<mpsc::Receiver<ReadJo
         let Some(job) = next else { return };
         match connection.revive().and_then(|()| connection.control(Control::Begin)) {
             Ok(()) => job(Ok(&mut SqlTables::new(&mut connection))),
-            Err(error) => job(Err(Lost::Group(Arc::new(error)))),
+            Err(error) => job(Err(JobError::Group(Arc::new(error)))),
         }
         // Nothing was changed, so there is nothing that could be lost.
         drop(connection.control(Control::RollBack));

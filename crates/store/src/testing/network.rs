@@ -156,10 +156,12 @@ impl NetworkPostgres {
     pub fn bouncer(&self, mode: &str) -> Option<Bouncer> {
         let start = || {
             let path = std::env::var_os("PATH").unwrap_or_default();
-            let mut programs =
-                std::env::split_paths(&path).chain(["/usr/sbin".into()]).map(|it| it.join("pgbouncer"));
-            let program =
-                programs.find(|it| it.is_file()).ok_or(io::Error::other("`pgbouncer` is not installed"))?;
+            let mut programs = std::env::split_paths(&path)
+                .chain(["/usr/sbin".into()])
+                .map(|directory| directory.join("pgbouncer"));
+            let program = programs
+                .find(|program| program.is_file())
+                .ok_or(io::Error::other("`pgbouncer` is not installed"))?;
             let directory = self.directory.path();
             let port = free_port()?;
             let name = format!("{port}.ini");

@@ -69,8 +69,8 @@ fn key(byte: u8) -> InstanceKey {
 }
 
 async fn fill(store: &dyn Store) {
-    apply(store, "old", 1_100, (3, &"old".repeat(4_000))).await;
-    apply(store, "new", 1_100, (3, &"new".repeat(4_000))).await;
+    apply(store, "old", 1_100, 3, &"old".repeat(4_000)).await;
+    apply(store, "new", 1_100, 3, &"new".repeat(4_000)).await;
     let job = |tx: &mut dyn DomainTx| {
         let id = InstanceRecord::ID;
         let doc = json!({ "key_id": key(1).id() });
@@ -184,7 +184,7 @@ fn a_backup_is_one_snapshot_while_others_write() {
     }
     for (store, mut ledger) in pairs {
         // More than the backup buffers, in the table that it writes second.
-        place.runtime.block_on(apply(&*store, "before", 1, (0, &"x".repeat(200_000))));
+        place.runtime.block_on(apply(&*store, "before", 1, 0, &"x".repeat(200_000)));
         let mut out = Meanwhile { place: &place, store: &*store, bytes: Vec::new(), operations: 0 };
         let tables = ledger.backup(&mut out).unwrap().tables;
         assert!(out.operations > 1);
@@ -274,7 +274,8 @@ fn rotation_leaves_no_value_under_the_old_key() {
     let bytes = place.backup("first");
     let mut ledgers = vec![place.ledger("second")];
     ledgers.extend(
-        TestPostgres::shared().map(|it| Ledger::postgres(&it.fresh_database(), Access::Write).unwrap()),
+        TestPostgres::shared()
+            .map(|server| Ledger::postgres(&server.fresh_database(), Access::Write).unwrap()),
     );
     for mut ledger in ledgers {
         ledger.restore(bytes.as_slice()).unwrap();
@@ -524,7 +525,7 @@ fn a_copy_without_its_log_and_an_older_copy_are_reported() {
     let store = place.open("store");
     // Enough for several checkpoints.
     for run in 0..6 {
-        place.runtime.block_on(apply(&store, &format!("op{run}"), 1, (0, &run.to_string().repeat(2 << 20))));
+        place.runtime.block_on(apply(&store, &format!("op{run}"), 1, 0, &run.to_string().repeat(2 << 20)));
         copy_file(&path, &copy);
         assert!(matches!(SqliteStore::check_files(&copy, false), Err(Incomplete::NoLog { .. })), "{run}");
     }

@@ -13,7 +13,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// An operation that leaves `count` resources unchanged but for one, which gets `content`.
-pub(crate) async fn apply(store: &dyn Store, id: &str, count: u32, (changed, content): (u32, &str)) {
+pub(crate) async fn apply(store: &dyn Store, id: &str, count: u32, changed: u32, content: &str) {
     let row = |step: u32| format!("row_{:016x}", u64::from(step).wrapping_mul(0x9e37_79b9_7f4a_7c15));
     let step = |at: u32| {
         let mut step = json!({
@@ -75,8 +75,8 @@ async fn packed_records_are_read_as_the_memory_store_has_them() {
     let memory = MemStore::new(MemOptions::default());
     let large = "\"@1 ~2 $ one\"\n".repeat(6_000);
     for store in [&store as &dyn Store, &memory] {
-        apply(store, "one", 1_200, (3, &large)).await;
-        apply(store, "two", 1_201, (700, "small")).await;
+        apply(store, "one", 1_200, 3, &large).await;
+        apply(store, "two", 1_201, 700, "small").await;
     }
     let ours = store.reader();
     let theirs = memory.reader();
@@ -98,10 +98,10 @@ async fn packed_records_are_read_as_the_memory_store_has_them() {
 #[tokio::test]
 async fn an_operation_takes_little_space_for_unchanged_resources() {
     let (_directory, path, store) = file();
-    apply(&store, "first", 2_000, (0, "0")).await;
+    apply(&store, "first", 2_000, 0, "0").await;
     let before = used_bytes(&path);
     for run in 1..=5 {
-        apply(&store, &format!("op{run}"), 2_000 + run, (run * 397, "changed")).await;
+        apply(&store, &format!("op{run}"), 2_000 + run, run * 397, "changed").await;
     }
     // Written out, each would take 1.5 MB.
     let each = (used_bytes(&path) - before) / 5;
@@ -113,8 +113,8 @@ async fn a_large_value_is_stored_once() {
     let (_directory, path, store) = file();
     let before = used_bytes(&path);
     let large = "x".repeat(1_000_000);
-    apply(&store, "one", 1, (0, &large)).await;
-    apply(&store, "two", 2, (1, &large)).await;
+    apply(&store, "one", 1, 0, &large).await;
+    apply(&store, "two", 2, 1, &large).await;
     let grown = used_bytes(&path) - before;
     assert!((990_000..1_100_000).contains(&grown), "{grown} bytes");
 }

@@ -25,7 +25,8 @@ fn address(bouncer: &Bouncer, database: &str) -> String {
 
 fn fresh_database() -> Option<String> {
     static DATABASES: AtomicU32 = AtomicU32::new(0);
-    let ((server, bouncer), name) = (shared()?, format!("case_{}", DATABASES.fetch_add(1, Ordering::SeqCst)));
+    let (server, bouncer) = shared()?;
+    let name = format!("case_{}", DATABASES.fetch_add(1, Ordering::SeqCst));
     server.execute("postgres", &format!("CREATE DATABASE {name}")).unwrap();
     Some(address(bouncer, &name))
 }

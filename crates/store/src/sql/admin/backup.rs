@@ -19,13 +19,13 @@ const BATCH_BYTES: usize = 1 << 20;
 /// The result of a restore.
 #[derive(Clone, Debug)]
 pub struct Restored {
-    /// What the backup held.
+    /// The contents of the backup.
     pub summary: BackupSummary,
     /// The operations that were running. The next recovery settles them by reading, and continues none.
     pub unfinished: Vec<OperationId>,
     /// The number of open reviews, which it has outdated.
     pub outdated_reviews: usize,
-    /// What it took from a later backup, if it was given one.
+    /// The revocations that were taken from a later backup, if one was given.
     pub revocations: Option<Revocations>,
 }
 

@@ -22,7 +22,7 @@ pub(super) const LAYOUT: u32 = 1;
 const LONGEST_LINE: u64 = 1 << 30;
 const LONGEST_HEADER: u64 = 4 << 10;
 
-/// What a backup says about itself.
+/// The header of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupHeader {
     pub(super) formwork_backup: u32,
@@ -91,7 +91,7 @@ impl<W: Write> Writer<W> {
 /// Reads a backup, and checks it on the way.
 pub(super) struct Reader<R: Read> {
     input: BufReader<GzDecoder<BufReader<R>>>,
-    /// Of the lines before the current one.
+    /// The hash of the lines before the current one.
     hash: blake3::Hasher,
     line: Vec<u8>,
     pub(super) header: BackupHeader,

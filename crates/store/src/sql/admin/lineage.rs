@@ -40,9 +40,11 @@ impl Lineage {
         })
     }
 
-    /// Takes in one record of a backup.
+    /// Updates the lineage with one record of a backup.
     pub(super) fn note(&mut self, table: &Table, record: &Record) {
-        let column = |name: &str| table.columns.iter().position(|it| it.name == name).map(|at| &record[at]);
+        let column = |name: &str| {
+            table.columns.iter().position(|candidate| candidate.name == name).map(|at| &record[at])
+        };
         let text = |name: &str| column(name).and_then(Json::as_str);
         match (table.name.as_str(), text("id")) {
             ("operations", _) => {

@@ -24,7 +24,7 @@ const PRUNABLE: &str = "FROM operations WHERE finished_at < $1 \
     AND number NOT IN (SELECT MAX(number) FROM operation_stacks s GROUP BY stack \
         HAVING EXISTS (SELECT 1 FROM rows r WHERE r.stack = s.stack AND r.live = 1))";
 
-/// What to prune.
+/// The options of pruning.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Prune<'a> {
     /// The age in milliseconds, by the store's clock, beyond which history is deleted.
@@ -37,7 +37,7 @@ pub struct Prune<'a> {
     pub dry_run: bool,
 }
 
-/// What was pruned, or would be.
+/// The numbers of records that were pruned, or would be in a dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pruned {
     /// Operations, each with its plan, journal and events.
@@ -131,7 +131,8 @@ impl Ledger {
                     Ok((following, ids))
                 })?
             };
-            (next, total) = (following, total + ids.len());
+            next = following;
+            total += ids.len();
         }
         Ok(total)
     }

@@ -33,7 +33,7 @@ pub struct LaterAccess {
     objects: BTreeMap<(String, String), Json>,
 }
 
-/// What a restore took from a later backup.
+/// The revocations that a restore took from a later backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Revocations {
     /// The ids of the users, tokens, keys and logins that stay revoked.
@@ -114,14 +114,14 @@ type Entry = ((String, String), Json);
 
 /// The type, id and document of a record that is a credential, a grant or a mark.
 fn access_object(table: &Table, record: &Record) -> Result<Option<Entry>, AdminError> {
-    let text =
-        |name: &str| table.columns.iter().position(|it| it.name == name).and_then(|at| record[at].as_str());
-    let matters = |name: &&str| CREDENTIALS.contains(name) || GRANTS.contains(name) || *name == MARK;
-    let ("objects", Some(type_name), Some(id)) =
-        (table.name.as_str(), text("type").filter(matters), text("id"))
-    else {
-        return Ok(None);
+    let text = |name: &str| {
+        table.columns.iter().position(|column| column.name == name).and_then(|at| record[at].as_str())
     };
+    let matters = |name: &&str| CREDENTIALS.contains(name) || GRANTS.contains(name) || *name == MARK;
+    if table.name != "objects" {
+        return Ok(None);
+    }
+    let (Some(type_name), Some(id)) = (text("type").filter(matters), text("id")) else { return Ok(None) };
     let doc = text("doc").and_then(|doc| serde_json::from_str(doc).ok());
     let doc = doc.ok_or_else(|| AdminError::Damaged(format!("the record `{id}` cannot be read")))?;
     Ok(Some(((type_name.to_owned(), id.to_owned()), doc)))

@@ -46,7 +46,7 @@ impl Ledger {
             let mut count = 0;
             let rewrap = |sealed: &Sealed| old.rewrap(sealed, new);
             for table in
-                tables_of(KNOWN_FORMAT)?.iter().filter(|it| !NEVER_SEALED.contains(&it.name.as_str()))
+                tables_of(KNOWN_FORMAT)?.iter().filter(|table| !NEVER_SEALED.contains(&table.name.as_str()))
             {
                 tables.scan(table, |tables, record| {
                     count += tables.rewrap_record(table, record, &rewrap)?;
