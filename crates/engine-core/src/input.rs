@@ -42,7 +42,7 @@ pub enum Input {
         /// The step.
         step: StepId,
         /// The result.
-        found: Found,
+        found: LookupResult,
     },
     /// The search for the other owners of an object has finished.
     OwnersFound {
@@ -139,7 +139,7 @@ pub enum ReadAnswer {
 
 /// The result of a lookup.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Found {
+pub enum LookupResult {
     /// Nothing.
     Nothing,
     /// Exactly one object that no row owns and that is provably ours.

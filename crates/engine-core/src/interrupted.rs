@@ -8,7 +8,7 @@ use crate::{Act, ReadAnswer, ReadCall, backoff};
 use formwork_core_model::{
     Action, Certainty, Entry, Object, OpenIntent, Patch, PatchOp, Replacement, Step, Stored, Timestamp,
 };
-use formwork_planner::{Comparison, Verdict, diff, renames_object};
+use formwork_planner::{ChangeDecision, Comparison, diff, renames_object};
 use std::sync::Arc;
 
 impl Operation {
@@ -108,8 +108,10 @@ impl Operation {
         let may_resend = self.retries(key) && self.may_try_again(key) && !self.is_stopped(key);
         let native_id = object.native_id.clone();
         match self.remaining_change(step, object, &prepared, &seen) {
-            Some(Verdict::NoOp | Verdict::Record) => self.settle_present(now, key, native_id, Some(seen)),
-            Some(Verdict::Update { patch })
+            Some(ChangeDecision::NoOp | ChangeDecision::Record) => {
+                self.settle_present(now, key, native_id, Some(seen))
+            }
+            Some(ChangeDecision::Update { patch })
                 if may_resend && patch.iter().all(|change| is_own(step, &prepared, change)) =>
             {
                 self.request_permit(
@@ -129,7 +131,7 @@ impl Operation {
         object: Object,
         prepared: &ResolvedProperties,
         seen: &Stored,
-    ) -> Option<Verdict> {
+    ) -> Option<ChangeDecision> {
         let pinned = self.pinned(&step.type_name)?;
         let quiet = self.without_ignored_changes(step, seen);
         Some(diff(&Comparison {

@@ -62,7 +62,7 @@ pub use bystanders::may_overlap;
 pub use classify::{Class, classify};
 pub use decision::{decision_names, is_decidable, needs_decision, shortest_name};
 pub use fold::fold;
-pub use input::{Answer, CallId, Found, Input, ReadAnswer};
+pub use input::{Answer, CallId, Input, LookupResult, ReadAnswer};
 pub use limits::{Limits, TypeLimits};
 pub use mentions::names;
 pub use omitted::{adds_properties, is_reconciled};

@@ -4,7 +4,7 @@ use crate::durable_state::TrackKey;
 use crate::live::Activity;
 use crate::operation::Operation;
 use crate::unknown_outcome::findable;
-use crate::{Act, Found, Timer, TimerKey, TypeLimits, backoff};
+use crate::{Act, LookupResult, Timer, TimerKey, TypeLimits, backoff};
 use formwork_core_model::{Failure, IntentKind, Lookup, RetryRule, Timestamp, TypeName};
 
 impl Operation {
@@ -64,12 +64,18 @@ impl Operation {
 
     /// Handles the result of that lookup. Only finding the object overrides the provider's answer, because
     /// during an outage the lookup fails too.
-    pub(crate) fn on_checked(&mut self, now: Timestamp, key: TrackKey, found: Found, failure: Failure) {
+    pub(crate) fn on_checked(
+        &mut self,
+        now: Timestamp,
+        key: TrackKey,
+        found: LookupResult,
+        failure: Failure,
+    ) {
         match found {
-            Found::One { native_id, properties } => {
+            LookupResult::One { native_id, properties } => {
                 self.settle_present(now, key, native_id, Some(properties));
             }
-            Found::Nothing | Found::Unsure { .. } | Found::Failed { .. } => {
+            LookupResult::Nothing | LookupResult::Unsure { .. } | LookupResult::Failed { .. } => {
                 self.not_made(now, key, self.retries(key), false, failure);
             }
         }

@@ -13,7 +13,7 @@ use formwork_core_model::{
     OperationKind, Outcome, Patch, Plan, Row, SecretKeeping, Step, StepId, Stored, Timestamp,
     TypeCapabilities, WireCode, same,
 };
-use formwork_planner::{Comparison, IgnoredChanges, Verdict, diff, until_ready, with_fixed_secrecy};
+use formwork_planner::{ChangeDecision, Comparison, IgnoredChanges, diff, until_ready, with_fixed_secrecy};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -447,24 +447,24 @@ impl Operation {
         let waits = unready.is_some() && step.action == Action::Update && step.when == Condition::Always;
         let verdict = if waits { until_ready(verdict, object) } else { verdict };
         match (verdict, &step.action) {
-            (Verdict::NoOp, Action::Create) | (Verdict::Record, _) => {
+            (ChangeDecision::NoOp, Action::Create) | (ChangeDecision::Record, _) => {
                 Err(Outcome::Recorded { object: recorded(step, row, &prepared) })
             }
-            (Verdict::NoOp, _) => Err(self.idle_outcome(step, row, &prepared)),
-            (Verdict::Update { .. }, Action::Update)
-            | (Verdict::Replace { .. }, Action::Replace)
-            | (Verdict::Undetermined { .. }, Action::Update | Action::Replace) => {
+            (ChangeDecision::NoOp, _) => Err(self.idle_outcome(step, row, &prepared)),
+            (ChangeDecision::Update { .. }, Action::Update)
+            | (ChangeDecision::Replace { .. }, Action::Replace)
+            | (ChangeDecision::Undetermined { .. }, Action::Update | Action::Replace) => {
                 Ok(PendingCall::Send(prepared))
             }
             // A property that is always sent compares as changed, but the resolved create already sent this
             // value.
-            (Verdict::Update { .. }, Action::Create)
+            (ChangeDecision::Update { .. }, Action::Create)
                 if object.certainty == Certainty::Certain
                     && same(&object.sent.comparable(), &prepared.sent.comparable()) =>
             {
                 Err(Outcome::Recorded { object: recorded(step, row, &prepared) })
             }
-            (Verdict::Update { .. }, Action::Create) => {
+            (ChangeDecision::Update { .. }, Action::Create) => {
                 Err(failed(drifted(step, "an interrupted create had succeeded with different properties")))
             }
             _ => Err(failed(drifted(step, "it needs a different change from the one that was planned"))),

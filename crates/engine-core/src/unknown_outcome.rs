@@ -6,7 +6,8 @@ use crate::live::Activity;
 use crate::operation::Operation;
 use crate::step_properties::{comparable_part, digest_part};
 use crate::{
-    Act, Found, ListParameters, LookupCall, SecretFill, SecretPiece, Timer, TimerKey, backoff, decision,
+    Act, ListParameters, LookupCall, LookupResult, SecretFill, SecretPiece, Timer, TimerKey, backoff,
+    decision,
 };
 use formwork_core_model::{
     Action, Attempt, Certainty, Entry, Failure, InputLeaf, IntentKind, Lookup, LookupRule, NativeId, Object,
@@ -189,7 +190,7 @@ impl Operation {
         ListParameters::Known(known)
     }
 
-    pub(crate) fn on_found(&mut self, now: Timestamp, step: StepId, found: Found) {
+    pub(crate) fn on_found(&mut self, now: Timestamp, step: StepId, found: LookupResult) {
         let key = TrackKey::forward(step);
         if !matches!(self.state(key), Some(Activity::Finding | Activity::Checking(_))) {
             return;
@@ -198,9 +199,9 @@ impl Operation {
             return self.on_checked(now, key, found, *failure);
         }
         match found {
-            Found::One { native_id, properties } => self.settle_found(now, key, native_id, properties),
-            Found::Nothing => self.found_nothing(now, key),
-            Found::Unsure { detail } => {
+            LookupResult::One { native_id, properties } => self.settle_found(now, key, native_id, properties),
+            LookupResult::Nothing => self.found_nothing(now, key),
+            LookupResult::Unsure { detail } => {
                 let cause = self.last_failure(key).message;
                 // A later operation starts from this message and finds the same detail, so do not append it
                 // twice.
@@ -208,7 +209,7 @@ impl Operation {
                 let failure = Failure::new(WireCode::OutcomeUnknown, message);
                 self.end_in_doubt(now, key, failure);
             }
-            Found::Failed { failure } => {
+            LookupResult::Failed { failure } => {
                 let doubts = self.facts.track(key).map_or(0, |track| track.doubts);
                 if doubts < self.limits.lookups {
                     let pause = backoff::pause(&self.limits, self.seed, key, doubts);

@@ -15,7 +15,7 @@ use formwork_core_model::{
     Failure, InstanceKey, Json, Lookup, NativeId, Path, Row, Schema, Secret, Segment, Stored, StoredLeaf,
     TargetRev, UniqueValue, digest_of, same,
 };
-use formwork_engine_core::{Found, ListParameters, LookupCall};
+use formwork_engine_core::{ListParameters, LookupCall, LookupResult};
 use formwork_planner::is_seen_as;
 use formwork_plugin::{ListRequest, ReadRequest, ResourcePlugin};
 use futures_util::StreamExt as _;
@@ -100,14 +100,14 @@ pub(crate) async fn find(
     location: &TargetLocation,
     places: SecretPlaces,
     owned: Vec<(TargetLocation, OwnedIds)>,
-) -> Found {
+) -> LookupResult {
     let plugin = match calls.plugin(&call.type_name) {
         Ok(plugin) => plugin,
-        Err(failure) => return Found::Failed { failure },
+        Err(failure) => return LookupResult::Failed { failure },
     };
     let target_config = match calls.target_config(&*plugin, location).await {
         Ok(config) => config,
-        Err(failure) => return Found::Failed { failure },
+        Err(failure) => return LookupResult::Failed { failure },
     };
     let owned = OwnedIds::near(calls, location, owned).await;
     let redactor = calls.secrets.of_step(Some(call.step));
@@ -117,21 +117,21 @@ pub(crate) async fn find(
         Lookup::ByNativeId(native_id) => search.by_native_id(native_id).await,
         Lookup::ByUnique(unique) => search.by_unique(unique).await,
         Lookup::Token | Lookup::None => {
-            Ok(Found::Unsure { detail: "objects of this type cannot be looked up".to_owned() })
+            Ok(LookupResult::Unsure { detail: "objects of this type cannot be looked up".to_owned() })
         }
     };
-    found.unwrap_or_else(|failure| Found::Failed { failure })
+    found.unwrap_or_else(|failure| LookupResult::Failed { failure })
 }
 
 impl ObjectSearch<'_> {
-    async fn by_native_id(&self, native_id: &NativeId) -> Result<Found, Failure> {
+    async fn by_native_id(&self, native_id: &NativeId) -> Result<LookupResult, Failure> {
         match self.read(native_id).await? {
-            None => Ok(Found::Nothing),
+            None => Ok(LookupResult::Nothing),
             Some(properties) => Ok(self.classify_match(native_id.clone(), properties)),
         }
     }
 
-    async fn by_unique(&self, unique: &[(Path, UniqueValue)]) -> Result<Found, Failure> {
+    async fn by_unique(&self, unique: &[(Path, UniqueValue)]) -> Result<LookupResult, Failure> {
         // An object that a row owns, such as the one being replaced, cannot be the new one.
         let unowned = self.list().await?.into_iter().filter(|id| !self.owned.by_any.contains(id));
         let reads = unowned.map(|native_id| async move {
@@ -148,7 +148,7 @@ impl ObjectSearch<'_> {
             }
             if let Some((other, _)) = &matching {
                 let detail = format!("both `{other}` and `{native_id}` match");
-                return Ok(Found::Unsure { detail });
+                return Ok(LookupResult::Unsure { detail });
             }
             matching = Some((native_id, properties));
         }
@@ -159,39 +159,39 @@ impl ObjectSearch<'_> {
     }
 
     /// The result when nothing matches. It proves absence only if the list had all of its parameters.
-    fn no_match(&self) -> Found {
+    fn no_match(&self) -> LookupResult {
         match &self.call.list_parameters {
-            ListParameters::Known(_) => Found::Nothing,
+            ListParameters::Known(_) => LookupResult::Nothing,
             ListParameters::Missing(name) => {
                 let detail = format!(
                     "no match was found, but listing `{}` requires `{name}`, which is unknown for this \
                      object",
                     self.call.type_name
                 );
-                Found::Unsure { detail }
+                LookupResult::Unsure { detail }
             }
         }
     }
 
     /// Decides whether the call created a matching object.
-    fn classify_match(&self, native_id: NativeId, properties: Stored) -> Found {
+    fn classify_match(&self, native_id: NativeId, properties: Stored) -> LookupResult {
         let is_sent =
             matches_sent(self.call.schema.as_deref(), &properties, &self.call.sent, &self.calls.key);
         if self.owned.being_replaced.contains(&native_id)
             || self.owned.by_this_row.contains(&native_id) && !is_sent
         {
             // This is the object being replaced, which still has the name that the new one was to get.
-            return Found::Nothing;
+            return LookupResult::Nothing;
         }
         if self.owned.by_any.contains(&native_id) {
-            return Found::Unsure { detail: format!("`{native_id}` belongs to another resource") };
+            return LookupResult::Unsure { detail: format!("`{native_id}` belongs to another resource") };
         }
         if !is_sent {
-            return Found::Unsure {
+            return LookupResult::Unsure {
                 detail: format!("`{native_id}` matches, but differs from the properties that were sent"),
             };
         }
-        Found::One { native_id, properties }
+        LookupResult::One { native_id, properties }
     }
 
     /// Lists the type's native ids in the provider's order, under the parent if there is one.

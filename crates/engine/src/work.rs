@@ -21,8 +21,8 @@ use formwork_core_model::{
     Action, Failure, Fence, IntentKind, Plan, Row, RowRef, StepId, Timestamp, TypeName, WireCode,
 };
 use formwork_engine_core::{
-    Answer, AskAnswer, AskCall, Call, CallId, Found, Input, LookupCall, Operation, OwnerQuery, PermitRequest,
-    ReadAnswer, ReadCall, Timer, TimerKey,
+    Answer, AskAnswer, AskCall, Call, CallId, Input, LookupCall, LookupResult, Operation, OwnerQuery,
+    PermitRequest, ReadAnswer, ReadCall, Timer, TimerKey,
 };
 use formwork_plugin::ResourcePlugin;
 use futures_util::FutureExt as _;
@@ -672,7 +672,7 @@ fn panic_input(task_kind: TaskKind) -> Option<Input> {
             Some(Input::ReadDone { step, answer: ReadAnswer::Failed { code: None, failure } })
         }
         TaskKind::Ask(step) => Some(Input::AskDone { step, answer: AskAnswer::Failed(failure) }),
-        TaskKind::Find(step) => Some(Input::LookupDone { step, found: Found::Failed { failure } }),
+        TaskKind::Find(step) => Some(Input::LookupDone { step, found: LookupResult::Failed { failure } }),
         TaskKind::Owners(step, kind) => Some(Input::OwnersFound { step, kind, found: Err(failure) }),
         TaskKind::Bystanders => Some(Input::BystandersChecked(Some(failure))),
         TaskKind::Wait => None,

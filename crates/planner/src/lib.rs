@@ -25,7 +25,7 @@ mod request;
 mod secrecy;
 
 pub use change::{
-    Comparison, Derivation, DerivationOperand, IgnoredChanges, UndeclaredChanges, Verdict,
+    ChangeDecision, Comparison, Derivation, DerivationOperand, IgnoredChanges, UndeclaredChanges,
     changed_inner_secrets, changed_secrets, declared_fingerprint, diff, drift, has_other_secrets,
     is_create_only, is_same, is_seen_as, moved_only_as_declared, newly_secret, observed_as_declared,
     unabsorbed, until_ready, with_declared_secrecy, with_fixed_secrecy, with_values,

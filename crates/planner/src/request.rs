@@ -93,7 +93,8 @@ impl Import {
         resource: &ResourceDesired,
         native_id: &NativeId,
         row: Option<&Row>,
-        (properties, at): (Stored, Timestamp),
+        properties: Stored,
+        at: Timestamp,
     ) -> Self {
         let new = || Row::new("".into(), "".into(), resource.label.clone(), resource.type_name.clone(), 0);
         let name = resource.target.clone().unwrap_or_else(|| TargetName::from(""));

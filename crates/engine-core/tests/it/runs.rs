@@ -6,7 +6,7 @@ use formwork_core_model::{
     Action, Certainty, Guard, Inputs, IntentKind, LookupRule, OnFailure, OperationErrorCode as Code,
     OperationKind, OperationStatus, Path, RetryRule, RowStatus, StepId, Undo,
 };
-use formwork_engine_core::{Answer, CallId, Found, Input, WaitsFor};
+use formwork_engine_core::{Answer, CallId, Input, LookupResult, WaitsFor};
 use serde_json::json;
 use support::{Provider, Reply, Run, World, failure, reference};
 
@@ -491,7 +491,7 @@ fn inputs_that_make_no_sense_change_nothing() {
         call: CallId { step: StepId(0), kind: IntentKind::Create, attempt: 1 },
         answer: Answer::Success { native_id: Some("x".into()), properties: None },
     });
-    run.input(Input::LookupDone { step: StepId(1), found: Found::Nothing });
+    run.input(Input::LookupDone { step: StepId(1), found: LookupResult::Nothing });
     run.input(Input::PermitGranted { step: StepId(2), kind: IntentKind::Delete });
     run.input(Input::TimerDue(formwork_engine_core::TimerKey::Poll(StepId(0), IntentKind::Create)));
     assert_eq!(run.journal.len(), entries);

@@ -65,7 +65,7 @@ pub struct Comparison<'a> {
 
 /// The decision of the change rule. A patch has one change per property, in order of declaration.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Verdict {
+pub enum ChangeDecision {
     /// Nothing to do.
     NoOp,
     /// The object already matches the declaration, although other values were sent or the last update's
@@ -104,7 +104,7 @@ pub enum Verdict {
 /// and those that have [`appeared`].
 /// Under [`Ownership::Additive`], objects and arrays keep their existing members. An object in an uncertain state is
 /// never a no-op without an observation, and a tainted one is replaced.
-pub fn diff(comparison: &Comparison<'_>) -> Verdict {
+pub fn diff(comparison: &Comparison<'_>) -> ChangeDecision {
     let Some(object) = comparison.object else {
         return rule::all_new(comparison.desired, comparison.schema);
     };

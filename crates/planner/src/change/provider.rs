@@ -1,6 +1,6 @@
 //! The change rule for a type whose provider plans: the verdict is derived from the provider's opinion.
 
-use super::Verdict;
+use super::ChangeDecision;
 use super::bag::DeclaredProperties;
 use super::changed_secrets::changed_secrets;
 use super::declared::observed_as_declared;
@@ -23,7 +23,7 @@ pub(crate) fn verdict(
     key: &InstanceKey,
     opinion: &Opinion,
     with_last_values: Option<&Opinion>,
-) -> Verdict {
+) -> ChangeDecision {
     let declared = bag.to_planned();
     let drifted = drifted(subject);
     if opinion.changes.is_empty() && opinion.replace_paths.is_empty() {
@@ -31,7 +31,7 @@ pub(crate) fn verdict(
             .comparable()
             .is_some_and(|comparable| same(&comparable, &subject.object.sent.comparable()));
         let is_known = is_as_sent && drifted.is_empty() && subject.certainty == Certainty::Certain;
-        return if is_known { Verdict::NoOp } else { Verdict::Record };
+        return if is_known { ChangeDecision::NoOp } else { ChangeDecision::Record };
     }
     let operation = |change: &ProviderChange| {
         let (before, after) = values(subject, &declared, key, change);
@@ -52,12 +52,12 @@ pub(crate) fn verdict(
     let replaces = !opinion.replace_paths.is_empty();
     match with_last_values {
         Some(last) if last.changes.is_empty() && last.replace_paths.is_empty() => {
-            Verdict::Undetermined { waits_for: waits_for(bag, &patch), patch, may_replace: replaces }
+            ChangeDecision::Undetermined { waits_for: waits_for(bag, &patch), patch, may_replace: replaces }
         }
         // The update is certain, but only an unknown value could force a replacement.
-        Some(last) if last.replace_paths.is_empty() => Verdict::Update { patch },
-        _ if replaces => Verdict::Replace { patch, because: opinion.replace_paths.clone() },
-        _ => Verdict::Update { patch },
+        Some(last) if last.replace_paths.is_empty() => ChangeDecision::Update { patch },
+        _ if replaces => ChangeDecision::Replace { patch, because: opinion.replace_paths.clone() },
+        _ => ChangeDecision::Update { patch },
     }
 }
 
@@ -85,14 +85,14 @@ pub(crate) fn created(key: &InstanceKey, opinion: &Opinion) -> Vec<PatchOp> {
 }
 
 /// Turns an update into a replacement if the provider's dry run found that it cannot be made in place.
-pub(crate) fn after_dry_run(mut patch: Vec<PatchOp>, opinion: &Opinion) -> Verdict {
+pub(crate) fn after_dry_run(mut patch: Vec<PatchOp>, opinion: &Opinion) -> ChangeDecision {
     if opinion.replace_paths.is_empty() {
-        return Verdict::Update { patch };
+        return ChangeDecision::Update { patch };
     }
     for operation in &mut patch {
         operation.immutable |= opinion.replace_paths.iter().any(|path| overlap(path, &operation.path));
     }
-    Verdict::Replace { patch, because: opinion.replace_paths.clone() }
+    ChangeDecision::Replace { patch, because: opinion.replace_paths.clone() }
 }
 
 /// The paths that a dry run has found to stay [unchanged](Step::UNCHANGED).
@@ -106,11 +106,11 @@ pub(crate) fn unchanged(opinion: &Opinion) -> impl Iterator<Item = Path> {
 }
 
 /// Turns a replacement into an update if a dry run accepted every change that would force it.
-pub(crate) fn in_place_if_accepted(verdict: Verdict, opinion: &Opinion) -> Verdict {
+pub(crate) fn in_place_if_accepted(verdict: ChangeDecision, opinion: &Opinion) -> ChangeDecision {
     let is_accepted =
         |change: &PatchOp| opinion.changes.iter().any(|accepted| accepted.path.contains(&change.path));
     match verdict {
-        Verdict::Replace { mut patch, .. }
+        ChangeDecision::Replace { mut patch, .. }
             if opinion.problems.is_empty()
                 && opinion.replace_paths.is_empty()
                 && patch.iter().filter(|change| change.immutable).all(is_accepted) =>
@@ -118,7 +118,7 @@ pub(crate) fn in_place_if_accepted(verdict: Verdict, opinion: &Opinion) -> Verdi
             for change in &mut patch {
                 change.immutable = false;
             }
-            Verdict::Update { patch }
+            ChangeDecision::Update { patch }
         }
         other => other,
     }

@@ -14,7 +14,7 @@ use super::ignored::co_owned::{own_parts, without_foreign};
 use super::omitted::appeared;
 use super::unread::WithoutUnread;
 use super::view::View;
-use super::{Comparison, Verdict};
+use super::{ChangeDecision, Comparison};
 use formwork_core_model::{
     Certainty, FieldHint, ImmutableRule, Json, Object, Ownership, PatchOp, Path, Planned, PlannedLeaf, Ref,
     Schema, Stored, StoredLeaf, TypeCapabilities, UpdateMethod, WriteOnlyRule,
@@ -74,14 +74,14 @@ pub(crate) fn is_always_sent(hint: &FieldHint, capabilities: &TypeCapabilities) 
 }
 
 /// Applies the change rule to an object and its declared properties.
-pub(crate) fn judge(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Verdict {
+pub(crate) fn judge(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> ChangeDecision {
     let own = own_parts(subject.schema, subject.object, subject.observed, || bag.to_planned());
     let subject = &match &own {
         Some((object, observed)) => ExistingObject { object, observed: observed.as_ref(), ..*subject },
         None => *subject,
     };
     if subject.certainty == Certainty::Tainted {
-        return Verdict::Replace { patch: full_patch(subject, bag), because: Vec::new() };
+        return ChangeDecision::Replace { patch: full_patch(subject, bag), because: Vec::new() };
     }
     let mut verdict = judge_all(subject, bag);
     if !patch_of(&mut verdict).iter().any(|change| change.immutable) {
@@ -89,8 +89,8 @@ pub(crate) fn judge(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) 
     }
     let Some(rest) = WithoutUnread::of(subject, bag) else { return verdict };
     let mut verdict = judge_all(&ExistingObject { object: &rest.object, ..*subject }, &rest.bag);
-    if verdict == Verdict::NoOp && rest.takes_values {
-        return Verdict::Record;
+    if verdict == ChangeDecision::NoOp && rest.takes_values {
+        return ChangeDecision::Record;
     }
     // A property that changes is sent whole.
     let declared = bag.to_planned();
@@ -100,17 +100,17 @@ pub(crate) fn judge(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) 
     verdict
 }
 
-fn patch_of(verdict: &mut Verdict) -> &mut [PatchOp] {
+fn patch_of(verdict: &mut ChangeDecision) -> &mut [PatchOp] {
     match verdict {
-        Verdict::NoOp | Verdict::Record => &mut [],
-        Verdict::Update { patch } | Verdict::Replace { patch, .. } | Verdict::Undetermined { patch, .. } => {
-            patch
-        }
+        ChangeDecision::NoOp | ChangeDecision::Record => &mut [],
+        ChangeDecision::Update { patch }
+        | ChangeDecision::Replace { patch, .. }
+        | ChangeDecision::Undetermined { patch, .. } => patch,
     }
 }
 
 /// The change rule, for which a value that only one side has always differs.
-fn judge_all(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> Verdict {
+fn judge_all(subject: &ExistingObject<'_>, bag: &DeclaredProperties<'_>) -> ChangeDecision {
     let mut findings = PropertyFindings::default();
     for (place, (name, member)) in bag.0.iter().enumerate() {
         findings.check_declared(subject, place, name, member);
@@ -340,22 +340,26 @@ impl PropertyFindings {
     }
 
     /// Turns the findings into the least drastic verdict that covers them all.
-    fn conclude(self, subject: &ExistingObject<'_>) -> Verdict {
+    fn conclude(self, subject: &ExistingObject<'_>) -> ChangeDecision {
         let refuses = matches!(subject.capabilities.on_immutable, ImmutableRule::Refuse { .. });
         if self.definite && !self.because.is_empty() && !refuses {
-            return Verdict::Replace { patch: self.patch, because: self.because };
+            return ChangeDecision::Replace { patch: self.patch, because: self.because };
         }
         if self.definite {
-            return Verdict::Update { patch: self.patch };
+            return ChangeDecision::Update { patch: self.patch };
         }
         if !self.waits_for.is_empty() {
             let may_replace = self.immutable_unknown && !refuses;
-            return Verdict::Undetermined { patch: self.patch, waits_for: self.waits_for, may_replace };
+            return ChangeDecision::Undetermined {
+                patch: self.patch,
+                waits_for: self.waits_for,
+                may_replace,
+            };
         }
         if self.recorded || subject.certainty == Certainty::Uncertain {
-            return Verdict::Record;
+            return ChangeDecision::Record;
         }
-        Verdict::NoOp
+        ChangeDecision::NoOp
     }
 }
 
@@ -480,7 +484,7 @@ fn declared_in(hints: Hints<'_>, sent: Option<View<'_, StoredLeaf>>) -> Declared
 }
 
 /// The verdict if there is no object: every declared property is new.
-pub(crate) fn all_new(desired: &Planned, schema: &Schema) -> Verdict {
+pub(crate) fn all_new(desired: &Planned, schema: &Schema) -> ChangeDecision {
     let operation = |(name, member): &(Cow<'_, str>, Member<'_>)| PatchOp {
         path: Path::of([&**name]),
         before: None,
@@ -489,5 +493,5 @@ pub(crate) fn all_new(desired: &Planned, schema: &Schema) -> Verdict {
         immutable: hint(schema, name).create_only,
         place: None,
     };
-    Verdict::Update { patch: DeclaredProperties::of(desired).0.iter().map(operation).collect() }
+    ChangeDecision::Update { patch: DeclaredProperties::of(desired).0.iter().map(operation).collect() }
 }

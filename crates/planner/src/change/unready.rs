@@ -1,25 +1,25 @@
 //! The change rule for an object that was not seen to become ready.
 
-use super::Verdict;
+use super::ChangeDecision;
 use formwork_core_model::{Object, PatchOp};
 
 /// Adjusts the verdict on an unready object. It is updated even if nothing differs, because only a write makes its
 /// plugin wait for it.
-pub fn until_ready(verdict: Verdict, object: &Object) -> Verdict {
+pub fn until_ready(verdict: ChangeDecision, object: &Object) -> ChangeDecision {
     // A create that never finished has no response. The provider's own spellings then look like drift, which must not
     // replace the object.
     let is_spelling = |change: &PatchOp| change.immutable && change.drift && object.echo == object.sent;
     match verdict {
-        Verdict::NoOp | Verdict::Record => Verdict::Update { patch: Vec::new() },
-        Verdict::Undetermined { patch, .. } => Verdict::Update { patch },
-        Verdict::Replace { mut patch, .. }
+        ChangeDecision::NoOp | ChangeDecision::Record => ChangeDecision::Update { patch: Vec::new() },
+        ChangeDecision::Undetermined { patch, .. } => ChangeDecision::Update { patch },
+        ChangeDecision::Replace { mut patch, .. }
             if patch.iter().any(is_spelling)
                 && patch.iter().all(|change| !change.immutable || is_spelling(change)) =>
         {
             patch.retain(|change| !change.immutable);
-            Verdict::Update { patch }
+            ChangeDecision::Update { patch }
         }
-        Verdict::Update { .. } | Verdict::Replace { .. } => verdict,
+        ChangeDecision::Update { .. } | ChangeDecision::Replace { .. } => verdict,
     }
 }
 
@@ -54,9 +54,9 @@ mod tests {
                 immutable: true,
                 place: None,
             };
-            Verdict::Replace { patch: vec![change], because: vec![path] }
+            ChangeDecision::Replace { patch: vec![change], because: vec![path] }
         };
-        assert_eq!(until_ready(replace(true), &object), Verdict::Update { patch: Vec::new() });
+        assert_eq!(until_ready(replace(true), &object), ChangeDecision::Update { patch: Vec::new() });
         assert_eq!(until_ready(replace(false), &object), replace(false));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::request_index::{Node, ReadResult};
 use super::resolve::SecretSource;
-use crate::change::{IgnoredChanges, Verdict, declared_fingerprint, until_ready};
+use crate::change::{ChangeDecision, IgnoredChanges, declared_fingerprint, until_ready};
 use formwork_core_model::{
     Certainty, Guard, Object, ResourceDesired, Row, Schema, SecretKeeping, Stored, TypeCapabilities,
     fingerprint,
@@ -52,10 +52,12 @@ impl<'a> DeclaredResource<'_, 'a> {
 
     /// The verdict that makes the plan wait for an unready object. A resource that the request does not declare is
     /// left to the apply that does.
-    pub(crate) fn until_ready(&self, verdict: Verdict, object: &Object) -> Verdict {
+    pub(crate) fn until_ready(&self, verdict: ChangeDecision, object: &Object) -> ChangeDecision {
         match verdict {
             _ if !self.is_unready() => verdict,
-            Verdict::NoOp | Verdict::Record if self.resource().handling.follows.is_some() => Verdict::NoOp,
+            ChangeDecision::NoOp | ChangeDecision::Record if self.resource().handling.follows.is_some() => {
+                ChangeDecision::NoOp
+            }
             _ => until_ready(verdict, object),
         }
     }

@@ -11,7 +11,7 @@ use super::marking::SecrecyChanges;
 use super::request_index::Referent;
 use super::resolve::{Resolver, SecretSource, Sources};
 use crate::ProviderValue;
-use crate::change::{DeclaredProperties, ExistingObject, Verdict, grown, provider};
+use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, grown, provider};
 use crate::opinion::{
     GroupReads, Opinion, Opinions, Piece, Question, QuestionKey, QuestionTarget, QuestionValue,
 };
@@ -121,40 +121,40 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         case: &DeclaredResource<'_, 'a>,
         subject: &ExistingObject<'_>,
         bag: &DeclaredProperties<'_>,
-        own: Verdict,
-    ) -> Verdict {
+        own: ChangeDecision,
+    ) -> ChangeDecision {
         let abilities = case.node.abilities;
         let object = subject.object;
         let is_dry_run = abilities.dry_runs
             && match own {
-                Verdict::Update { .. } => true,
-                Verdict::Replace { .. } => self.may_try_in_place(case),
+                ChangeDecision::Update { .. } => true,
+                ChangeDecision::Replace { .. } => self.may_try_in_place(case),
                 _ => false,
             };
         if subject.certainty == Certainty::Tainted || !(abilities.plans || is_dry_run) {
             return own;
         }
         if abilities.plans && self.is_trusted_as_sent(case, bag, &object.sent) {
-            return Verdict::NoOp;
+            return ChangeDecision::NoOp;
         }
         let prior = Some((&object.native_id, case.live().unwrap_or(&object.echo)));
         let planned = case.as_updated(bag.to_planned(), object);
         let previous = case.object().map(|object| &object.sent);
         let is_known = planned.is_known();
         let asked = self.ask(case, planned, prior, previous, ReferenceValues::Planned);
-        if !abilities.plans && matches!(own, Verdict::Replace { .. }) {
+        if !abilities.plans && matches!(own, ChangeDecision::Replace { .. }) {
             return self.replace_unless_accepted(case, asked, own);
         }
         let opinion = match (self.rely_on(case, asked), own) {
-            (QuestionState::Answered(opinion), Verdict::Update { patch }) if !abilities.plans => {
+            (QuestionState::Answered(opinion), ChangeDecision::Update { patch }) if !abilities.plans => {
                 return self.after_dry_run(case, subject, patch, opinion);
             }
             (_, own) if !abilities.plans => return own,
             (QuestionState::Answered(opinion), _) => opinion,
-            (QuestionState::Open, _) => return Verdict::NoOp,
-            (QuestionState::Impossible, own @ (Verdict::NoOp | Verdict::Record)) => return own,
+            (QuestionState::Open, _) => return ChangeDecision::NoOp,
+            (QuestionState::Impossible, own @ (ChangeDecision::NoOp | ChangeDecision::Record)) => return own,
             // The provider is asked just before the call.
-            (QuestionState::Impossible, _) => return Verdict::Update { patch: Vec::new() },
+            (QuestionState::Impossible, _) => return ChangeDecision::Update { patch: Vec::new() },
         };
         // Ask again with the references' current values, to learn whether the unknown ones alone cause the
         // changes.
@@ -175,9 +175,11 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         let verdict = provider::verdict(subject, bag, self.world.request.key, opinion, with_last_values);
         match verdict {
             // The earlier call may still change the object, so the provider is asked again after it.
-            Verdict::NoOp | Verdict::Record if case.is_resolving() => Verdict::Update { patch: Vec::new() },
-            Verdict::NoOp if self.has_new_outputs(case, subject) => Verdict::Record,
-            Verdict::Update { .. } | Verdict::Undetermined { .. } if !case.is_resolving() => {
+            ChangeDecision::NoOp | ChangeDecision::Record if case.is_resolving() => {
+                ChangeDecision::Update { patch: Vec::new() }
+            }
+            ChangeDecision::NoOp if self.has_new_outputs(case, subject) => ChangeDecision::Record,
+            ChangeDecision::Update { .. } | ChangeDecision::Undetermined { .. } if !case.is_resolving() => {
                 self.consultation.foreseen.insert(case.index, opinion);
                 verdict
             }
@@ -192,9 +194,9 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         subject: &ExistingObject<'_>,
         patch: Vec<PatchOp>,
         opinion: &Opinion,
-    ) -> Verdict {
+    ) -> ChangeDecision {
         let verdict = provider::after_dry_run(patch, opinion);
-        let Verdict::Update { patch } = &verdict else { return verdict };
+        let ChangeDecision::Update { patch } = &verdict else { return verdict };
         // A restore may return values that its dry run takes to stay.
         if self.consultation.opinions.ignores_dry_runs {
             return verdict;
@@ -210,7 +212,7 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         }
         let needs_no_write =
             |change: &PatchOp| !change.drift && properties.iter().any(|path| path.contains(&change.path));
-        if !patch.is_empty() && patch.iter().all(needs_no_write) { Verdict::Record } else { verdict }
+        if !patch.is_empty() && patch.iter().all(needs_no_write) { ChangeDecision::Record } else { verdict }
     }
 
     /// Whether a [trusted](Opinions::trusted) resource would be sent what it was sent last.
@@ -255,12 +257,12 @@ impl<'w, 'a> PlanDraft<'w, 'a> {
         &mut self,
         case: &DeclaredResource<'_, '_>,
         asked: QuestionState<'w>,
-        own: Verdict,
-    ) -> Verdict {
+        own: ChangeDecision,
+    ) -> ChangeDecision {
         let QuestionState::Answered(opinion) = asked else { return own };
         let verdict = provider::in_place_if_accepted(own, opinion);
         let asks_for_it = opinion.problems.is_empty() && !opinion.replace_paths.is_empty();
-        if opinion.failure.is_some() || asks_for_it || matches!(verdict, Verdict::Update { .. }) {
+        if opinion.failure.is_some() || asks_for_it || matches!(verdict, ChangeDecision::Update { .. }) {
             self.rely_on(case, asked);
         }
         verdict

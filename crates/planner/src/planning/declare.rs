@@ -10,7 +10,9 @@ use super::in_place::{can_rename, renames};
 use super::inputs::Binder;
 use super::request_index::{ReadResult, is_tombstone};
 use super::resolve::{Resolver, SecretSource};
-use crate::change::{DeclaredProperties, ExistingObject, MergeRules, Verdict, grow, grown, growth_base};
+use crate::change::{
+    ChangeDecision, DeclaredProperties, ExistingObject, MergeRules, grow, grown, growth_base,
+};
 use formwork_core_model::{
     Action, Cause, CauseKind, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule,
     Inputs, Json, Object, OnFailure, Ownership, Patch, PatchOp, Path, Ref, Replacement, Row, RowId, RowRef,
@@ -161,7 +163,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let mut verdict = case.judge(&subject, &bag);
         // A write-once secret whose plaintext is lost cannot be sent again, so use the newly declared value.
         let lacks = || case.secret_source() == SecretSource::Lost && !kept_paths(&bag).is_empty();
-        if verdict != Verdict::NoOp && lacks() && self.found.error_count() == errors {
+        if verdict != ChangeDecision::NoOp && lacks() && self.found.error_count() == errors {
             (bag, plain) = owned(self.bag(case, Some(&object.sent), SecretSource::MustSend));
             verdict = case.judge(&subject, &bag);
         }
@@ -175,17 +177,17 @@ impl<'a> PlanDraft<'_, 'a> {
         let declared =
             case.as_sent(&bag, subject.object).map(|compared| std::mem::replace(&mut bag, compared));
         let mut verdict = case.until_ready(self.consult(case, &subject, &bag, verdict), object);
-        if verdict == Verdict::NoOp && marked.is_some() {
-            verdict = Verdict::Record;
+        if verdict == ChangeDecision::NoOp && marked.is_some() {
+            verdict = ChangeDecision::Record;
         }
-        if matches!(verdict, Verdict::NoOp | Verdict::Record)
+        if matches!(verdict, ChangeDecision::NoOp | ChangeDecision::Record)
             && (case.resource().handling.rewrites || self.gains_coverage(case, object))
         {
-            verdict = Verdict::Update { patch: Vec::new() };
+            verdict = ChangeDecision::Update { patch: Vec::new() };
         }
         self.warn_taken_as_given(case, &subject, &bag, &verdict);
         let amendments = if case.adopts { Vec::new() } else { self.amendments(case, row, object) };
-        if verdict == Verdict::NoOp && amendments.is_empty() && !case.adopts {
+        if verdict == ChangeDecision::NoOp && amendments.is_empty() && !case.adopts {
             // A rename waits for the resource's dependencies, as this step would. A move does not.
             if case.is_renamed() && !case.node.row.is_some_and(|at| self.world.moved.contains(&at)) {
                 return;
@@ -195,7 +197,7 @@ impl<'a> PlanDraft<'_, 'a> {
             return;
         }
         // An ignored value may be from a reference that is no longer declared, and only a record with inputs drops that.
-        if verdict == Verdict::NoOp
+        if verdict == ChangeDecision::NoOp
             && !case.adopts
             && (declared.is_none() || self.keeps_references(case, row))
         {
@@ -211,19 +213,19 @@ impl<'a> PlanDraft<'_, 'a> {
         }
         match verdict {
             // An adopted object that matches its declaration still needs that declaration recorded as sent.
-            Verdict::NoOp | Verdict::Record => self.record(case, change, amendments),
-            Verdict::Update { patch }
-            | Verdict::Replace { patch, .. }
-            | Verdict::Undetermined { patch, .. }
+            ChangeDecision::NoOp | ChangeDecision::Record => self.record(case, change, amendments),
+            ChangeDecision::Update { patch }
+            | ChangeDecision::Replace { patch, .. }
+            | ChangeDecision::Undetermined { patch, .. }
                 if case.adopts && patch.iter().any(|change| change.immutable) =>
             {
                 self.reject_replacing(case, &patch);
             }
-            Verdict::Update { patch } => self.update(case, change, patch),
-            Verdict::Replace { patch, .. } => {
+            ChangeDecision::Update { patch } => self.update(case, change, patch),
+            ChangeDecision::Replace { patch, .. } => {
                 self.replace(case, change, patch, Condition::Always, None);
             }
-            Verdict::Undetermined { patch, waits_for, may_replace } => {
+            ChangeDecision::Undetermined { patch, waits_for, may_replace } => {
                 if !amendments.is_empty() && !case.adopts {
                     // Until the object is updated it keeps its old references, so those rows must not be
                     // deleted before it.

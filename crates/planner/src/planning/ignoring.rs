@@ -5,7 +5,7 @@ use super::cause::declaration_place;
 use super::declare::PendingChange;
 use super::draft::PlanDraft;
 use super::request_index::{ReadResult, RequestIndex};
-use crate::change::{DeclaredProperties, ExistingObject, Verdict, judge};
+use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, judge};
 use formwork_core_model::{
     CHANGED_SECRETS, Certainty, Diagnostic, DiagnosticCode, Object, Ownership, PatchOp, Path, Planned, Stored,
 };
@@ -58,7 +58,11 @@ impl<'a> DeclaredResource<'_, 'a> {
     }
 
     /// The change rule, apart from the ignored paths.
-    pub(super) fn judge(&self, subject: &ExistingObject<'_>, declared: &DeclaredProperties<'_>) -> Verdict {
+    pub(super) fn judge(
+        &self,
+        subject: &ExistingObject<'_>,
+        declared: &DeclaredProperties<'_>,
+    ) -> ChangeDecision {
         match self.as_sent(declared, subject.object) {
             Some(compared) => judge(subject, &compared),
             None => judge(subject, declared),
@@ -85,9 +89,9 @@ impl<'a> DeclaredResource<'_, 'a> {
             certainty: Certainty::Certain,
             adopts: self.adopts,
         };
-        let (Verdict::Update { patch: all }
-        | Verdict::Replace { patch: all, .. }
-        | Verdict::Undetermined { patch: all, .. }) = judge(&subject, &change.bag)
+        let (ChangeDecision::Update { patch: all }
+        | ChangeDecision::Replace { patch: all, .. }
+        | ChangeDecision::Undetermined { patch: all, .. }) = judge(&subject, &change.bag)
         else {
             return Vec::new();
         };

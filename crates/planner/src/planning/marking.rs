@@ -5,7 +5,7 @@ use super::consult::ReferenceValues;
 use super::draft::PlanDraft;
 use super::resolve::{Resolver, SecretSource};
 use crate::change::{
-    DeclaredProperties, ExistingObject, Verdict, is_create_only, newly_secret, with_declared_secrecy,
+    ChangeDecision, DeclaredProperties, ExistingObject, is_create_only, newly_secret, with_declared_secrecy,
     with_fixed_secrecy, with_values,
 };
 use formwork_core_model::{
@@ -57,11 +57,11 @@ impl<'a> PlanDraft<'_, 'a> {
         case: &DeclaredResource<'_, 'a>,
         subject: &ExistingObject<'_>,
         bag: &DeclaredProperties<'_>,
-        verdict: Verdict,
-    ) -> Verdict {
-        let (Verdict::Update { patch }
-        | Verdict::Replace { patch, .. }
-        | Verdict::Undetermined { patch, .. }) = &verdict
+        verdict: ChangeDecision,
+    ) -> ChangeDecision {
+        let (ChangeDecision::Update { patch }
+        | ChangeDecision::Replace { patch, .. }
+        | ChangeDecision::Undetermined { patch, .. }) = &verdict
         else {
             return verdict;
         };
@@ -81,7 +81,7 @@ impl<'a> PlanDraft<'_, 'a> {
         let Some(sent) = sent else { return verdict };
         let object = Object { sent, ..object.clone() };
         match case.judge(&ExistingObject { object: &object, ..*subject }, bag) {
-            Verdict::NoOp => Verdict::Record,
+            ChangeDecision::NoOp => ChangeDecision::Record,
             verdict => verdict,
         }
     }

@@ -10,7 +10,7 @@ use super::links::for_each_ref;
 use super::request_index::Referent;
 use super::resolve::{SecretSource, unavailable};
 use super::tiers::text_at;
-use crate::change::Verdict;
+use crate::change::ChangeDecision;
 use formwork_core_model::{
     Action, Cause, CauseKind, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard,
     ImmutableRule, LookupRule, NativeId, Object, Patch, PatchOp, Path, Planned, ReplaceOrder, Row, RowId,
@@ -51,13 +51,13 @@ impl<'a> PlanDraft<'_, 'a> {
         &mut self,
         case: &DeclaredResource<'_, 'a>,
         change: PendingChange<'a>,
-        verdict: Verdict,
+        verdict: ChangeDecision,
     ) {
         let mut patch = match verdict {
-            Verdict::NoOp | Verdict::Record => Vec::new(),
-            Verdict::Update { patch }
-            | Verdict::Replace { patch, .. }
-            | Verdict::Undetermined { patch, .. } => patch,
+            ChangeDecision::NoOp | ChangeDecision::Record => Vec::new(),
+            ChangeDecision::Update { patch }
+            | ChangeDecision::Replace { patch, .. }
+            | ChangeDecision::Undetermined { patch, .. } => patch,
         };
         let fixed = &case.resource().handling.fixed;
         for operation in &mut patch {

@@ -5,7 +5,7 @@ use super::cause::declaration_place;
 use super::declare::PendingChange;
 use super::draft::PlanDraft;
 use super::resolve::SecretSource;
-use crate::change::{ExistingObject, Verdict, judge};
+use crate::change::{ChangeDecision, ExistingObject, judge};
 use formwork_core_model::{
     Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, ErrorCode, LookupRule, Object, PatchOp,
     Path, PlanOverrides, Row,
@@ -74,10 +74,10 @@ impl<'a> PlanDraft<'_, 'a> {
             adopts: case.adopts,
         };
         let patch = match judge(&subject, &bag) {
-            Verdict::NoOp | Verdict::Record => Vec::new(),
-            Verdict::Update { patch }
-            | Verdict::Replace { patch, .. }
-            | Verdict::Undetermined { patch, .. } => patch,
+            ChangeDecision::NoOp | ChangeDecision::Record => Vec::new(),
+            ChangeDecision::Update { patch }
+            | ChangeDecision::Replace { patch, .. }
+            | ChangeDecision::Undetermined { patch, .. } => patch,
         };
         if is_requested(&case.resource().handling) && collides_with_retained(case, object, &patch) {
             self.reject_name_of_retained(case);

@@ -3,7 +3,7 @@
 use super::case::DeclaredResource;
 use super::cause::declaration_place;
 use super::draft::PlanDraft;
-use crate::change::{DeclaredProperties, ExistingObject, Verdict, has_unread, taken_as_given};
+use crate::change::{ChangeDecision, DeclaredProperties, ExistingObject, has_unread, taken_as_given};
 use formwork_core_model::{Diagnostic, DiagnosticCode, ExprLeaf};
 
 impl PlanDraft<'_, '_> {
@@ -13,10 +13,12 @@ impl PlanDraft<'_, '_> {
         case: &DeclaredResource<'_, '_>,
         subject: &ExistingObject<'_>,
         bag: &DeclaredProperties<'_>,
-        verdict: &Verdict,
+        verdict: &ChangeDecision,
     ) {
-        let stays =
-            matches!(verdict, Verdict::Record | Verdict::Update { .. } | Verdict::Undetermined { .. });
+        let stays = matches!(
+            verdict,
+            ChangeDecision::Record | ChangeDecision::Update { .. } | ChangeDecision::Undetermined { .. }
+        );
         if !stays || case.node.abilities.plans || !has_unread(case.schema) {
             return;
         }

@@ -9,7 +9,7 @@ use formwork_core_model::{
     Failure, Json, Lookup, NativeId, OperationErrorCode, Stored, Timestamp, UniqueValue, digest_of,
     fingerprint, same,
 };
-use formwork_engine_core::{Answer, Found, Input, LookupCall, ReadAnswer};
+use formwork_engine_core::{Answer, Input, LookupCall, LookupResult, ReadAnswer};
 use formwork_store_core::Store as _;
 use std::collections::BTreeSet;
 
@@ -49,18 +49,18 @@ impl World {
                 Some(Input::ReadDone { step: *step, answer })
             }
             Purpose::Find(lookup) => {
-                let found = Found::Failed { failure: failure("DEADLINE") };
+                let found = LookupResult::Failed { failure: failure("DEADLINE") };
                 Some(Input::LookupDone { step: lookup.step, found })
             }
         }
     }
 
     /// Exactly one object that no row owns and that is provably ours.
-    fn find(&self, lookup: &LookupCall, said: Said) -> Found {
+    fn find(&self, lookup: &LookupCall, said: Said) -> LookupResult {
         let listed = match said {
             Said::Listed(listed) => listed,
-            Said::Failed { code, .. } => return Found::Failed { failure: failure(code.as_str()) },
-            _ => return Found::Failed { failure: failure("NONSENSE") },
+            Said::Failed { code, .. } => return LookupResult::Failed { failure: failure(code.as_str()) },
+            _ => return LookupResult::Failed { failure: failure("NONSENSE") },
         };
         let mut owned = self.owned();
         if let Some(gone) = &lookup.gone {
@@ -69,19 +69,19 @@ impl World {
         if let Lookup::ByNativeId(id) = &lookup.lookup
             && owned.contains(id)
         {
-            return Found::Unsure { detail: format!("`{id}` belongs to another resource") };
+            return LookupResult::Unsure { detail: format!("`{id}` belongs to another resource") };
         }
         let matching: Vec<_> = listed
             .into_iter()
             .filter(|(id, properties, _)| !owned.contains(id) && self.matches(&lookup.lookup, id, properties))
             .collect();
         match matching.as_slice() {
-            [] => Found::Nothing,
+            [] => LookupResult::Nothing,
             [(id, properties, made_at)] if *made_at >= self.intent_began(lookup) => {
-                Found::One { native_id: id.clone(), properties: Stored::Plain(properties.clone()) }
+                LookupResult::One { native_id: id.clone(), properties: Stored::Plain(properties.clone()) }
             }
-            [(id, ..)] => Found::Unsure { detail: format!("`{id}` is older than the call") },
-            several => Found::Unsure { detail: format!("{} objects match", several.len()) },
+            [(id, ..)] => LookupResult::Unsure { detail: format!("`{id}` is older than the call") },
+            several => LookupResult::Unsure { detail: format!("{} objects match", several.len()) },
         }
     }
 

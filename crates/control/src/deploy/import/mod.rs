@@ -120,8 +120,7 @@ impl Importer {
             let Some(wanted) = to_read.get(&id) else { continue };
             let import = match observation {
                 Observation::Present { properties, at, .. } => {
-                    let import =
-                        Import::free(wanted.resource, wanted.native_id, wanted.row, (properties, at));
+                    let import = Import::free(wanted.resource, wanted.native_id, wanted.row, properties, at);
                     match self.catalog.get(&wanted.resource.type_name) {
                         Some(rules) => import.claiming_no_members(rules.schema()),
                         None => import,
@@ -270,7 +269,7 @@ fn from_plugin_import(wanted: &ImportRequest<'_>, answer: ImportResult, instance
         Err(message) => return Import::Refused(format!("could not be read: {message}")),
     };
     let instance = instances.get(&(stack.clone(), resource.type_name.clone(), resource.label.clone()));
-    let import = Import::free(resource, native_id, row, (stored, at));
+    let import = Import::free(resource, native_id, row, stored, at);
     match instance {
         Some(instance) => import.as_it_is(instance.certainty),
         None => import,

@@ -4,7 +4,7 @@ use formwork_core_model::{
     Failure, IntentKind, Json, Lookup, NativeId, OperationErrorCode, Stored, Timestamp, UniqueValue,
     WireCode, fingerprint,
 };
-use formwork_engine_core::{Answer, Call, CallKind, Found, ReadAnswer};
+use formwork_engine_core::{Answer, Call, CallKind, LookupResult, ReadAnswer};
 use serde_json::json;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -197,7 +197,7 @@ impl Provider {
         }
     }
 
-    pub fn find(&self, lookup: &Lookup) -> Found {
+    pub fn find(&self, lookup: &Lookup) -> LookupResult {
         let found: Vec<_> = match lookup {
             Lookup::ByNativeId(id) => {
                 self.objects.iter().filter(|(native_id, _)| **native_id == *id.as_str()).collect()
@@ -211,15 +211,17 @@ impl Provider {
                 };
                 self.objects.iter().filter(|(_, properties)| matches(properties)).collect()
             }
-            Lookup::Token | Lookup::None => return Found::Unsure { detail: "there is no way".to_owned() },
+            Lookup::Token | Lookup::None => {
+                return LookupResult::Unsure { detail: "there is no way".to_owned() };
+            }
         };
         match found.as_slice() {
-            [] => Found::Nothing,
-            [(native_id, properties)] => Found::One {
+            [] => LookupResult::Nothing,
+            [(native_id, properties)] => LookupResult::One {
                 native_id: native_id.as_str().into(),
                 properties: Stored::Plain((*properties).clone()),
             },
-            _ => Found::Unsure { detail: "several match".to_owned() },
+            _ => LookupResult::Unsure { detail: "several match".to_owned() },
         }
     }
 }

@@ -149,7 +149,7 @@ impl Written {
                 Json::String(why) => Import::Refused(why.clone()),
                 properties => {
                     let row = rows.iter().find(|row| row.label == resource.label);
-                    Import::free(resource, native_id, row, (stored(properties), Timestamp(0)))
+                    Import::free(resource, native_id, row, stored(properties), Timestamp(0))
                 }
             };
             Some((ImportKey::new(resource, native_id), import))

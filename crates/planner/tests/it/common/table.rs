@@ -4,7 +4,7 @@
 use super::catalog::TestCatalog;
 use super::notation::{planned, stored};
 use formwork_core_model::{Certainty, DeletionPolicy, Json, Object, Ownership, TargetRev};
-use formwork_planner::{Comparison, Verdict, diff};
+use formwork_planner::{ChangeDecision, Comparison, diff};
 
 /// One row of the table.
 pub struct Row {
@@ -89,7 +89,7 @@ impl Row {
 }
 
 /// `update name`, `update name~` for healed drift, `replace fixed!` for create-only, `wait name?`.
-pub fn in_short(verdict: &Verdict) -> String {
+pub fn in_short(verdict: &ChangeDecision) -> String {
     let list = |patch: &[formwork_core_model::PatchOp]| {
         let names = patch.iter().map(|operation| {
             let drift = if operation.drift { "~" } else { "" };
@@ -100,11 +100,13 @@ pub fn in_short(verdict: &Verdict) -> String {
         names.collect::<String>()
     };
     match verdict {
-        Verdict::NoOp => "no-op".to_owned(),
-        Verdict::Record => "record".to_owned(),
-        Verdict::Update { patch } => format!("update{}", list(patch)),
-        Verdict::Replace { patch, because } => format!("replace{} because {}", list(patch), because.len()),
-        Verdict::Undetermined { patch, waits_for, may_replace } => {
+        ChangeDecision::NoOp => "no-op".to_owned(),
+        ChangeDecision::Record => "record".to_owned(),
+        ChangeDecision::Update { patch } => format!("update{}", list(patch)),
+        ChangeDecision::Replace { patch, because } => {
+            format!("replace{} because {}", list(patch), because.len())
+        }
+        ChangeDecision::Undetermined { patch, waits_for, may_replace } => {
             let replace = if *may_replace { ", may replace" } else { "" };
             let waits: Vec<String> = waits_for.iter().map(ToString::to_string).collect();
             format!("wait{} for {}{replace}", list(patch), waits.join(" "))

@@ -4,7 +4,7 @@ use formwork_core_model::{
     Action, Json, Object, Observation, Patch, PatchOp, Path, Place, Plan, Planned, Segment, Step, Stored,
     UpdateMethod, same,
 };
-use formwork_planner::{Comparison, TextPart, Verdict};
+use formwork_planner::{ChangeDecision, Comparison, TextPart};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
@@ -90,10 +90,10 @@ fn patch(plan: &Plan, step: &Step, object: Option<&Object>, observed: Option<&St
         observed,
     };
     let mut patch = match formwork_planner::diff(&comparison) {
-        Verdict::NoOp | Verdict::Record => Vec::new(),
-        Verdict::Update { patch } | Verdict::Replace { patch, .. } | Verdict::Undetermined { patch, .. } => {
-            patch
-        }
+        ChangeDecision::NoOp | ChangeDecision::Record => Vec::new(),
+        ChangeDecision::Update { patch }
+        | ChangeDecision::Replace { patch, .. }
+        | ChangeDecision::Undetermined { patch, .. } => patch,
     };
     if object.is_none() {
         // An object that is being imported has no row yet, so the diff treated every property as new.
