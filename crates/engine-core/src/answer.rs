@@ -31,7 +31,7 @@ impl Operation {
         let late = call.attempt < track.attempt;
         match &track.phase {
             Phase::Settled(ending) if ending.how == OutcomeKind::Unknown => {
-                self.succeeded_late(now, key, answer)
+                self.succeeded_late(now, key, answer);
             }
             Phase::Waiting | Phase::Settled(_) => {}
             // The later delete call is still in flight, and could remove an object that a following step

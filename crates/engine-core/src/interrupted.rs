@@ -109,7 +109,7 @@ impl Operation {
         let native_id = object.native_id.clone();
         match self.remaining_change(step, object, &prepared, &seen) {
             Some(ChangeDecision::NoOp | ChangeDecision::Record) => {
-                self.settle_present(now, key, native_id, Some(seen))
+                self.settle_present(now, key, native_id, Some(seen));
             }
             Some(ChangeDecision::Update { patch })
                 if may_resend && patch.iter().all(|change| is_own(step, &prepared, change)) =>

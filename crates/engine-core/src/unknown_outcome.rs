@@ -111,7 +111,7 @@ impl Operation {
                 match self.state(key) {
                     Some(Activity::Doubt) => self.resolve(now, key),
                     Some(Activity::CheckPause(failure)) => {
-                        self.find(now, key, Activity::Checking(failure.clone()))
+                        self.find(now, key, Activity::Checking(failure.clone()));
                     }
                     _ => {}
                 }

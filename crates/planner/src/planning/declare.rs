@@ -48,7 +48,7 @@ impl<'a> PlanDraft<'_, 'a> {
         match (row, case.object()) {
             (Some(row), Some(object)) => match seen {
                 ReadResult::Gone => {
-                    self.create(&case, CauseKind::Drift, "was deleted outside", Some(&object.sent))
+                    self.create(&case, CauseKind::Drift, "was deleted outside", Some(&object.sent));
                 }
                 // The new target reaches the same object, so it is not replaced.
                 _ if node.row.is_some_and(|at| world.new_target(at).is_some()) => {

@@ -200,7 +200,7 @@ impl<'s> Walk<'s> {
             let other_member = other.and_then(|object| object.member(name));
             let key = Segment::Key(name.into());
             self.enter(key.clone(), key, |walk| {
-                walk.member(&within, place.key(name), own_member, other_member, is_property)
+                walk.member(&within, place.key(name), own_member, other_member, is_property);
             });
         }
     }
