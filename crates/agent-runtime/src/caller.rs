@@ -1,4 +1,5 @@
-//! Who work is done for, and what they may do at this moment.
+//! The caller on whose behalf work runs, and the checks of that caller's current permissions. A caller's lineage
+//! records the trigger, run or generation that caused the work, and the policies that restrict it.
 
 use crate::{Error, Record, Result, Runtime};
 use formwork_control::Principal;
@@ -11,7 +12,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What caused a piece of work. Whatever that work starts inherits it, also through built-in tools.
+/// The origin of a piece of work. Whatever that work starts inherits it, also through built-in tools.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Lineage {
@@ -86,7 +87,7 @@ impl Caller {
         if self.principal.actor == self.principal.owner { "user" } else { "api_key" }
     }
 
-    /// What a record keeps, to go on later with [`Runtime::restore`].
+    /// The form that is stored in a record, to continue later with [`Runtime::restore`].
     pub fn stored(&self, project: &ProjectId) -> StoredCaller {
         StoredCaller { actor: self.actor().clone(), project: project.clone(), lineage: self.lineage.clone() }
     }
@@ -122,13 +123,13 @@ impl Caller {
 
     /// Whether the caller may do an action (`tools:CallTool`) on a record.
     pub fn may(&self, action: &str, record: &Record) -> bool {
-        let (srn, context) = self.name_of(record);
+        let (srn, context) = self.srn_and_context(record);
         self.sees(&record.project) && decide(&self.principal.subject, action, &srn, &context).allowed
     }
 
     /// Whether a policy forbids an action on a record, rather than none allowing it.
     pub fn is_denied(&self, action: &str, record: &Record) -> bool {
-        let (srn, context) = self.name_of(record);
+        let (srn, context) = self.srn_and_context(record);
         self.principal.subject.is_denied(action, &srn, &context)
     }
 
@@ -148,7 +149,7 @@ impl Caller {
         bounded
     }
 
-    fn name_of(&self, record: &Record) -> (Srn, Context) {
+    fn srn_and_context(&self, record: &Record) -> (Srn, Context) {
         let type_name = record.type_name.as_str().into();
         let parent = Platform::srn_parent(&type_name).map(|parent| record.text(parent).unwrap_or("*"));
         let srn_type = Platform::srn_type(&type_name).unwrap_or(&record.type_name);
@@ -166,6 +167,7 @@ impl Caller {
     }
 }
 
+/// Limits a principal to what a policy also allows. A missing or invalid document allows nothing.
 fn narrow(principal: &mut Principal, id: &str, document: Option<&Json>) {
     let document = document.and_then(|document| PolicyDocument::parse(document).ok()).map(Arc::new);
     let layer = Layer::Policies(vec![Policy { id: id.to_owned(), document }]);
@@ -223,13 +225,13 @@ impl Runtime {
         if caller.may(action, &record) { Ok(record) } else { Err(Error::not_found(type_name, id)) }
     }
 
-    /// Demands an action with an effect on a record. A denial is audited here.
+    /// Authorises a mutating action on a record. A denial is audited here.
     pub async fn authorise(&self, caller: &Caller, action: &str, record: &Record) -> Result<Permit> {
-        let (srn, context) = caller.name_of(record);
-        self.decide(caller, action, (&record.project, &record.id), &srn, &context).await
+        let (srn, context) = caller.srn_and_context(record);
+        self.decide(caller, action, &record.project, &record.id, &srn, &context).await
     }
 
-    /// Demands an action with an effect in a project, on no particular object of a type. A denial is audited here.
+    /// Authorises a mutating action in a project, on no particular object of a type. A denial is audited here.
     pub async fn authorise_any(
         &self,
         caller: &Caller,
@@ -237,14 +239,15 @@ impl Runtime {
         project: &ProjectId,
         srn_type: &str,
     ) -> Result<Permit> {
-        self.decide(caller, action, (project, ""), &Srn::any(project, srn_type), &Context::new()).await
+        self.decide(caller, action, project, "", &Srn::any(project, srn_type), &Context::new()).await
     }
 
     async fn decide(
         &self,
         caller: &Caller,
         action: &str,
-        (project, subject): (&ProjectId, &str),
+        project: &ProjectId,
+        subject: &str,
         srn: &Srn,
         context: &Context,
     ) -> Result<Permit> {

@@ -22,7 +22,7 @@ pub struct Error {
     pub status: u16,
     /// The code (`AI_PROVIDER_ERROR`).
     pub code: String,
-    /// What failed, then what to do.
+    /// Says what failed, then what to do.
     pub message: String,
     /// Facts: an object, or null.
     pub meta: Json,
@@ -107,7 +107,7 @@ impl Error {
         self
     }
 
-    /// What a record keeps of it and a model is told: `{code, message, meta}`. Internal faults keep no detail.
+    /// The form that is stored in records and sent to a model: `{code, message, meta}`. Internal faults keep no detail.
     pub fn to_json(&self) -> Json {
         if self.code == WireCode::InternalError.as_str() {
             tracing::error!(message = self.message, "internal error");
@@ -127,7 +127,9 @@ impl From<ControlError> for Error {
             return Self::internal(formwork_http::with_causes(&error)).transient(true);
         }
         let mut meta = error.meta.unwrap_or_default();
-        if let Some(precise) = error.registered.filter(|_| meta.is_null() || meta.is_object()) {
+        if let Some(precise) = error.registered
+            && (meta.is_null() || meta.is_object())
+        {
             meta["precise_code"] = precise.as_str().into();
         }
         Self { meta, ..Self::wire(error.code, error.message) }

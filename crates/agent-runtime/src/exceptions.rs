@@ -87,7 +87,7 @@ struct Exception {
 }
 
 impl Occurrence {
-    /// What an event about the object with this id gives rise to.
+    /// The occurrence that an event about the object `id` causes, if the event reports a failure.
     pub(crate) fn of_event(name: &str, id: &str, data: &Json) -> Option<Self> {
         let place = |data: &Json| Place::deserialize(data).unwrap_or_default();
         let (kind, title, detail, place) = match name {

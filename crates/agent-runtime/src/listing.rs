@@ -79,7 +79,8 @@ impl Listing {
 
     /// The page that a request asks for.
     pub(crate) async fn page(&self, runtime: &Runtime, call: &Call) -> Result<Reply> {
-        let ((limit, offset), caller) = (paging(call)?, call.caller()?);
+        let (limit, offset) = paging(call)?;
+        let caller = call.caller()?;
         let mut projects = match call.query("project_id") {
             None => projects_of(runtime, &caller).await?,
             named => vec![caller.project(named)?],

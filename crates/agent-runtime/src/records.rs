@@ -1,4 +1,5 @@
-//! Reading objects, and writing them in transactions.
+//! Reading objects, and writing them in transactions. A stored object has properties, which users set, and a system
+//! part, which only the server writes.
 
 use crate::{Error, Permit, Result, Runtime};
 use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Sealed, Secret, Timestamp, WireCode};
@@ -168,7 +169,8 @@ impl Runtime {
         &self,
         job: impl FnOnce(&mut Tx<'_>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        let (key, (tell, mut told)) = (self.key.clone(), oneshot::channel());
+        let key = self.key.clone();
+        let (sender, mut receiver) = oneshot::channel();
         let causes = crate::causes::current();
         let committed = self.store.domain(
             None,
@@ -185,11 +187,11 @@ impl Runtime {
                         Err(DomainError::Refused { code: code.clone(), message: message.clone(), meta: None })
                     }
                 };
-                let _ = tell.send((outcome, tx.wakes));
+                let _ = sender.send((outcome, tx.wakes));
                 verdict
             }),
         );
-        match (committed.await, told.try_recv()) {
+        match (committed.await, receiver.try_recv()) {
             (_, Ok((Err(error), _))) => Err(error),
             (Err(failure), _) => Err(failure.into()),
             (Ok(_), Ok((Ok(value), wakes))) => {

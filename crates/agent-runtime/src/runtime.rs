@@ -17,7 +17,7 @@ use tokio::task::JoinHandle;
 /// Reads an environment variable.
 pub type Variables = Box<dyn Fn(&str) -> Option<Secret<String>> + Send + Sync>;
 
-/// What a [`Runtime`] is made of.
+/// The dependencies of a [`Runtime`].
 pub struct RuntimeParts {
     /// The use cases over the same store.
     pub control: Arc<Control>,

@@ -119,7 +119,10 @@ impl Extension for Served {
 
     fn complete<'a>(&'a self, type_name: &'a str, shown: &'a mut Json) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
-            let Some(runtime) = self.0.upgrade().filter(|_| type_name == "quota") else { return Ok(()) };
+            if type_name != "quota" {
+                return Ok(());
+            }
+            let Some(runtime) = self.0.upgrade() else { return Ok(()) };
             usage::fill_quota(&runtime, shown).await.map_err(Refusal::from)
         })
     }
@@ -130,7 +133,8 @@ impl Extension for Served {
         request: formwork_server::Call,
     ) -> BoxFuture<'static, Result<Reply, Refusal>> {
         let runtime = self.runtime();
-        let causes = request.principal.as_ref().map(|it| it.via.causes.clone()).unwrap_or_default();
+        let causes =
+            request.principal.as_ref().map(|principal| principal.via.causes.clone()).unwrap_or_default();
         let answering =
             async move { (TABLE.1[route])(runtime?, Call { request }).await.map_err(Refusal::from) };
         Box::pin(crate::causes::scope(causes, answering))

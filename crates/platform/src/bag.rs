@@ -82,7 +82,7 @@ fn check_property(
     }
 }
 
-/// What people know an object by can be read, all of it.
+/// Checks that a property which names the object has no invisible characters.
 fn check_name(entry: &TypeEntry, property: &str, value: Node<'_>, findings: &mut Findings) {
     if property != LABEL && !entry.kind().names().contains(&property) {
         return;

@@ -1,4 +1,4 @@
-//! What authorisation reads of the platform's own objects: policies and tags.
+//! The parts of the platform's objects that authorisation reads: policies and tags.
 
 use crate::document::Document;
 use formwork_core_model::Json;

@@ -1,4 +1,5 @@
-//! What a type's file provides, and how the rest of the program sees it.
+//! The trait that each built-in platform type (agent, tool, webhook…) implements, and its entry in the catalogue.
+//! An object has properties, which users set, and a system part, which only the server writes.
 
 use crate::{
     CallerKind, Findings, Node, PlatformCatalog, Reference, Refusal, RestRoute, project, references,
@@ -19,12 +20,12 @@ use std::{collections::BTreeSet, sync::Arc};
 /// How long one call may take. In-process calls are one transaction each.
 const TIMEOUT_MILLIS: u64 = 30_000;
 
-/// What is fixed of a type.
+/// The static description of a type.
 pub(crate) struct Definition {
     pub(crate) name: &'static str,
     /// The type's name in validation messages.
     pub(crate) title: &'static str,
-    /// What other messages call it.
+    /// The type's name in other messages.
     pub(crate) noun: &'static str,
     pub(crate) id_prefix: &'static str,
     pub(crate) doc: &'static str,
@@ -43,7 +44,7 @@ pub(crate) struct Dependents {
     pub(crate) rule: DependentRule,
 }
 
-/// What dependents mean for a delete.
+/// How a delete treats the objects that refer to the deleted one.
 pub(crate) enum DependentRule {
     /// They go too.
     Cascade,
@@ -104,7 +105,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         None
     }
 
-    /// What is answered once, to whoever makes an object over REST, and never again.
+    /// The fields that are returned only once, in the response that creates an object over REST.
     fn revealed(&self) -> &'static [&'static str] {
         if self.signing().is_some() { &[signing::SECRET] } else { &[] }
     }
@@ -128,7 +129,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         let _ = (properties, findings);
     }
 
-    /// What templates and formae may not declare, although the routes take it.
+    /// Reports values that the routes accept but that templates and formae may not declare.
     fn check_declared(&self, properties: Node<'_>, findings: &mut Findings) {
         let _ = (properties, findings);
     }
@@ -176,7 +177,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Texts that people know an object by: they have nothing in them that can't be seen.
+    /// The properties that name an object. They must not contain invisible characters.
     fn names(&self) -> &'static [&'static str] {
         &["name"]
     }
@@ -208,7 +209,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         &[]
     }
 
-    /// What the object refers to by its system part.
+    /// The references in the object's system part.
     fn system_links(&self, system: &serde_json::Map<String, Json>) -> Vec<Link> {
         let _ = system;
         Vec::new()
@@ -239,7 +240,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// What to say of a unique key that is taken; `None` is what all types say of it.
+    /// The refusal for a unique key that is taken; `None` selects the default one.
     fn conflict(&self, key: &str, properties: &Json) -> Option<Refusal> {
         let _ = (key, properties);
         None
@@ -289,7 +290,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Err(Refusal::new(WireCode::ResourceNotFound, message).into())
     }
 
-    /// What one of the route's list filters means, where it is not the value of a property;
+    /// Parses one of the route's list filters, where it is not the value of a property;
     /// `project_id` means the same everywhere.
     ///
     /// # Errors
@@ -317,7 +318,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         }
     }
 
-    /// What REST shows beyond id, project, times and declared properties, with the JSON Schema of
+    /// The fields that REST shows beyond id, project, times and declared properties, with the JSON Schema of
     /// each.
     fn extras(&self) -> &'static [Extra] {
         &[]
@@ -330,12 +331,12 @@ pub(crate) struct Act<'a> {
     pub(crate) operation: &'static str,
     pub(crate) entry: &'a TypeEntry,
     pub(crate) key: &'a InstanceKey,
-    /// What it is about.
+    /// The object to act on.
     pub(crate) object: StoredObject,
     /// Who asked for it.
     pub(crate) actor: &'a ActorId,
     pub(crate) actor_kind: CallerKind,
-    /// What came along: what the action takes, checked by kind.
+    /// The request body, whose JSON types have been checked.
     pub(crate) body: &'a serde_json::Map<String, Json>,
 }
 
@@ -352,9 +353,9 @@ pub(crate) struct Extra {
 pub(crate) struct TypeEntry {
     kind: &'static dyn PlatformType,
     definition: Definition,
-    /// What templates can declare.
+    /// The properties that templates can declare.
     schema: Arc<Schema>,
-    /// What an object holds: that, and what only the routes can set.
+    /// All properties of an object: those of `schema`, and those that only the routes can set.
     stored: Arc<Schema>,
     capabilities: TypeCapabilities,
     /// The versions of an object, as what goes with it.
@@ -415,7 +416,7 @@ impl TypeEntry {
         object.type_name == self.name() && object.project.as_ref() == self.home(project)
     }
 
-    /// What refers to an object, its versions included.
+    /// The kinds of object that refer to one of this type, its versions included.
     pub(crate) fn dependents(&self) -> impl Iterator<Item = &Dependents> {
         self.definition.dependents.iter().chain(&self.versions)
     }

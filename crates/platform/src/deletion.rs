@@ -37,7 +37,7 @@ pub(crate) fn delete(
     }
     if !force && in_use::can_be_needed(&object.type_name) {
         in_use::index(tx, key)?;
-        in_use::demand_unused(tx, object)?;
+        in_use::ensure_unused(tx, object)?;
     }
     for dependents in entry.dependents() {
         match dependents.rule {
@@ -75,8 +75,8 @@ fn delete_owned(
     Ok(())
 }
 
-/// What goes along when an object is deleted: what depends on it, and what depends on that. What is
-/// a part of the object, or was made with it, is not named: it goes by the object's own permission.
+/// The objects that are deleted with this one, transitively. Its parts and the objects that were created with it are
+/// left out, because its own permission covers them.
 ///
 /// # Errors
 /// A fault of the store.
@@ -96,7 +96,7 @@ pub(crate) fn along(
                 DependentRule::Block { force: can_force, .. } => force && can_force,
                 DependentRule::Detach => false,
             };
-            if !goes || !is_asked_for(dependents.type_name) {
+            if !goes || !needs_own_permission(dependents.type_name) {
                 continue;
             }
             for dependent in all_of(tx, dependents, &object)? {
@@ -143,7 +143,7 @@ pub(crate) fn reached(
 }
 
 /// Whether deleting objects of a type takes a permission of its own.
-fn is_asked_for(type_name: &str) -> bool {
+fn needs_own_permission(type_name: &str) -> bool {
     let entry = PlatformCatalog::shared().entry(type_name);
     entry.is_some_and(|entry| entry.srn_parent().is_none() && entry.definition().route.delete.is_some())
 }
@@ -189,7 +189,7 @@ pub(crate) fn blocked(
         if can_force && force {
             continue;
         }
-        let number = staying(tx, dependents, object, leaving)?;
+        let number = remaining_dependents(tx, dependents, object, leaving)?;
         if number == 0 && !can_force {
             continue;
         }
@@ -228,7 +228,7 @@ fn in_words(counts: &[(usize, &str)]) -> String {
     }
 }
 
-fn staying(
+fn remaining_dependents(
     tx: &mut dyn DomainTx,
     dependents: &Dependents,
     object: &StoredObject,
@@ -237,8 +237,8 @@ fn staying(
     if leaving.is_empty() && dependents.fields.len() == 1 {
         return Ok(tx.list(&query(dependents, dependents.fields[0], object, 0, 1))?.total);
     }
-    let mut leave = Leaving { named: leaving, told: BTreeMap::new() };
-    let mut staying = BTreeSet::new();
+    let mut leave = Leaving { named: leaving, cache: BTreeMap::new() };
+    let mut remaining_dependents = BTreeSet::new();
     for field in dependents.fields {
         let mut offset = 0;
         loop {
@@ -247,7 +247,7 @@ fn staying(
             let last = page.items.is_empty() || offset >= page.total;
             for dependent in page.items {
                 if !leave.takes(tx, &dependent)? {
-                    staying.insert(dependent.id);
+                    remaining_dependents.insert(dependent.id);
                 }
             }
             if last {
@@ -255,14 +255,14 @@ fn staying(
             }
         }
     }
-    Ok(staying.len())
+    Ok(remaining_dependents.len())
 }
 
-/// What leaves: the objects that are named, and what goes with them.
+/// The objects that are being deleted: the named ones, and those that are deleted with them.
 struct Leaving<'a> {
     named: &'a BTreeSet<&'a str>,
-    /// What was found out, by id.
-    told: BTreeMap<String, bool>,
+    /// Cached results, by id.
+    cache: BTreeMap<String, bool>,
 }
 
 impl Leaving<'_> {
@@ -272,8 +272,8 @@ impl Leaving<'_> {
         if self.named.is_empty() || self.named.contains(object.id.as_str()) {
             return Ok(!self.named.is_empty());
         }
-        if let Some(told) = self.told.get(&object.id) {
-            return Ok(*told);
+        if let Some(cache) = self.cache.get(&object.id) {
+            return Ok(*cache);
         }
         let mut leaves = false;
         for holder in holders(tx, object)? {
@@ -282,7 +282,7 @@ impl Leaving<'_> {
                 break;
             }
         }
-        self.told.insert(object.id.clone(), leaves);
+        self.cache.insert(object.id.clone(), leaves);
         Ok(leaves)
     }
 }
@@ -334,7 +334,7 @@ fn detach_all(
     for_each(tx, dependents, object, &mut |tx, field, dependent| detach(tx, key, field, dependent))
 }
 
-/// What becomes of one dependent, which names the object in this field.
+/// Deletes or detaches one dependent, which names the object in this field.
 type TakeAway<'a> = dyn FnMut(&mut dyn DomainTx, &'static str, &StoredObject) -> Result<(), DomainError> + 'a;
 
 /// Each round takes away what it finds, so the next one starts at the front again.
@@ -376,8 +376,11 @@ fn query(
     limit: usize,
 ) -> ListQuery {
     // A reference never leaves its project; a project is in none itself.
-    let own = object.project.iter().filter(|_| dependents.type_name != project::TYPE);
-    let projects: Vec<ProjectId> = own.cloned().collect();
+    let projects: Vec<ProjectId> = if dependents.type_name == project::TYPE {
+        Vec::new()
+    } else {
+        object.project.iter().cloned().collect()
+    };
     ListQuery {
         type_name: dependents.type_name.to_owned(),
         projects,

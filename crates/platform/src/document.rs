@@ -1,5 +1,5 @@
-//! The stored form of an object: its properties with sealed leaves, where those are, and what the
-//! type keeps for itself.
+//! The stored form of an object: its properties with each secret sealed (encrypted), the paths of those secrets, and
+//! the system part, which only the server writes.
 
 use crate::{Node, Refusal, TypeEntry};
 use formwork_core_model::{
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
 
-/// What stands in the properties where a secret was. Only the paths in [`Document::sealed`] count:
+/// The key of the object that replaces a secret. Only the paths in [`Document::sealed`] count:
 /// the same shape in a person's own data means nothing.
 const SEALED: &str = "$sealed";
 
@@ -22,7 +22,7 @@ pub(crate) struct Document {
     /// Where the properties hold a sealed value.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) sealed: Vec<Path>,
-    /// What the type keeps for itself; never secret.
+    /// The type's own bookkeeping; never secret.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub(crate) system: Map<String, Json>,
 }
@@ -125,7 +125,7 @@ impl Document {
         Ok(opened)
     }
 
-    /// What each sealed value compares as; `None` if one cannot be opened with this key.
+    /// The digest of each sealed value; `None` if one cannot be opened with this key.
     pub(crate) fn digests(&self, key: &InstanceKey, id: &str) -> Option<Vec<(Path, Digest)>> {
         let digest = |path: &Path| {
             let value = open_leaf(key, id, path, path.get(&self.properties)?)?;

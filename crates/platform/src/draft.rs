@@ -27,7 +27,7 @@ use std::collections::BTreeSet;
 /// Names, in the system part, who last changed the object.
 pub(crate) const CHANGED_BY: &str = "changed_by";
 
-/// What a write brings, and where in it secrets stand.
+/// The input of a write, and the paths of its secrets.
 #[derive(Clone)]
 pub(crate) struct Given {
     pub(crate) properties: Secret<Json>,
@@ -86,7 +86,7 @@ pub(crate) fn insert(
     let properties = completed(tx, entry, home, given.properties.expose().clone())?;
     let secrets = expanded(given.properties.expose(), &given.secret_paths);
     let draft = Draft::new(entry, key, id, home, properties, secrets)?;
-    draft.vet(tx, given, None)?;
+    draft.validate(tx, given, None)?;
     let mut system = Map::new();
     let mut revealed = Revealed::new();
     draft.accompany(tx, &given.actor, None, &mut system, &mut revealed)?;
@@ -139,7 +139,7 @@ pub(crate) fn update_without(
     let before = stored.open(key, &object.id);
     let (properties, secrets) = merged(tx, entry, home.as_ref(), &stored, &before, given, removed)?;
     let draft = Draft::new(entry, key, &object.id, home.as_ref(), properties, secrets)?;
-    draft.vet(tx, given, Some(&before))?;
+    draft.validate(tx, given, Some(&before))?;
     if before.shut.is_empty() && draft.is_same_as(&before) {
         return Ok(object);
     }
@@ -190,7 +190,7 @@ fn names(given: &Given, property: &str) -> bool {
     given.properties.expose().get(property).is_some()
 }
 
-/// What the object will be: the given properties over the stored ones, with the kept secrets.
+/// The object's new properties: the given properties over the stored ones, with the kept secrets.
 fn merged(
     tx: &mut dyn DomainTx,
     entry: &TypeEntry,
@@ -220,7 +220,7 @@ fn merged(
     }
     let properties = completed(tx, entry, home, properties)?;
     let properties = unlabelled(entry, properties, before.properties.expose(), given);
-    if let Some(path) = still_shut(stored, before, &secrets) {
+    if let Some(path) = undecryptable_path(stored, before, &secrets) {
         return Err(cannot_be_opened(path).into());
     }
     Ok((properties, secrets))
@@ -256,7 +256,11 @@ fn carried_over(entry: &TypeEntry, before: &Json, given: &Given) -> Map<String, 
 }
 
 /// The path of a sealed value that is carried over and could not be opened.
-fn still_shut<'s>(stored: &'s Document, before: &Opened, secrets: &BTreeSet<Path>) -> Option<&'s Path> {
+fn undecryptable_path<'s>(
+    stored: &'s Document,
+    before: &Opened,
+    secrets: &BTreeSet<Path>,
+) -> Option<&'s Path> {
     let carried = |path: &&Path| secrets.iter().any(|secret| secret.contains(path) || path.contains(secret));
     stored.sealed.iter().filter(|path| before.shut.contains(*path)).find(carried)
 }
@@ -366,12 +370,17 @@ impl<'a> Draft<'a> {
     }
 
     /// Refuses what is not right. Messages quote values, so the secrets are taken out of them.
-    fn vet(&self, tx: &mut dyn DomainTx, given: &Given, before: Option<&Opened>) -> Result<(), DomainError> {
-        self.examine(tx, given, before)
+    fn validate(
+        &self,
+        tx: &mut dyn DomainTx,
+        given: &Given,
+        before: Option<&Opened>,
+    ) -> Result<(), DomainError> {
+        self.validate_unredacted(tx, given, before)
             .map_err(|error| redacted(error, self.properties.expose(), &self.secrets))
     }
 
-    fn examine(
+    fn validate_unredacted(
         &self,
         tx: &mut dyn DomainTx,
         given: &Given,
@@ -379,7 +388,7 @@ impl<'a> Draft<'a> {
     ) -> Result<(), DomainError> {
         let mut findings = Findings::default();
         if let Some(before) = before {
-            self.find_fixed(before, &mut findings);
+            self.check_immutable(before, &mut findings);
         }
         // Whatever is required must be there once the nulls are gone, after an update too.
         for name in crate::bag::missing(self.entry, Node::Plain(self.properties.expose())) {
@@ -391,7 +400,7 @@ impl<'a> Draft<'a> {
     }
 
     /// A changed property that cannot change is refused, never passed over.
-    fn find_fixed(&self, before: &Opened, findings: &mut Findings) {
+    fn check_immutable(&self, before: &Opened, findings: &mut Findings) {
         let fixed =
             self.entry.stored_schema().properties.iter().filter(|(_, property)| property.hint.create_only);
         for (name, _) in fixed {
@@ -405,8 +414,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// What a change of a property that cannot change is refused with: the type's own words, which
-    /// a plan warns with too, if it has some.
+    /// The message for a change to an immutable property: the type's own, if it has one. Plans use that as a warning too.
     fn immutable(&self, name: &str, was: &Json, becomes: &Json) -> String {
         let ImmutableRule::Refuse { message } = &self.entry.capabilities().on_immutable else {
             return format!("`{name}` cannot be changed after creation");

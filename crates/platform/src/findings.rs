@@ -1,4 +1,4 @@
-//! What a check finds, with both codes: the diagnostic's and the wire's.
+//! The errors and warnings of a check. Each has a diagnostic code, for templates, and a wire code, for the API.
 
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Severity, WireCode};
 use formwork_store_core::DomainError;
@@ -29,7 +29,7 @@ impl From<Refusal> for DomainError {
     }
 }
 
-/// What a check found, in order. Paths are relative to the properties.
+/// The diagnostics of a check, in order. Paths are relative to the properties.
 #[derive(Default)]
 pub(crate) struct Findings {
     list: Vec<(WireCode, Diagnostic)>,
@@ -57,7 +57,7 @@ impl Findings {
         self.error(DiagnosticCode::MissingProperty, Path::of([name]), format!("`{name}` is required"));
     }
 
-    /// What was found, in full.
+    /// Adds a complete diagnostic.
     pub(crate) fn add(&mut self, wire: WireCode, diagnostic: Diagnostic) {
         self.list.push((wire, diagnostic));
     }

@@ -59,10 +59,15 @@ pub(crate) fn first_history(
     }
     let mut along = Vec::new();
     for dependents in entry.definition().dependents {
-        let kind = catalog.entry(dependents.type_name);
-        let Some(kind) = kind.filter(|_| matches!(dependents.rule, DependentRule::Cascade)) else { continue };
+        if !matches!(dependents.rule, DependentRule::Cascade) {
+            continue;
+        }
+        let Some(kind) = catalog.entry(dependents.type_name) else { continue };
         let is_history = HISTORY.contains(&kind.name());
-        for field in dependents.fields.iter().filter(|_| is_history || kind.is_declarable()) {
+        if !is_history && !kind.is_declarable() {
+            continue;
+        }
+        for field in dependents.fields {
             let page = tx.list(&ListQuery {
                 type_name: kind.name().to_owned(),
                 projects: object.project.iter().cloned().collect(),
@@ -70,7 +75,7 @@ pub(crate) fn first_history(
                 limit: if kind.is_declarable() { usize::MAX } else { 1 },
                 offset: 0,
             })?;
-            let count = page.total - page.items.iter().filter(|it| declared.contains(&it.id)).count();
+            let count = page.total - page.items.iter().filter(|item| declared.contains(&item.id)).count();
             if is_history && count > 0 {
                 return Ok(Some(format!("{count} {}(s)", kind.name().replace('_', " "))));
             }

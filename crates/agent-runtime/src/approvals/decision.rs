@@ -1,4 +1,5 @@
-//! Stores a decision. One on an agent's call also starts the generation that follows it.
+//! Stores the decision on an approval: approved, rejected or expired. A decision on an agent's tool call also starts
+//! a follow-up generation, which is a new run of the agent that makes the call or is told why it did not run.
 
 use super::dispatch;
 use crate::generation::{self, Decided, FollowUp};
@@ -73,7 +74,7 @@ impl Decision {
         {
             let destination = self.approval.system_part::<Waiting>()?.destination;
             let found = Tool::of(runtime, &record)?;
-            found.demand_destination(runtime, project, destination.as_deref()).await?;
+            found.ensure_same_destination(runtime, project, destination.as_deref()).await?;
             tool = Some(found);
         }
         let Some(edited) = &self.resolution.edited_arguments else { return Ok(()) };
@@ -85,13 +86,14 @@ impl Decision {
         tool.map_or(Ok(()), |tool| tool.check(runtime, proposed.action.as_deref(), edited))
     }
 
+    /// Decrypts the state that the follow-up generation starts from.
     fn sealed(&self, runtime: &Runtime) -> Result<FollowUp> {
         let sealed = self.approval.system_part::<Waiting>()?.paused.unwrap_or_default();
         serde_json::from_value(runtime.unseal(&self.approval.id, &sealed)?)
             .map_err(|_| Error::internal("the state of an approval cannot be read"))
     }
 
-    /// What the agent goes on with, if it does.
+    /// The input of the agent's follow-up generation, or `None` if the agent does not continue.
     async fn for_agent(
         &self,
         runtime: &Runtime,

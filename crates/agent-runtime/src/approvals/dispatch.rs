@@ -1,4 +1,4 @@
-//! What a decision causes, by the approval's subject.
+//! Passes the decision on an approval to the orchestration run or workflow task that waits for it.
 
 use crate::guardrails::{Approval, Subject};
 use crate::{Record, Result, Tx};

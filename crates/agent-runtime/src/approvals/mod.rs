@@ -18,10 +18,12 @@ use std::time::Duration;
 
 const RESOLVE: &str = "approvals:ResolveApproval";
 /// How often expired approvals are looked for.
-const SWEEP: Duration = Duration::from_secs(15);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(15);
 
 fn is_due(approval: &Record, now: Timestamp) -> bool {
-    approval.system_part::<Waiting>().is_ok_and(|it| it.expires_ms.is_some_and(|expires| expires <= now.0))
+    approval
+        .system_part::<Waiting>()
+        .is_ok_and(|waiting| waiting.expires_ms.is_some_and(|expires| expires <= now.0))
 }
 
 async fn expire(runtime: &Runtime, approval: Record) -> Result<Record> {
@@ -54,7 +56,7 @@ pub(crate) async fn serve(runtime: &Runtime) {
         if let Err(error) = Box::pin(expire_approvals(runtime, runtime.now())).await {
             tracing::warn!(%error, "cannot look for expired approvals");
         }
-        tokio::time::sleep(SWEEP).await;
+        tokio::time::sleep(SWEEP_INTERVAL).await;
     }
 }
 
@@ -85,8 +87,8 @@ pub(crate) fn routes() -> Vec<Route> {
     ]
 }
 
-/// A request's decision on a pending approval.
-async fn deciding(runtime: &Runtime, call: &Call, status: Status) -> Result<Decision> {
+/// Authorises a request to decide on a pending approval, and prepares the decision without storing it.
+async fn prepare_decision(runtime: &Runtime, call: &Call, status: Status) -> Result<Decision> {
     let caller = call.caller()?;
     let approval = runtime.named(&caller, APPROVAL, call.id(0)).await?;
     let permit = runtime.authorise(&caller, RESOLVE, &approval).await?;
@@ -106,7 +108,7 @@ async fn approve(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     struct Body {
         arguments: Option<serde_json::Map<String, Json>>,
     }
-    let mut decision = deciding(&runtime, &call, Status::Approved).await?;
+    let mut decision = prepare_decision(&runtime, &call, Status::Approved).await?;
     let edited = call.body::<Body>()?.arguments.map(Json::Object);
     if edited.is_some() && decision.approval.properties::<Approval>()?.proposed_action.is_none() {
         return Err(Error::invalid("This approval is not about a tool call. Leave `arguments` out."));
@@ -126,7 +128,7 @@ async fn reject(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     struct Body {
         reason: Option<String>,
     }
-    let mut decision = deciding(&runtime, &call, Status::Rejected).await?;
+    let mut decision = prepare_decision(&runtime, &call, Status::Rejected).await?;
     let reason = call.body::<Body>()?.reason.filter(|reason| !reason.trim().is_empty());
     decision.resolution.resolution_reason =
         Some(reason.ok_or_else(|| Error::invalid("`reason` must not be empty"))?);

@@ -15,7 +15,7 @@ use serde::Deserialize;
 use std::time::{Duration, SystemTime};
 
 /// The headers that signing sets.
-const SET: [&str; 3] = ["authorization", "x-amz-date", "x-amz-security-token"];
+const SIGNATURE_HEADERS: [&str; 3] = ["authorization", "x-amz-date", "x-amz-security-token"];
 
 /// An access key, spelled as in a tool, in AWS's JavaScript SDK or in the output of AWS's CLI.
 #[derive(Debug, Deserialize)]
@@ -58,14 +58,14 @@ pub fn sign(
     let time = SystemTime::UNIX_EPOCH + Duration::from_millis(now.since(Timestamp(0)));
     let params = SigningParams::builder().identity(&identity).region(region).name(service);
     let params = params.time(time).settings(settings).build().map_err(|error| cannot(&error))?.into();
-    for name in SET {
+    for name in SIGNATURE_HEADERS {
         request.headers.remove(name);
     }
     // Only what AWS demands is signed: a proxy may change the rest.
     let headers = request.headers.iter().filter_map(|(name, value)| {
         let is_signed =
             matches!(name.as_str(), "host" | "content-type") || name.as_str().starts_with("x-amz-");
-        Some((name.as_str(), value.to_str().ok().filter(|_| is_signed)?))
+        if is_signed { Some((name.as_str(), value.to_str().ok()?)) } else { None }
     });
     let method = request.method.as_str();
     let body = SignableBody::Bytes(&request.body);

@@ -20,9 +20,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 const TOKEN_URI: &str = "https://oauth2.googleapis.com/token";
 const GRANT: &str = "grant_type=urn%3Aietf%3Aparams%3Aoauth%3Agrant-type%3Ajwt-bearer";
 /// The longest life of an assertion and of a cached token, in seconds.
-const LIFE: u64 = 3600;
+const MAX_LIFETIME_SECONDS: u64 = 3600;
 /// A token is renewed this many seconds before it expires.
-const MARGIN: u64 = 300;
+const RENEWAL_MARGIN_SECONDS: u64 = 300;
 const MOST_CACHED: usize = 1024;
 
 type Cached = HashMap<[u8; 32], (Secret<String>, Timestamp)>;
@@ -51,7 +51,7 @@ pub struct ServiceAccount {
 }
 
 #[derive(Deserialize)]
-struct Granted {
+struct TokenResponse {
     #[serde(deserialize_with = "secret")]
     access_token: Secret<String>,
     expires_in: Option<u64>,
@@ -88,8 +88,12 @@ impl ServiceAccount {
             token
         } else {
             let granted = Box::pin(self.exchange(runtime, scopes, secrets)).await;
-            let Granted { access_token, expires_in } = granted.map_err(|error| error.redacted(secrets))?;
-            let seconds = expires_in.unwrap_or(LIFE).min(LIFE).saturating_sub(MARGIN);
+            let TokenResponse { access_token, expires_in } =
+                granted.map_err(|error| error.redacted(secrets))?;
+            let seconds = expires_in
+                .unwrap_or(MAX_LIFETIME_SECONDS)
+                .min(MAX_LIFETIME_SECONDS)
+                .saturating_sub(RENEWAL_MARGIN_SECONDS);
             let mut cache = Cache::of(runtime);
             cache.retain(|_, (_, until)| now < *until);
             if cache.len() < MOST_CACHED {
@@ -116,13 +120,18 @@ impl ServiceAccount {
         };
         let issued = now.since(Timestamp(0)) / 1000;
         let claims = json!({
-            "iss": self.client_email, "scope": scopes, "aud": self.token_uri(), "iat": issued, "exp": issued + LIFE,
+            "iss": self.client_email, "scope": scopes, "aud": self.token_uri(), "iat": issued, "exp": issued + MAX_LIFETIME_SECONDS,
         });
         let header = Header { kid: self.private_key_id.clone(), ..Header::new(Algorithm::RS256) };
         jsonwebtoken::encode(&header, &claims, &key).ok().map(Secret::new)
     }
 
-    async fn exchange(&self, runtime: &Runtime, scopes: &str, secrets: &mut Redactor) -> Result<Granted> {
+    async fn exchange(
+        &self,
+        runtime: &Runtime,
+        scopes: &str,
+        secrets: &mut Redactor,
+    ) -> Result<TokenResponse> {
         let url = Url::parse(self.token_uri())
             .map_err(|_| failed("The `token_uri` of the Google service account is not a URL"))?;
         let assertion = self.assertion(scopes, runtime.now()).ok_or_else(|| {

@@ -12,7 +12,7 @@ use serde_json::json;
 use std::collections::{HashMap, HashSet};
 
 /// The most messages that a model is shown.
-const MOST: usize = 500;
+const MAX_MESSAGES: usize = 500;
 
 /// Whether turns say who spoke.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub(super) struct Actor {
 }
 
 impl Actor {
-    /// It has no id if there is none.
+    /// Loads an actor. If it is not named or does not exist, returns the default, which has no id.
     pub(super) async fn load(runtime: &Runtime, project: &ProjectId, id: Option<&str>) -> Result<Self> {
         let Some(id) = id else { return Ok(Self::default()) };
         let Some(actor) = runtime.find(project, "actor", id).await? else { return Ok(Self::default()) };
@@ -86,7 +86,8 @@ pub(crate) async fn catch_up(runtime: &Runtime, follow_up: &mut FollowUp) -> Res
         }
         None => (conversation.clone(), Speakers::Named),
     };
-    let (Some(conversation), Some(agent)) = (conversation, &attribution.agent_id) else { return Ok(()) };
+    let Some(conversation) = conversation else { return Ok(()) };
+    let Some(agent) = &attribution.agent_id else { return Ok(()) };
     let caller = runtime.restore(&attribution.caller).await?;
     let agent = runtime.get(project, "agent", agent).await?;
     let turns = turns(runtime, &caller, &agent, &conversation, speakers).await?;
@@ -107,7 +108,7 @@ async fn turns(
         type_name: "message".to_owned(),
         projects: vec![agent.project.clone()],
         linked: Some(Link { field: "conversation_id".to_owned(), to: conversation_id.to_owned() }),
-        limit: generation::context_size(agent).unwrap_or(MOST).clamp(1, MOST),
+        limit: generation::context_size(agent).unwrap_or(MAX_MESSAGES).clamp(1, MAX_MESSAGES),
         offset: 0,
     };
     let mut page = runtime.reader.objects(&query).await?;
@@ -134,7 +135,14 @@ async fn turns(
             speakers == Speakers::Two || said.agent_id.as_ref().is_none_or(|author| *author == agent.id);
         if said.role == Role::Assistant && is_own {
             for step in &mut said.steps {
-                settle(runtime, &message.project, said.generation_id.as_deref(), &replied, step).await?;
+                update_pending_result(
+                    runtime,
+                    &message.project,
+                    said.generation_id.as_deref(),
+                    &replied,
+                    step,
+                )
+                .await?;
             }
             turns.extend(said.steps);
             if !content.is_empty() {
@@ -145,13 +153,14 @@ async fn turns(
         if content.is_empty() && said.agent_id.is_some() {
             continue;
         }
-        let Some(id) = said.agent_id.or(said.actor_id).filter(|_| speakers == Speakers::Named) else {
+        let speaker_id = if speakers == Speakers::Named { said.agent_id.or(said.actor_id) } else { None };
+        let Some(id) = speaker_id else {
             turns.push(Message::user(content));
             continue;
         };
         if !names.contains_key(&id) {
             let found = runtime.reader.object(&id).await?.and_then(Record::of);
-            let name = found.as_ref().and_then(|it| it.text("name")).unwrap_or("participant");
+            let name = found.as_ref().and_then(|speaker| speaker.text("name")).unwrap_or("participant");
             names.insert(id.clone(), name.to_owned());
         }
         turns.push(Message::user(format!("[{}]: {content}", names[&id])));
@@ -160,7 +169,7 @@ async fn turns(
 }
 
 /// Replaces a result that says "pending" if its approval has ended, and no follow-up has `replied` or still can.
-async fn settle(
+async fn update_pending_result(
     runtime: &Runtime,
     project: &ProjectId,
     generation: Option<&str>,
@@ -185,7 +194,7 @@ async fn settle(
     if let Some(id) = follow_up_generation_id {
         let follow_up =
             if replied.contains(&id) { None } else { runtime.find(project, "generation", &id).await? };
-        if !follow_up.is_some_and(|it| Origin::of(&it).is_ok_and(|it| it.has_failed())) {
+        if !follow_up.is_some_and(|record| Origin::of(&record).is_ok_and(|origin| origin.has_failed())) {
             return Ok(());
         }
     }

@@ -1,4 +1,5 @@
-//! Sessions, conversations and chats.
+//! The routes that let a model reply. A conversation is a stored list of messages, a session ties one to a single
+//! agent, and a chat is a stored model configuration for one-off completions.
 
 mod chats;
 mod history;
@@ -23,7 +24,7 @@ const MODEL: (&str, &str, &str) = ("model", "string", "Another model of the agen
 const STREAM: (&str, &str, &str) = ("stream", "boolean", "Answer with server-sent events.");
 const TOOL_CONTEXT: (&str, &str, &str) = ("tool_context", "object", "Strings that are sent to tools.");
 
-/// What is kept in memory.
+/// This module's in-memory state.
 #[derive(Debug, Default)]
 pub struct State {
     /// For each session, the signal that cancels the reply that this process is preparing.

@@ -1,4 +1,4 @@
-//! Replies in sessions. A session has one reply in the making: a new one cancels it.
+//! Replies in sessions. A session prepares one reply at a time: a new request cancels the running one.
 
 use super::history::{self, Actor, Speakers};
 use super::{Body, Delivery, MODEL, STREAM, TOOL_CONTEXT, WAIT, summary};
@@ -162,8 +162,9 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let Submitted { generation_id: id, tool_outputs } = call.body()?;
     let is_expected = session.system_part::<SessionState>()?.generation_id.as_ref() == Some(&id);
     // The generation after an approval is the session's too, although no request of the session started it.
-    let follows =
-        |it: Origin| it.session_id.as_ref() == Some(&session.id) && it.initiator_generation_id.is_some();
+    let follows = |origin: Origin| {
+        origin.session_id.as_ref() == Some(&session.id) && origin.initiator_generation_id.is_some()
+    };
     let paused = runtime.find(&session.project, "generation", &id).await?;
     let Some(paused) = paused.filter(|paused| is_expected || Origin::of(paused).is_ok_and(follows)) else {
         let message = format!("Generation '{id}' is not the latest one of session '{}'.", session.id);
@@ -180,7 +181,9 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let mut caller = call.caller()?;
     let session = runtime.reader.object(call.id(0)).await?.and_then(Record::of);
-    let Some(session) = session.filter(|it| it.type_name == "session" && caller.sees(&it.project)) else {
+    let Some(session) =
+        session.filter(|record| record.type_name == "session" && caller.sees(&record.project))
+    else {
         return Err(Error::wire(WireCode::ResourceNotFound, format!("Session not found: {}", call.id(0))));
     };
     let mut body = call.request.body.as_object().cloned().unwrap_or_default();
@@ -195,7 +198,7 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Ok(Reply::Json(if made.existed { 200 } else { 201 }, shown));
     }
     let started = match call.body().and_then(|body: Body| caller.add_tool_context(&body.tool_context)) {
-        Ok(()) => reply_by_itself(&runtime, caller, session, delay.min(LONGEST_DELAY)).await,
+        Ok(()) => auto_reply(&runtime, caller, session, delay.min(LONGEST_DELAY)).await,
         Err(error) => Err(error),
     };
     match started {
@@ -207,7 +210,7 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 }
 
 /// Starts a reply now and returns its generation's id, or after `delay` seconds without a message.
-async fn reply_by_itself(runtime: &Runtime, caller: Caller, session: Record, delay: u64) -> Result<Json> {
+async fn auto_reply(runtime: &Runtime, caller: Caller, session: Record, delay: u64) -> Result<Json> {
     if delay == 0 {
         return reply_now(runtime, &caller, &session).await;
     }

@@ -69,7 +69,8 @@ mod tests {
         let body =
             ": hello\r\nevent: a\r\ndata: één\r\ndata:two\r\n\r\nid: 1\ndata:\n\ndata: 3\r\rdata: unfinished";
         for at in 0..body.len() {
-            let (mut events, (first, second)) = (Events::default(), body.as_bytes().split_at(at));
+            let mut events = Events::default();
+            let (first, second) = body.as_bytes().split_at(at);
             assert_eq!([events.feed(first), events.feed(second)].concat(), ["één\ntwo", "3"], "{at}");
         }
     }

@@ -13,7 +13,7 @@ use formwork_http::{Body, Client, Method, Request, StatusCode, Url};
 use formwork_model::{Json, WireCode};
 use formwork_secret::Redactor;
 use http_body_util::BodyExt as _;
-use rule::Rule;
+use rule::AllowList;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,8 +22,8 @@ use std::time::Duration;
 pub const ALLOWED_HOSTS: &str = "TOOL_EGRESS_ALLOWED_HOSTS";
 
 const MOST_REDIRECTS: usize = 5;
-const DEEPEST: usize = 64;
-const CONNECT: Duration = Duration::from_secs(20);
+const MAX_JSON_DEPTH: usize = 64;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A request to send.
 pub struct Outbound {
@@ -162,17 +162,17 @@ impl Arriving {
     }
 }
 
-/// Sends requests under the rule.
+/// Sends requests, but only to public addresses and to those on the operator's allow list.
 #[derive(Clone)]
 pub struct Egress {
     client: Client,
-    rule: Arc<Rule>,
+    rule: Arc<AllowList>,
     control: Arc<Control>,
 }
 
 impl Egress {
     pub(crate) fn new(client: Client, allowed: &str, control: Arc<Control>) -> Self {
-        Self { client, rule: Rule::parse(allowed).into(), control }
+        Self { client, rule: AllowList::parse(allowed).into(), control }
     }
 
     /// Sends a request once and reads the whole answer.
@@ -202,19 +202,20 @@ impl Egress {
     async fn follow(&self, mut request: Outbound, deadline: tokio::time::Instant) -> Result<Arriving> {
         for _ in 0..=MOST_REDIRECTS {
             let client =
-                if request.trusted { self.client.clone() } else { self.checked(&request.url).await? };
+                if request.trusted { self.client.clone() } else { self.checked_client(&request.url).await? };
             let sent = Request {
                 method: request.method.clone(),
                 url: request.url.clone(),
                 headers: request.headers.clone(),
                 body: request.body.clone(),
             };
-            let answer = client.stream(sent, CONNECT).await.map_err(|error| unreachable(&error))?;
+            let answer = client.stream(sent, CONNECT_TIMEOUT).await.map_err(|error| unreachable(&error))?;
             let (head, body) = answer.into_parts();
             let location = head.headers.get(header::LOCATION).and_then(|value| value.to_str().ok());
             let is_redirect =
                 request.follows_redirects && matches!(head.status.as_u16(), 301..=303 | 307 | 308);
-            let Some(to) = location.filter(|_| is_redirect).and_then(|to| request.url.join(to).ok()) else {
+            let target = if is_redirect { location.and_then(|to| request.url.join(to).ok()) } else { None };
+            let Some(to) = target else {
                 let Outbound { timeout, max_body, .. } = request;
                 let status = head.status;
                 let headers = head.headers;
@@ -229,7 +230,7 @@ impl Egress {
     }
 
     /// A client that reaches the URL's host only at addresses that the rule allows.
-    async fn checked(&self, url: &Url) -> Result<Client> {
+    async fn checked_client(&self, url: &Url) -> Result<Client> {
         let (Some(host), Some(port), "http" | "https") =
             (url.host_str(), url.port_or_known_default(), url.scheme())
         else {
@@ -267,7 +268,8 @@ fn unreachable(error: &(dyn std::error::Error + 'static)) -> Error {
 
 /// JSON from outside. Anything else, and JSON that is nested too deeply to be stored, is a text.
 pub fn json_or_text(text: &str) -> Json {
-    let parsed = serde_json::from_str(text).ok().filter(|value| formwork_model::depth(value) <= DEEPEST);
+    let parsed =
+        serde_json::from_str(text).ok().filter(|value| formwork_model::depth(value) <= MAX_JSON_DEPTH);
     let mut value = parsed.unwrap_or_else(|| text.into());
     redact(&Redactor::new(), &mut value);
     value

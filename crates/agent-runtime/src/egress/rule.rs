@@ -17,13 +17,13 @@ static NOT_PUBLIC: LazyLock<Vec<IpNet>> = LazyLock::new(|| {
 
 /// The operator's exceptions.
 #[derive(Debug, Default)]
-pub(super) struct Rule {
+pub(super) struct AllowList {
     /// Host names or `*.suffix`, each on one port or on all.
     names: Vec<(String, Option<u16>)>,
     ranges: Vec<(IpNet, Option<u16>)>,
 }
 
-impl Rule {
+impl AllowList {
     /// Reads a comma-separated list of `host`, `host:port`, `*.suffix` and CIDR ranges.
     pub(super) fn parse(list: &str) -> Self {
         let mut rule = Self::default();
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     fn allows(list: &str, address: &str, port: u16) -> bool {
-        Rule::parse(list).allows((address.parse::<IpAddr>().expect("an address"), port).into())
+        AllowList::parse(list).allows((address.parse::<IpAddr>().expect("an address"), port).into())
     }
 
     #[test]
@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn a_name_matches_whole_or_by_a_suffix_after_a_dot() {
-        let rule = Rule::parse("Tools.internal,db:5432,*.svc.local,*,http://x,y:port");
+        let rule = AllowList::parse("Tools.internal,db:5432,*.svc.local,*,http://x,y:port");
         for (host, port, expected) in [
             ("tools.internal.", 80, true),
             ("mytools.internal", 80, false),

@@ -1,4 +1,5 @@
-//! What came of the approvals that a generation left pending, for work that waits for the agent.
+//! Follows the approvals that a generation (one run of an agent) left pending, for runs and tasks that wait for the
+//! agent. A decision on an approval starts a follow-up generation, which may leave approvals of its own.
 
 use super::Outcome;
 use super::store::GENERATION;
@@ -60,7 +61,7 @@ struct Failure {
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Unfulfilled {
-    /// What the model is told of a guardrail's decision.
+    /// A guardrail's decision, as it is reported to the model.
     Blocked(Json),
     /// The code of the error.
     Failed(String),
@@ -74,10 +75,10 @@ pub(super) fn interrupted(approval_id: &str) -> Error {
     error.with("idempotency_key", format!("{approval_id}:1:0"))
 }
 
-/// What a generation's system part keeps of its end.
+/// The facts about a generation's end that are stored in the system part of its record.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Left {
+pub(super) struct EndState {
     #[serde(skip_serializing)]
     pub(super) agent_version: u64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -104,7 +105,7 @@ pub(super) async fn of_callees(
     for callee in
         runtime.list(project, GENERATION, Some(("initiator_generation_id", generation)), usize::MAX).await?
     {
-        ids.extend(callee.system_part::<Left>()?.approval_ids);
+        ids.extend(callee.system_part::<EndState>()?.approval_ids);
     }
     Ok(ids)
 }
@@ -132,7 +133,7 @@ pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[Stri
         let Some(id) = follow_up else { continue };
         let record = runtime.get(project, GENERATION, &id).await?;
         let generation: Generation = record.properties()?;
-        let Left { approval_ids, unfulfilled, .. } = record.system_part()?;
+        let EndState { approval_ids, unfulfilled, .. } = record.system_part()?;
         open.extend(approval_ids);
         let error = match (generation.status, unfulfilled) {
             (InProgress, _) => return Ok(Afterwards::Running),
@@ -165,7 +166,9 @@ pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[Stri
         };
         failed.get_or_insert(error.with("generation_id", id));
     }
-    if let Some(error) = failed.filter(|_| undecided.is_empty()) {
+    if let Some(error) = failed
+        && undecided.is_empty()
+    {
         return Err(error);
     }
     match (refused, last) {
@@ -177,7 +180,8 @@ pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[Stri
 }
 
 fn outcome(runtime: &Runtime, record: &Record) -> Result<Outcome> {
-    let (generation, left): (Generation, Left) = (record.properties()?, record.system_part()?);
+    let generation: Generation = record.properties()?;
+    let left: EndState = record.system_part()?;
     let Output { model, content, finish_reason, object } = match (generation.output, left.awaited) {
         (Some(output), _) => output,
         (None, Some(sealed)) => record.parse(&runtime.unseal(&record.id, &sealed)?)?,

@@ -20,7 +20,7 @@ pub(super) struct Properties {
     pub(super) guardrail_ids: Vec<String>,
     /// A policy document, or null.
     pub(super) boundary_policy: Json,
-    /// What `knowledge` reads, or null.
+    /// The settings for the knowledge search, or null.
     pub(super) knowledge_config: Json,
     /// A JSON Schema.
     pub(super) output_schema: Option<Json>,
@@ -98,7 +98,7 @@ pub(super) struct Release {
 }
 
 impl Release {
-    /// The version that it gives. One `subject` always gets the same; without one it is chance.
+    /// Picks the stable or the canary version. One `subject` always gets the same; without one the choice is random.
     pub(super) fn pick(&self, agent_id: &str, subject: Option<&str>) -> u64 {
         let drawn: [u8; 32] = match subject {
             Some(subject) => Sha256::digest(format!("{agent_id}:{subject}")).into(),
@@ -148,7 +148,9 @@ impl Agent {
         struct Knowledge {
             write_memory_id: String,
         }
-        Knowledge::deserialize(&self.properties().knowledge_config).ok().map(|it| it.write_memory_id)
+        Knowledge::deserialize(&self.properties().knowledge_config)
+            .ok()
+            .map(|knowledge| knowledge.write_memory_id)
     }
 
     pub(super) fn max_steps(&self) -> usize {
@@ -220,7 +222,9 @@ impl Agent {
                 (always.is_empty() || always.contains(id) || in_rules(id))
                     && used.iter().all(|other| other.tool_id != binding.tool_id)
             });
-            used.extend(is_wanted.then_some(binding));
+            if is_wanted {
+                used.push(binding);
+            }
         }
         used
     }

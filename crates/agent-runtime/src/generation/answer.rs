@@ -1,4 +1,4 @@
-//! What a model's last text is checked for. No I/O.
+//! Checks a model's final text against the output schema, and for tool calls written as text. No I/O.
 
 use crate::egress::json_or_text;
 use crate::{Code, Error, Result};
@@ -21,7 +21,7 @@ pub(super) fn written_call(text: &str) -> Option<String> {
     let has_arguments =
         ["arguments", "parameters", "args", "input"].iter().any(|name| call.get(name).is_some());
     let name = ["name", "tool_name", "tool"].iter().find_map(|name| call[name].as_str());
-    name.filter(|_| has_arguments).map(str::to_owned)
+    if has_arguments { name.map(str::to_owned) } else { None }
 }
 
 pub(super) fn read_schema(schema: &Json) -> Result<JsonSchema> {

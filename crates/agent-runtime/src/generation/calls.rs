@@ -1,4 +1,5 @@
-//! The tool calls of one step.
+//! Runs the tool calls of one step of an agent's loop. An offer is a tool as it is presented to the model. Guardrails
+//! check each call first, and may block it or hold it for a person's approval.
 
 use super::Progress;
 use super::afterwards::{Unfulfilled, interrupted};
@@ -21,7 +22,7 @@ const MOST_CALLS: usize = 32;
 const LARGEST_RESULT: usize = 256 << 10;
 const WRITE_MEMORY: &str = "write_memory";
 
-enum Handled {
+enum CallDisposition {
     Done(Json),
     /// The client must run it.
     Client,
@@ -35,7 +36,7 @@ enum Handled {
     },
 }
 
-fn within_limit(result: Json) -> Json {
+fn truncate_result(result: Json) -> Json {
     let text = as_text(&result);
     if text.len() <= LARGEST_RESULT {
         return result;
@@ -47,7 +48,7 @@ fn within_limit(result: Json) -> Json {
 fn returned(result: Result<Json>) -> Returned {
     result.map_or_else(
         |error| Returned::Error(error.to_json()),
-        |result| Returned::Result(within_limit(result)),
+        |result| Returned::Result(truncate_result(result)),
     )
 }
 
@@ -130,7 +131,7 @@ impl Run {
             let call = self.state.steps[last].calls[index].0.clone();
             let offer = active.iter().find(|offer| offer.spec.name == call.tool_name);
             let result = match handled {
-                Ok(Handled::Client) => {
+                Ok(CallDisposition::Client) => {
                     // The client runs it, so it must see the presets. The model must not.
                     if let Some(tool) = offer.and_then(|offer| offer.tool.as_ref()) {
                         let args = tool.arguments(&self.caller, call.args)?.into();
@@ -138,9 +139,9 @@ impl Run {
                     }
                     continue;
                 }
-                Ok(Handled::Done(result)) => Ok(result),
-                Ok(Handled::Stopped(verdict)) => Ok(verdict.told()),
-                Ok(Handled::Held { verdict, destination, approval_id }) => {
+                Ok(CallDisposition::Done(result)) => Ok(result),
+                Ok(CallDisposition::Stopped(verdict)) => Ok(verdict.told()),
+                Ok(CallDisposition::Held { verdict, destination, approval_id }) => {
                     self.hold(&call, offer.copied(), verdict, destination, approval_id)
                 }
                 Err(error) => Err(error),
@@ -150,7 +151,10 @@ impl Run {
             self.state.steps[last].calls[index].1 = Some(result);
         }
         // The run or task does not go on, so its agent must not either.
-        failure.filter(|_| self.is_awaited()).map_or(Ok(()), Err)
+        match failure {
+            Some(error) if self.is_awaited() => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// Whether a run or a task waits for this generation.
@@ -159,10 +163,10 @@ impl Run {
     }
 
     /// Notes that an approved call was stopped or has failed, and returns that as an error.
-    fn note_unfulfilled(&mut self, handled: &Result<Handled>, tool: &str) -> Option<Error> {
+    fn note_unfulfilled(&mut self, handled: &Result<CallDisposition>, tool: &str) -> Option<Error> {
         let (why, error) = match handled {
-            Ok(Handled::Stopped(verdict)) => {
-                (Unfulfilled::Blocked(verdict.told()), verdict.clone().demand(tool).err()?)
+            Ok(CallDisposition::Stopped(verdict)) => {
+                (Unfulfilled::Blocked(verdict.told()), verdict.clone().ensure_allowed(tool).err()?)
             }
             Err(error) => (Unfulfilled::Failed(error.code.clone()), error.clone()),
             Ok(_) => return None,
@@ -176,20 +180,23 @@ impl Run {
         let is_cut_off = error.is(Code::GenerationCanceled)
             || error.is(Code::GenerationTimeout)
             || error.code == WireCode::ShuttingDown.as_str();
-        let Some(step) = self.state.steps.last_mut().filter(|_| is_cut_off) else { return error };
+        if !is_cut_off {
+            return error;
+        }
+        let Some(step) = self.state.steps.last_mut() else { return error };
         for (index, result) in self.finished.get_mut().unwrap_or_else(PoisonError::into_inner).drain(..) {
             step.calls[index].1 = Some(result);
         }
         for (_, result) in &mut step.calls {
             result.get_or_insert_with(|| Returned::interrupted(&error.code));
         }
-        let approved = self.state.follows.as_ref().filter(|_| self.state.steps[0].approved);
+        let approved = if self.state.steps[0].approved { self.state.follows.as_ref() } else { None };
         let Some(error) = approved.map(|held| interrupted(&held.approval_id)) else { return error };
         self.unfulfilled.get_or_insert_with(|| Unfulfilled::Failed(error.code.clone()));
         error
     }
 
-    async fn handle_all(&self, step: &Step, active: &[&Offer]) -> Result<Vec<Result<Handled>>> {
+    async fn handle_all(&self, step: &Step, active: &[&Offer]) -> Result<Vec<Result<CallDisposition>>> {
         let mut caller = self.runtime.refresh(&self.caller, self.project()).await?;
         let lineage = &mut caller.lineage;
         lineage.generation_id = Some(self.state.generation_id.clone());
@@ -211,12 +218,12 @@ impl Run {
             let scope = Scope { idempotency_key: Some(key), ..scope.clone() };
             running.push(Box::pin(async move {
                 let handled = self.handle(scope, active, call, index).await;
-                if let Ok(Handled::Done(result)) = &handled {
+                if let Ok(CallDisposition::Done(result)) = &handled {
                     let mut finished = self.finished.lock().unwrap_or_else(PoisonError::into_inner);
                     finished.push((index, returned(Ok(result.clone()))));
                 }
                 // The others may take long.
-                if step.calls.len() > 1 && matches!(handled, Ok(Handled::Done(_))) {
+                if step.calls.len() > 1 && matches!(handled, Ok(CallDisposition::Done(_))) {
                     self.keep_results().await;
                 }
                 handled
@@ -231,13 +238,13 @@ impl Run {
         active: &[&Offer],
         call: &ToolCall,
         index: usize,
-    ) -> Result<Handled> {
+    ) -> Result<CallDisposition> {
         if index >= MOST_CALLS {
             return Err(Error::invalid(format!(
                 "A step can make {MOST_CALLS} calls at most. This one did not run."
             )));
         }
-        let approved = self.state.follows.as_ref().filter(|_| scope.approved);
+        let approved = if scope.approved { self.state.follows.as_ref() } else { None };
         let offer = active.iter().find(|offer| match approved {
             Some(held @ Held { tool_id: Some(id), .. }) => {
                 offer.tool_id() == Some(id) && offer.action == held.action
@@ -255,7 +262,7 @@ impl Run {
         let tool = offer.tool.as_deref();
         let action = offer.action.as_deref();
         if let (Some(tool), Some(held)) = (tool, approved) {
-            tool.demand_destination(scope.runtime, scope.project, held.destination.as_deref()).await?;
+            tool.ensure_same_destination(scope.runtime, scope.project, held.destination.as_deref()).await?;
         }
         let arguments = match tool {
             Some(tool) => tool.model_arguments(scope.caller, action, call.args.clone())?,
@@ -265,15 +272,17 @@ impl Run {
         let approval_id = new_id("apr");
         let verdict = guardrails::judge(&scope, tool, named, &arguments, Some(&approval_id)).await?;
         match (verdict.decision, tool) {
-            (Decision::Approval, None) => Ok(Handled::Held { verdict, destination: None, approval_id }),
+            (Decision::Approval, None) => {
+                Ok(CallDisposition::Held { verdict, destination: None, approval_id })
+            }
             (Decision::Approval, Some(tool)) => {
                 let destination = Some(tool.destination(scope.runtime, scope.project).await?);
-                Ok(Handled::Held { verdict, destination, approval_id })
+                Ok(CallDisposition::Held { verdict, destination, approval_id })
             }
-            (Decision::Tripwire | Decision::Blocked, _) => Ok(Handled::Stopped(verdict)),
-            (Decision::Execute, Some(tool)) if tool.kind() == Kind::Client => Ok(Handled::Client),
+            (Decision::Tripwire | Decision::Blocked, _) => Ok(CallDisposition::Stopped(verdict)),
+            (Decision::Execute, Some(tool)) if tool.kind() == Kind::Client => Ok(CallDisposition::Client),
             (Decision::Execute, Some(tool)) => {
-                tool.execute(&scope, action, arguments).await.map(Handled::Done)
+                tool.execute(&scope, action, arguments).await.map(CallDisposition::Done)
             }
             (Decision::Execute, None) => {
                 let content = call.args["content"].as_str();
@@ -284,7 +293,7 @@ impl Run {
                 let agent = self.agent.opened.expose();
                 let written =
                     knowledge::write_memory(&self.runtime, &caller, attribution, agent, &memory, content);
-                Box::pin(written).await.map(Handled::Done)
+                Box::pin(written).await.map(CallDisposition::Done)
             }
         }
     }

@@ -102,7 +102,7 @@ pub async fn read_messages(
     let messages = messages
         .ok_or_else(|| Error::invalid("`messages` must be a list of at least one `{role, content}`"))?;
     let messages: Vec<_> =
-        messages.iter().enumerate().map(|(at, it)| parse(at, it)).collect::<Result<_>>()?;
+        messages.iter().enumerate().map(|(at, message)| parse(at, message)).collect::<Result<_>>()?;
     let count = |is: fn(&&Part) -> bool| messages.iter().flat_map(|(_, parts)| parts).filter(is).count();
     if count(|part| matches!(part, Part::Document { .. } | Part::ToolOutput { .. })) > MOST_RESOLVED {
         return Err(Error::invalid(format!(
@@ -262,5 +262,5 @@ pub(super) fn read_outputs(outputs: &Json, pending: &[ToolCall]) -> Result<Vec<(
         );
         Error::invalid(message).with("tool_call_ids", json!(ids))
     })?;
-    Ok(outputs.into_iter().map(|it| (it.tool_call_id, it.output)).collect())
+    Ok(outputs.into_iter().map(|output| (output.tool_call_id, output.output)).collect())
 }

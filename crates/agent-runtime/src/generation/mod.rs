@@ -47,9 +47,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 /// How many generations one process runs at once.
 const MOST_AT_ONCE: usize = 1024;
 /// How often interrupted generations are looked for.
-const SWEEP: Duration = Duration::from_secs(15);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The places for generations.
+/// The semaphore that limits how many generations run at once.
 #[derive(Debug)]
 pub struct State(Arc<Semaphore>);
 
@@ -59,7 +59,7 @@ impl Default for State {
     }
 }
 
-fn place(runtime: &Runtime) -> Result<OwnedSemaphorePermit> {
+fn acquire_slot(runtime: &Runtime) -> Result<OwnedSemaphorePermit> {
     if runtime.stopping.is_triggered() {
         return Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down.").transient(true));
     }
@@ -248,7 +248,7 @@ fn run_of(
         finished: std::sync::Mutex::default(),
         unfulfilled: None,
         warnings: Vec::new(),
-        _place: place(runtime)?,
+        _place: acquire_slot(runtime)?,
     })
 }
 
@@ -317,13 +317,13 @@ pub async fn resume(
     let unfinished = run.unfinished();
     let reopened = runtime.write(move |tx| {
         store::reopen(tx, &generation)?;
-        unfinished.map_or(Ok(()), |it| it.write(tx))
+        unfinished.map_or(Ok(()), |unfinished| unfinished.write(tx))
     });
     reopened.await?;
     Ok(Started::of(run))
 }
 
-/// What became of a call that waited for an approval.
+/// The decision on a call that waited for an approval.
 pub(crate) enum Decided {
     /// It runs, with these arguments.
     Run(Json),
@@ -394,6 +394,6 @@ pub(crate) async fn serve(runtime: &Runtime) {
         if let Err(error) = fail_abandoned(runtime, runtime.now()).await {
             tracing::warn!(%error, "cannot look for interrupted generations");
         }
-        tokio::time::sleep(SWEEP).await;
+        tokio::time::sleep(SWEEP_INTERVAL).await;
     }
 }

@@ -91,7 +91,7 @@ fn trace_id(id: Option<String>) -> Result<Option<String>> {
 }
 
 /// Applies what a request says of its depth and its place in a tree. A request from a tool inherits its place.
-async fn descend(runtime: &Runtime, body: &Body, agent: &Record, caller: &mut Caller) -> Result<()> {
+async fn apply_lineage(runtime: &Runtime, body: &Body, agent: &Record, caller: &mut Caller) -> Result<()> {
     let depth = body.max_call_depth.unwrap_or(DEPTH);
     if depth > DEPTH {
         return Err(Error::invalid(format!("`max_call_depth` can be {DEPTH} at most")));
@@ -99,7 +99,10 @@ async fn descend(runtime: &Runtime, body: &Body, agent: &Record, caller: &mut Ca
     caller.lineage.depth_left = Some(caller.lineage.depth_left.map_or(depth, |left| left.min(depth)));
     let root = body.root_trace_id.as_deref();
     let parent = body.parent_trace_id.as_deref().or(root);
-    let Some(parent) = parent.filter(|_| caller.lineage.parent_trace_id.is_none()) else { return Ok(()) };
+    if caller.lineage.parent_trace_id.is_some() {
+        return Ok(());
+    }
+    let Some(parent) = parent else { return Ok(()) };
     let parent = runtime.get(&agent.project, "trace", parent).await?;
     let actual = tree::root_of(&parent)?;
     if root.is_some_and(|root| root != actual) {
@@ -119,7 +122,7 @@ async fn generate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let body: Body = call.body()?;
     context::refuse_reserved(&body.tool_context)?;
     caller.add_tool_context(&body.tool_context)?;
-    descend(&runtime, &body, &agent, &mut caller).await?;
+    apply_lineage(&runtime, &body, &agent, &mut caller).await?;
     let wait = call.flag("wait")?;
     let stream = body.stream;
     let mut request = Request {
@@ -167,8 +170,8 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let agent = runtime.named(&caller, "agent", call.id(0)).await?;
     let permit = runtime.authorise(&caller, GENERATE, &agent).await?;
     let generation = runtime.find(&agent.project, store::GENERATION, call.id(1)).await?;
-    let generation =
-        generation.filter(|generation| Origin::of(generation).is_ok_and(|it| it.agent_id == agent.id));
+    let generation = generation
+        .filter(|generation| Origin::of(generation).is_ok_and(|origin| origin.agent_id == agent.id));
     let generation = generation.ok_or_else(|| Error::not_found(store::GENERATION, call.id(1)))?;
     if let Origin { session_id: Some(session), initiator_generation_id: None, .. } = Origin::of(&generation)?
     {

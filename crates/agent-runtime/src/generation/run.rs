@@ -1,6 +1,6 @@
-//! The loop: ask the model, run its calls, repeat.
+//! The loop of a generation, which is one run of an agent: ask the model, run its tool calls, repeat.
 
-use super::afterwards::{self, Left, Output, Unfulfilled};
+use super::afterwards::{self, EndState, Output, Unfulfilled};
 use super::agent::Agent;
 use super::state::{Returned, State, Step};
 use super::store::{self, Closing, GENERATION, Status, Steps};
@@ -19,11 +19,11 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 /// How long a generation may run without a pause.
-const LONGEST: Duration = Duration::from_secs(3600);
+const MAX_DURATION: Duration = Duration::from_secs(3600);
 /// How long it may go on after its process was told to stop.
-const GRACE: Duration = Duration::from_secs(15);
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(15);
 /// The most bytes of all its steps.
-const LARGEST: usize = 16 << 20;
+const MAX_STEPS_BYTES: usize = 16 << 20;
 
 pub(super) struct Run {
     pub(super) runtime: Arc<Runtime>,
@@ -31,7 +31,7 @@ pub(super) struct Run {
     pub(super) agent: Agent,
     pub(super) models: Models,
     pub(super) state: State,
-    /// What a client returned for the last step's calls, by their ids.
+    /// The outputs that a client returned for the last step's calls, by their ids.
     pub(super) submitted: Vec<(String, Json)>,
     /// The calls that the client must run.
     pub(super) pending: Vec<ToolCall>,
@@ -75,14 +75,14 @@ impl Run {
         let cancel = self.cancel.take().unwrap_or_default();
         let stopped = async {
             runtime.stopping.triggered().await;
-            tokio::time::sleep(GRACE).await;
+            tokio::time::sleep(SHUTDOWN_GRACE).await;
         };
         let ended = tokio::select! {
             biased;
             () = cancel.triggered() => Err(Error::new(Code::GenerationCanceled, "The generation was canceled.")),
             ended = Box::pin(self.drive()) => ended,
             () = stopped => Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down.").transient(true)),
-            () = tokio::time::sleep(LONGEST) => {
+            () = tokio::time::sleep(MAX_DURATION) => {
                 Err(Error::new(Code::GenerationTimeout, "The generation did not end within an hour."))
             }
             () = store::keep_alive(&runtime, &project, &id) => Err(Error::internal("a heartbeat ended")),
@@ -94,7 +94,7 @@ impl Run {
         let saved = self.close(&outcome).await;
         let outcome = outcome.and_then(|outcome| saved.map(|added| Outcome { added, ..outcome }));
         if let Ok(outcome) = &outcome {
-            self.remember(outcome);
+            self.extract_memories(outcome);
         }
         outcome.map_err(|error| error.with("generation_id", id).with("trace_id", trace_id))
     }
@@ -103,7 +103,7 @@ impl Run {
         let (offers, warnings) = self.offers().await?;
         self.warnings = warnings;
         self.take_submitted(&offers);
-        self.look_up().await?;
+        self.search_knowledge().await?;
         loop {
             if !self.state.steps.is_empty() {
                 self.run_calls(&offers).await?;
@@ -124,22 +124,23 @@ impl Run {
             if is_answer {
                 return Ok((Some("end_turn"), self.check_answer(&offers).await?));
             }
-            if self.state.shown_steps().to_string().len() > LARGEST {
-                let message = format!("The steps of the generation are larger than {} MiB.", LARGEST >> 20);
+            if self.state.shown_steps().to_string().len() > MAX_STEPS_BYTES {
+                let message =
+                    format!("The steps of the generation are larger than {} MiB.", MAX_STEPS_BYTES >> 20);
                 return Err(Error::new(Code::GenerationTooLarge, message));
             }
             let steps = Steps::new(&self.state, std::mem::take(&mut self.unsaved));
             let unfinished = self.unfinished();
             let stored = self.runtime.write(move |tx| {
                 steps.write(tx)?;
-                unfinished.map_or(Ok(()), |it| it.write(tx))
+                unfinished.map_or(Ok(()), |unfinished| unfinished.write(tx))
             });
             stored.await?;
         }
     }
 
     /// Searches the knowledge for the last user message, before the first step.
-    async fn look_up(&mut self) -> Result<()> {
+    async fn search_knowledge(&mut self) -> Result<()> {
         let config = &self.agent.properties().knowledge_config;
         let more = &self.state.settings.knowledge_config;
         let is_new = self.state.steps.iter().all(|step| step.approved) && self.state.knowledge.is_none();
@@ -150,7 +151,10 @@ impl Run {
                     _ => None,
                 },
             );
-        if let Some(query) = query.filter(|_| is_new && !(config.is_null() && more.is_null())) {
+        if let Some(query) = query
+            && is_new
+            && !(config.is_null() && more.is_null())
+        {
             let caller = self.runtime.refresh(&self.caller, self.project()).await?;
             let found =
                 knowledge::context(&self.runtime, &caller, self.project(), config, more, query).await?;
@@ -173,7 +177,7 @@ impl Run {
 
     /// Ends a loop that has no answer. With an output schema, the model is asked for one.
     async fn stopped(&mut self, reason: &'static str) -> Result<End> {
-        let schema = self.schema().filter(|_| reason != "pending_approval");
+        let schema = if reason == "pending_approval" { None } else { self.schema() };
         match schema {
             Some(schema) => Ok((Some(reason), Some(self.ask_for_object(schema).await?))),
             None => Ok((Some(reason), None)),
@@ -202,9 +206,10 @@ impl Run {
     }
 
     /// Asks the model for a step. An answer that is cut off, filtered or empty is an error, and stays in the trace.
-    async fn ask(&mut self, prompt: &Prompt, aloud: bool) -> Result<Step> {
+    async fn ask(&mut self, prompt: &Prompt, streams_text: bool) -> Result<Step> {
         let tell = |text: &str| self.tell(|| Progress::Text(text.to_owned()));
-        let on_text: Option<OnText<'_>> = if aloud && self.progress.is_some() { Some(&tell) } else { None };
+        let on_text: Option<OnText<'_>> =
+            if streams_text && self.progress.is_some() { Some(&tell) } else { None };
         let answered = Box::pin(self.models.ask(&self.runtime, prompt, on_text)).await?;
         self.unsaved.push(answered.used);
         self.state.routing = answered.routing;
@@ -248,7 +253,7 @@ impl Run {
         };
         let tools: Vec<_> = active.iter().map(|offer| offer.spec.clone()).collect();
         // A local server that is given a schema can no longer call tools.
-        let schema = self.schema().filter(|_| tools.is_empty());
+        let schema = if tools.is_empty() { self.schema() } else { None };
         let prompt = Prompt { tools, tool_choice, schema, ..self.prompt() };
         self.ask(&prompt, true).await
     }
@@ -346,14 +351,18 @@ impl Run {
     async fn close(&mut self, outcome: &Result<Outcome>) -> Result<Added> {
         let id = self.state.generation_id.clone();
         let routing = self.state.routing.clone();
-        let mut left =
-            Left { warnings: self.warnings.clone(), unfulfilled: self.unfulfilled.take(), ..Left::default() };
+        let mut left = EndState {
+            warnings: self.warnings.clone(),
+            unfulfilled: self.unfulfilled.take(),
+            ..EndState::default()
+        };
         let mut filings = Vec::new();
         let mut answer = None;
         let closing = match outcome {
             Err(error) => Closing::failed(error),
             Ok(outcome) if outcome.pending.is_empty() => {
-                filings.extend(self.state.follow_ups().iter().map(|it| it.filing(&self.runtime)));
+                filings
+                    .extend(self.state.follow_ups().iter().map(|follow_up| follow_up.filing(&self.runtime)));
                 let Outcome { model, content, finish_reason, object, stop_reason, approvals, .. } =
                     outcome.clone();
                 answer = Some(content.clone());
@@ -385,13 +394,13 @@ impl Run {
             }
             let added = reply.map(|reply| reply.write(tx)).transpose()?.unwrap_or_default();
             Closing { left, ..closing }.write(tx, &generation)?;
-            waiting.map_or(Ok(()), |it| it.write_paused(tx, &runtime, &added)).map(|()| added)
+            waiting.map_or(Ok(()), |unfinished| unfinished.write_paused(tx, &runtime, &added)).map(|()| added)
         });
         closed.await.inspect_err(|error| tracing::error!(%error, "cannot store the end of a generation"))
     }
 
     /// Lets facts be extracted from a completed turn, in the background.
-    fn remember(&self, outcome: &Outcome) {
+    fn extract_memories(&self, outcome: &Outcome) {
         if !outcome.pending.is_empty() || self.agent.memory_id().is_none() {
             return;
         }

@@ -1,4 +1,5 @@
-//! A generation so far. One that pauses is stored as this, encrypted.
+//! The state of a generation, which is one run of an agent. It is stored, encrypted, when the generation pauses. A
+//! follow-up is the generation that starts once a person has decided on a held tool call.
 
 use crate::Runtime;
 use crate::guardrails::{Filing, Proposed, Subject};
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// What a request set, beside its messages. A follow-up generation inherits it.
+/// The settings of a request, apart from its messages. A follow-up generation inherits them.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Settings {
     pub(crate) attribution: Attribution,
@@ -23,7 +24,7 @@ pub(crate) struct Settings {
     pub(crate) conversation_id: Option<String>,
 }
 
-/// What came of a tool call.
+/// The result or error of a tool call.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Returned {
@@ -39,7 +40,7 @@ impl Returned {
         )
     }
 
-    /// What the model is told.
+    /// The content of the tool message that the model gets.
     pub(super) fn told(&self) -> Json {
         match self {
             Self::Result(result) => result.clone(),
@@ -52,7 +53,7 @@ impl Returned {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Step {
     pub(super) text: String,
-    /// What the provider demands back with this answer.
+    /// Reasoning data that must be sent back to the provider with this answer.
     pub(super) reasoning: Option<Reasoning>,
     pub(super) finish_reason: Finish,
     /// Empty for a call that was made without the model.
@@ -124,11 +125,11 @@ pub(crate) struct Held {
     /// The schema that the model was shown.
     #[serde(default)]
     pub(crate) parameters: Json,
-    /// What the model said with the call.
+    /// The text that the model wrote with the call.
     pub(crate) reasoning: String,
 }
 
-/// What the generation after an approval's decision starts from.
+/// The state that the generation after an approval's decision starts from.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct FollowUp {
     pub(crate) settings: Settings,
@@ -175,7 +176,7 @@ pub(super) struct State {
     pub(super) agent_version: u64,
     pub(super) settings: Settings,
     pub(super) idempotency_key: String,
-    /// What was found for the last user message.
+    /// The knowledge that was found for the last user message.
     pub(super) knowledge: Option<String>,
     pub(super) input: Vec<Message>,
     pub(super) steps: Vec<Step>,
@@ -191,7 +192,7 @@ pub(super) struct State {
 }
 
 impl State {
-    /// What the model and the tools have added.
+    /// The messages that the model and the tools have added.
     pub(super) fn response_messages(&self) -> Vec<Message> {
         self.steps.iter().flat_map(Step::messages).collect()
     }
@@ -213,7 +214,7 @@ impl State {
         calls.filter(|(_, returned)| returned.is_none()).map(|(call, _)| call.clone()).collect()
     }
 
-    /// What each approval of the turn goes on from. They share the follow-ups that are left.
+    /// The starting state for each approval of the turn. They share the follow-ups that are left.
     pub(super) fn follow_ups(&self) -> Vec<FollowUp> {
         let share = self.follow_ups_left.checked_div(self.held.len() as u64).unwrap_or(0);
         let follow_up = |held: &Held| FollowUp {

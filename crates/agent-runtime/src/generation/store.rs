@@ -1,6 +1,6 @@
 //! The records of a generation: itself and its trace. One without tool calls takes two transactions.
 
-use super::afterwards::{Left, Unfulfilled, interrupted};
+use super::afterwards::{EndState, Unfulfilled, interrupted};
 use super::state::State;
 use super::{messages, thread, unfinished};
 use crate::events::{self, Event};
@@ -18,7 +18,7 @@ const TRACE: &str = "trace";
 /// How often a running generation shows that its process is alive.
 pub(super) const HEARTBEAT: Duration = Duration::from_secs(30);
 /// After how many milliseconds without a sign of life a generation counts as interrupted.
-const ABANDONED: u64 = 120_000;
+const ABANDONED_AFTER_MS: u64 = 120_000;
 
 /// How far a generation is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub(super) enum Status {
     Failed,
 }
 
-/// Whose a stored generation is, and what it waits with.
+/// The agent and session of a stored generation, and its state if it is paused.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Origin {
@@ -133,7 +133,7 @@ impl Opening {
             kept.extend(system.as_object().cloned().unwrap_or_default());
             kept.extend([("started_at".to_owned(), json!(now)), (RUNNING.to_owned(), json!(true))]);
         })?;
-        let session = session_id.filter(|_| supersedes);
+        let session = if supersedes { session_id } else { None };
         session.map_or(Ok(()), |session| thread::expect(tx, &project, &session, &generation_id, true))
     }
 }
@@ -189,7 +189,7 @@ pub(super) struct Closing {
     pub(super) routing: Json,
     /// The encrypted state of one that pauses.
     pub(super) paused: Option<String>,
-    pub(super) left: Left,
+    pub(super) left: EndState,
 }
 
 impl Closing {
@@ -229,7 +229,7 @@ impl Closing {
             // The output itself is there, unless it is not to be kept.
             crate::records::merge(
                 system,
-                &Left { awaited: self.left.awaited.filter(|_| !keeps_content), ..self.left },
+                &EndState { awaited: if keeps_content { None } else { self.left.awaited }, ..self.left },
             );
             system.shift_remove(RUNNING);
             system.shift_remove(UNFINISHED);
@@ -293,18 +293,21 @@ pub(super) async fn keep_alive(runtime: &Runtime, project: &ProjectId, id: &str)
 /// Fails the generations whose process has died. Their tool calls may have had effects, so they are not run again.
 pub async fn fail_abandoned(runtime: &Runtime, now: formwork_model::Timestamp) -> Result<()> {
     let running = runtime.reader.objects(&marked(GENERATION, RUNNING, 200)).await?.items;
-    let silent = running.into_iter().filter(|object| now.since(object.updated_at) > ABANDONED);
+    let silent = running.into_iter().filter(|object| now.since(object.updated_at) > ABANDONED_AFTER_MS);
     for seen in silent.filter_map(Record::of).collect::<Vec<_>>() {
         let handle = runtime.handle();
         let failing = runtime.write(move |tx| {
-            if tx.find(&seen.project, GENERATION, &seen.id)?.is_none_or(|it| it.version != seen.version) {
+            if tx
+                .find(&seen.project, GENERATION, &seen.id)?
+                .is_none_or(|current| current.version != seen.version)
+            {
                 return Ok(());
             }
             unfinished::add_calls(tx, &handle, &seen)?;
-            if let Some(approval) = seen.system_part::<Left>()?.approved_by {
+            if let Some(approval) = seen.system_part::<EndState>()?.approved_by {
                 let error = interrupted(&approval);
                 let unfulfilled = Some(Unfulfilled::Failed(error.code.clone()));
-                let left = Left { unfulfilled, ..Left::default() };
+                let left = EndState { unfulfilled, ..EndState::default() };
                 return Closing { left, ..Closing::failed(&error) }.write(tx, &seen);
             }
             let message = "The process that ran this generation stopped. Send the request again.";

@@ -34,7 +34,7 @@ pub(crate) struct Said {
     pub(crate) generation_id: Option<String>,
     /// The tool calls and results that led to a reply.
     pub(crate) steps: Vec<Message>,
-    /// What the provider attached to the reply's text.
+    /// The reasoning data that the provider attached to the reply's text.
     pub(crate) reasoning: Option<Reasoning>,
 }
 
@@ -56,7 +56,7 @@ pub(super) fn expect(
     Ok(())
 }
 
-/// What a generation that ends or pauses adds.
+/// The message that a generation adds to its conversation when it ends or pauses.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Reply {
     project: ProjectId,
@@ -69,7 +69,7 @@ pub(super) struct Reply {
     content: Option<String>,
 }
 
-/// What became of a [`Reply`].
+/// The result of adding a [`Reply`] to its conversation.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum Added {
     /// There was nothing to add, or nothing to add it to.
@@ -128,9 +128,8 @@ impl Reply {
             tx.rewrite(&session, |_, system| merge(system, &active))?;
             self.conversation_id = state.conversation_id;
         }
-        let (Some(id), Some(content)) = (self.conversation_id, self.content) else {
-            return Ok(Added::Nothing);
-        };
+        let Some(id) = self.conversation_id else { return Ok(Added::Nothing) };
+        let Some(content) = self.content else { return Ok(Added::Nothing) };
         if tx.find(&self.project, "conversation", &id)?.is_none() {
             return Ok(Added::Nothing);
         }
@@ -145,7 +144,7 @@ impl Reply {
 fn withdraw(steps: &mut [Message], held: &[Held]) {
     for step in steps {
         if let Message::Tool { content, .. } = step
-            && held.iter().any(|it| content["approval_id"] == it.approval_id)
+            && held.iter().any(|call| content["approval_id"] == call.approval_id)
         {
             let message = "The call did not run. Its reply ended before an approval was requested.";
             *content = json!({ "error": { "message": message } });

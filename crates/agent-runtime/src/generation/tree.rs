@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// The most traces and levels of the nested tree. The page reaches the rest.
 const MOST_TRACES: usize = 1000;
-const DEEPEST: usize = 24;
+const MAX_DEPTH: usize = 24;
 
 pub(super) fn route() -> Route {
     let trace = json!({ "$ref": "#/components/schemas/Trace" });
@@ -63,7 +63,9 @@ async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let root = root.filter(|root| caller.may("traces:GetTraceTree", root)).unwrap_or(trace);
     let mut answer = nested(&runtime, &caller, root).await?;
     answer["data"] = page.items.into();
-    (answer["total"], answer["limit"], answer["offset"]) = (json!(page.total), json!(limit), json!(offset));
+    answer["total"] = json!(page.total);
+    answer["limit"] = json!(limit);
+    answer["offset"] = json!(offset);
     Ok(Reply::Json(200, answer))
 }
 
@@ -81,7 +83,7 @@ async fn nested(runtime: &Runtime, caller: &Caller, root: Record) -> Result<Json
     // Each with the index of its parent, and its depth.
     let mut nodes = vec![(node(&root)?, 0, 0)];
     let mut next = 0;
-    while next < nodes.len() && nodes[next].2 < DEEPEST {
+    while next < nodes.len() && nodes[next].2 < MAX_DEPTH {
         let id = nodes[next].0["id"].as_str().unwrap_or_default().to_owned();
         let depth = nodes[next].2;
         let room = MOST_TRACES - nodes.len();

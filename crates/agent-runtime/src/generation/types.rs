@@ -1,4 +1,4 @@
-//! What a generation is asked, and what comes of it.
+//! The request, progress and outcome of a generation, which is one run of an agent.
 
 use super::{Added, messages};
 use crate::Permit;
@@ -7,7 +7,7 @@ use formwork_model::Json;
 use formwork_server::Shutdown;
 use serde_json::json;
 
-/// What an agent is asked. The caller's lineage gives the trigger, run, node, parent trace and depth.
+/// A request to run an agent. The caller's lineage gives the trigger, run, node, parent trace and depth.
 #[derive(Debug, Default)]
 pub struct Request {
     /// The conversation so far. It may hold earlier tool calls and their results.
@@ -48,7 +48,7 @@ pub struct Request {
     pub permit: Option<Permit>,
 }
 
-/// What happens during a generation, for a client that follows it.
+/// An event during a generation, for a client that follows it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Progress {
     /// A piece of the answer.
@@ -90,9 +90,9 @@ pub struct Outcome {
     /// The ids of the approvals that it, or an agent that it called, left pending. Their calls have not run: see
     /// [`after_approvals`](super::after_approvals).
     pub approvals: Vec<String>,
-    /// What the agent had to do without, such as a deleted tool.
+    /// Warnings about anything that the agent had to do without, such as a deleted tool.
     pub warnings: Vec<String>,
-    /// What its session or conversation got.
+    /// The message that was added to its session or conversation, if any.
     pub added: Added,
     /// The tokens of all its model calls.
     pub tokens: Tokens,
@@ -104,7 +104,7 @@ impl Outcome {
         if self.pending.is_empty() { "completed" } else { "requires_action" }
     }
 
-    /// What the client must do, or null.
+    /// The tool calls that the client must answer, or null.
     pub fn required_action(&self) -> Json {
         if self.pending.is_empty() {
             return Json::Null;

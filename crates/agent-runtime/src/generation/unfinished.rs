@@ -23,7 +23,7 @@ impl Unfinished {
         let generation = tx.find(&self.project, GENERATION, &self.generation_id)?;
         // The write of a canceled generation may arrive after its end.
         let is_open =
-            |it: &Record| [RUNNING, PAUSED].iter().any(|mark| it.doc["system"].get(*mark).is_some());
+            |record: &Record| [RUNNING, PAUSED].iter().any(|mark| record.doc["system"].get(*mark).is_some());
         if let Some(generation) = generation.filter(is_open) {
             tx.rewrite(&generation, |_, system| {
                 system.insert(UNFINISHED.to_owned(), json!(self.sealed));
@@ -73,7 +73,7 @@ impl Run {
 pub(super) fn add_calls(tx: &mut Tx<'_>, runtime: &Runtime, generation: &Record) -> Result<()> {
     let Some(sealed) = generation.doc["system"][UNFINISHED].as_str() else { return Ok(()) };
     let opened = runtime.unseal(&generation.id, sealed).ok();
-    let Some(reply) = opened.and_then(|it| serde_json::from_value::<Reply>(it).ok()) else {
+    let Some(reply) = opened.and_then(|json| serde_json::from_value::<Reply>(json).ok()) else {
         // An error would block the session, and the search for other interrupted generations, for ever.
         tracing::error!(
             generation = generation.id.as_str(),
@@ -88,7 +88,7 @@ pub(super) fn add_calls(tx: &mut Tx<'_>, runtime: &Runtime, generation: &Record)
 /// may have died a moment ago, or may still run it, or it may wait for a client.
 pub(crate) async fn add_calls_of_replaced(runtime: &Runtime, project: &ProjectId, id: &str) -> Result<()> {
     let seen = runtime.find(project, GENERATION, id).await?;
-    if seen.is_none_or(|it| it.doc["system"].get(UNFINISHED).is_none()) {
+    if seen.is_none_or(|record| record.doc["system"].get(UNFINISHED).is_none()) {
         return Ok(());
     }
     let handle = runtime.handle();

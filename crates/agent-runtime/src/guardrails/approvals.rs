@@ -1,4 +1,5 @@
-//! The record of an approval, and how one is filed. The topic `approvals` decides on it.
+//! The record of an approval, and how one is filed. An approval holds a tool call, a node or a transition until a
+//! person decides on it, which `crate::approvals` handles.
 
 use crate::events::{self, Event};
 use crate::{Record, Result, Tx};
@@ -201,7 +202,7 @@ pub(crate) struct Waiting {
     pub(crate) causes: Vec<String>,
 }
 
-/// What a decision sets.
+/// The properties that a decision sets on an approval.
 #[derive(Clone, Debug, Serialize)]
 #[expect(clippy::struct_field_names, reason = "the names are those of the properties")]
 pub(crate) struct Resolution {

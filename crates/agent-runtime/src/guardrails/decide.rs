@@ -1,4 +1,5 @@
-//! What one guardrail says of one call. No I/O.
+//! Evaluates one guardrail for one tool call. A guardrail puts the call in a class: A runs, B runs if its guard
+//! expression holds, C needs an approval, and D is blocked. No I/O.
 
 use crate::logic;
 use crate::whole::Whole;
@@ -8,7 +9,7 @@ use formwork_secret::Wipe;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-/// What happens to a call, from the mildest to the strictest.
+/// The decision on a call, from the mildest to the strictest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Decision {
     #[default]
@@ -150,7 +151,7 @@ fn first_missing(expression: &Json, data: &Json) -> Option<String> {
             let is_ours =
                 |path: &String| path.split('.').next().is_some_and(|first| data.get(first).is_some());
             let missing =
-                path.filter(is_ours).filter(|_| logic::evaluate(expression, data) == Ok(Json::Null));
+                path.filter(|path| is_ours(path) && logic::evaluate(expression, data) == Ok(Json::Null));
             missing.or_else(|| members.values().find_map(|member| first_missing(member, data)))
         }
         _ => None,
@@ -160,12 +161,12 @@ fn first_missing(expression: &Json, data: &Json) -> Option<String> {
 /// The decision and its reason. `data` is an error if the guardrail's context could not be fetched.
 pub(super) fn decide(guardrail: &Guardrail, data: Result<&Json, &str>) -> (Decision, Ruling) {
     let evaluate = |expression: &Json| value(expression, data?);
-    let class_of = |value: &Json| Class::deserialize(value).ok().filter(|_| value.is_string());
+    let class_of = |value: &Json| if value.is_string() { Class::deserialize(value).ok() } else { None };
     let given = match class_of(&guardrail.class) {
         // A fixed `D` needs no context, and must not become something milder without one.
         Some(Class::D) => Ok(Class::D),
         _ => evaluate(&guardrail.class)
-            .and_then(|it| class_of(&it).ok_or_else(|| "`class` gave no class".to_owned())),
+            .and_then(|result| class_of(&result).ok_or_else(|| "`class` gave no class".to_owned())),
     };
     let (class, mut reason) = match given {
         Ok(class) => (class, format!("class {class:?}")),

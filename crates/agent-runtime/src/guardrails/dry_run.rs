@@ -1,6 +1,6 @@
 //! `evaluate-guardrail`: what a guardrail would say of a call. No call runs, and no approval is filed.
 
-use super::{Gate, Question, counts};
+use super::{CallFacts, Gate, counts};
 use crate::route::{Call, Reply, Route};
 use crate::tools::{Arguments, Scope};
 use crate::{Caller, Permit, Record, Result, Runtime};
@@ -34,7 +34,7 @@ struct Body {
 
 /// The answer shows what the guardrail reads, so the caller must be allowed to get that. Returns the permit for the call
 /// of the context tool.
-async fn demand_sources(runtime: &Runtime, caller: &Caller, record: &Record) -> Result<Option<Permit>> {
+async fn authorise_sources(runtime: &Runtime, caller: &Caller, record: &Record) -> Result<Option<Permit>> {
     let opened = super::open(runtime, record)?;
     let project = &record.project;
     if opened.expose().variables().iter().any(|path| path.starts_with("runtime.usage")) {
@@ -54,13 +54,15 @@ async fn evaluate(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         Some(id) => Some(runtime.readable(&caller, "tools:GetTool", "tool", id).await?),
         None => None,
     };
-    let call_permit = demand_sources(&runtime, &caller, &guardrail).await?;
-    runtime.write(move |tx| [permit].into_iter().chain(call_permit).try_for_each(|it| tx.audit(it))).await?;
+    let call_permit = authorise_sources(&runtime, &caller, &guardrail).await?;
+    runtime
+        .write(move |tx| [permit].into_iter().chain(call_permit).try_for_each(|permit| tx.audit(permit)))
+        .await?;
     let gate = Gate { context: guardrail_context.into(), ..Gate::default() };
     let scope = Scope::new(&runtime, &caller, &guardrail.project, &gate);
     let name = tool.as_ref().and_then(|tool| tool.text("name"));
     let counts = counts::add(&scope, runtime.now(), 0).await?;
-    let question = Question { tool_id: tool_id.as_deref(), name, action: None, arguments: &args, counts };
+    let question = CallFacts { tool_id: tool_id.as_deref(), name, action: None, arguments: &args, counts };
     let (verdict, read) = Box::pin(question.ask(&scope, &guardrail)).await?;
     Ok(Reply::Json(
         200,

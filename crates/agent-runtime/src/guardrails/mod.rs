@@ -1,4 +1,4 @@
-//! Guardrails on tool calls, and the approvals that they ask for.
+//! Guardrails: rules of a project, agent or tool that allow a tool call, block it, or hold it for a person's approval.
 
 pub mod approvals;
 mod counts;
@@ -43,14 +43,14 @@ impl Verdict {
         self.version.map(|version| format!("{}@{version}", self.guardrail_id))
     }
 
-    /// What a model is told of a call that did not run.
+    /// The result that a model gets for a call that did not run.
     pub(crate) fn told(&self) -> Json {
         let reason = format!("A guardrail stopped the call: {}.", self.ruling.reason);
         json!({ "status": self.decision.name(), "guardrail_id": self.guardrail_id, "reason": reason })
     }
 
     /// An error unless the call may run now.
-    pub(crate) fn demand(self, tool: &str) -> Result<()> {
+    pub(crate) fn ensure_allowed(self, tool: &str) -> Result<()> {
         let Self { decision, guardrail_id, ruling: Ruling { reason, .. }, .. } = self;
         let stopped = format!("The guardrail '{guardrail_id}' stopped the call of `{tool}`: {reason}.");
         let error = match decision {
@@ -118,7 +118,7 @@ pub(crate) async fn judge(
     let counts = counts::add(scope, now, is_counted.into()).await?;
     let name = tool.map(Tool::name).or(action);
     let tool_id = tool.and_then(|tool| tool.id.as_deref());
-    let question = Question { tool_id, name, action, arguments, counts };
+    let question = CallFacts { tool_id, name, action, arguments, counts };
     let strictest = Box::pin(question.strictest(scope, &ids)).await;
     if is_counted && !strictest.as_ref().is_ok_and(|verdict| verdict.decision == Decision::Execute) {
         counts::add(scope, now, -1).await?;
@@ -177,7 +177,7 @@ pub(crate) async fn judge(
 }
 
 /// A call, as guardrails are asked about it.
-struct Question<'q> {
+struct CallFacts<'q> {
     tool_id: Option<&'q str>,
     name: Option<&'q str>,
     action: Option<&'q str>,
@@ -185,7 +185,7 @@ struct Question<'q> {
     counts: Counts,
 }
 
-impl Question<'_> {
+impl CallFacts<'_> {
     async fn strictest(&self, scope: &Scope<'_>, ids: &[&str]) -> Result<Verdict> {
         let mut strictest = Verdict::default();
         for id in ids {

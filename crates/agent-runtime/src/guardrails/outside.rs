@@ -7,7 +7,7 @@ use crate::{Caller, Record, Result, Runtime};
 use formwork_model::{Json, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// What came of a call.
+/// The outcome of a tool call that guardrails have checked.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Judged {
     /// It ran, and this is its result.

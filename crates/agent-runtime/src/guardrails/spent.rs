@@ -74,7 +74,9 @@ async fn sum(scope: &Scope<'_>, millis: u64, run: Option<&str>) -> Result<Option
             }
             let event: Event = event.decode()?;
             let in_tokens = event.components.iter().filter(|component| component.unit.contains("token"));
-            tokens = in_tokens.filter_map(|it| it.quantity.as_u64()).fold(tokens, u64::saturating_add);
+            tokens = in_tokens
+                .filter_map(|component| component.quantity.as_u64())
+                .fold(tokens, u64::saturating_add);
             cost = cost.zip(event.cost_usd).map(|(sum, more)| sum + more);
         }
         end = query.offset;

@@ -20,7 +20,7 @@ enum Strategy {
     Size,
 }
 
-/// What a request or a rule says of how to cut a text.
+/// The settings of a request or a rule for splitting a text into chunks.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Chunking {
     #[serde(rename = "chunk_strategy", skip_serializing_if = "Option::is_none")]
@@ -52,7 +52,7 @@ impl Chunking {
     }
 }
 
-/// What a converter may do with an address that it is given.
+/// The use that a signed URL allows a converter.
 #[derive(Clone, Copy)]
 pub(crate) enum Purpose {
     Download,
@@ -143,7 +143,7 @@ fn chunks_of(document: &Record) -> ListQuery {
     ListQuery { limit: 1, ..query("document_chunk", vec![document.project.clone()], linked) }
 }
 
-/// What `get-document-status` shows. Chunks are written all at once, so progress is 0 or 100.
+/// The response of `get-document-status`. Chunks are written all at once, so progress is 0 or 100.
 pub(crate) async fn status(runtime: &Runtime, document: &Record) -> Result<Json> {
     let Ingestion { status, error, error_message, total_pages, skipped_pages, .. } =
         Ingestion::of(document)?.unwrap_or_default();

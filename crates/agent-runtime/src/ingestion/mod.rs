@@ -18,7 +18,7 @@ use crate::{Result, Runtime};
 use std::sync::Arc;
 use tokio::sync::{Semaphore, oneshot};
 
-/// The places of files that are being parsed.
+/// The semaphore that limits how many files are parsed at once.
 struct Parsers(Arc<Semaphore>);
 
 impl Default for Parsers {
@@ -35,12 +35,13 @@ pub(crate) async fn extract(
     bytes: Arc<[u8]>,
 ) -> Result<Pages> {
     let place = runtime.state::<Parsers>().0.clone().acquire_owned().await;
-    let ((tell, told), content_type) = (oneshot::channel(), content_type.to_owned());
+    let (sender, receiver) = oneshot::channel();
+    let content_type = content_type.to_owned();
     // Not one of tokio's threads, which a stopping process would wait for.
     let started = std::thread::Builder::new().spawn(move || {
         let _place = place;
-        let _ = tell.send(parser::pages(format, content_type, bytes.to_vec()));
+        let _ = sender.send(parser::pages(format, content_type, bytes.to_vec()));
     });
     started.map_err(|error| parser::not_started(&error))?;
-    told.await.unwrap_or_else(|_| Err(parser::failed("the parser failed on it")))
+    receiver.await.unwrap_or_else(|_| Err(parser::failed("the parser failed on it")))
 }

@@ -22,12 +22,14 @@ fn tidy(text: &str) -> String {
     let mut parts = text.split("\u{1b}[");
     let first = parts.next();
     let rest = parts.map(|part| {
-        let code = part.trim_start_matches(|it: char| it.is_ascii_digit() || it == ';');
-        code.strip_prefix(|it: char| it.is_ascii_alphabetic()).unwrap_or(part)
+        let code = part.trim_start_matches(|character: char| character.is_ascii_digit() || character == ';');
+        code.strip_prefix(|character: char| character.is_ascii_alphabetic()).unwrap_or(part)
     });
     let text: String = first.into_iter().chain(rest).collect();
     let text = text.replace("\r\n", "\n").replace(['\r', FORM_FEED], "\n");
-    text.replace(|it: char| it.is_control() && it != '\n' && it != '\t', "").trim().to_owned()
+    text.replace(|character: char| character.is_control() && character != '\n' && character != '\t', "")
+        .trim()
+        .to_owned()
 }
 
 impl Pages {
@@ -61,7 +63,7 @@ impl Pages {
     }
 }
 
-/// What a converter answers.
+/// The response of a converter, which is a tool or agent that turns a file into text.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Converted {
     Ready(Pages),
@@ -96,8 +98,8 @@ impl Converted {
             (Json::Object(_), Ok(Output { pages: Some(pages), .. })) => {
                 let mut texts: Vec<String> = Vec::new();
                 for (place, Page { text, number }) in (1..).zip(pages) {
-                    let number =
-                        number.map_or(Some(place), |it| formwork_model::as_text(&it).parse::<usize>().ok());
+                    let number = number
+                        .map_or(Some(place), |number| formwork_model::as_text(&number).parse::<usize>().ok());
                     let Some(number) = number.filter(|number| (1..=MOST_PAGES).contains(number)) else {
                         return Err(invalid(&format!(
                             "has a `page_number` that is not from 1 to {MOST_PAGES}"

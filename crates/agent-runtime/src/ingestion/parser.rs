@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// The argument that makes the program a parser.
 const ARGUMENT: &str = "__extract-text";
 /// How long a file may be parsed.
-const TIME: Duration = Duration::from_secs(60);
+const TIME_LIMIT: Duration = Duration::from_secs(60);
 /// How much memory the process may use, in KiB.
 const MOST_MEMORY: u64 = 1 << 20;
 /// How often both are checked.
@@ -50,7 +50,7 @@ fn serve() -> io::Result<()> {
     input.read_line(&mut line)?;
     input.read_to_end(&mut bytes)?;
     let (format, content_type): (Format, String) = serde_json::from_str(&line)?;
-    let pages = watched(MOST_MEMORY, move || parse(format, &content_type, &bytes));
+    let pages = run_with_limits(MOST_MEMORY, move || parse(format, &content_type, &bytes));
     let mut output = io::stdout().lock();
     output.write_all(&serde_json::to_vec(&pages)?)?;
     output.flush()
@@ -58,8 +58,9 @@ fn serve() -> io::Result<()> {
 
 /// The text of a file. This blocks.
 pub(super) fn pages(format: Format, content_type: String, bytes: Vec<u8>) -> Result<Pages> {
-    let Some(program) = PROGRAM.get().filter(|_| format != Format::Text) else {
-        return watched(u64::MAX, move || parse(format, &content_type, &bytes));
+    let program = if format == Format::Text { None } else { PROGRAM.get() };
+    let Some(program) = program else {
+        return run_with_limits(u64::MAX, move || parse(format, &content_type, &bytes));
     };
     let mut command = Command::new(program);
     command.arg(ARGUMENT).env_clear().stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
@@ -78,7 +79,7 @@ pub(super) fn not_started(error: &io::Error) -> Error {
 }
 
 fn parse(format: Format, content_type: &str, bytes: &[u8]) -> Result<Pages> {
-    let deadline = Instant::now() + TIME;
+    let deadline = Instant::now() + TIME_LIMIT;
     match format {
         Format::Text => decode(bytes, content_type).and_then(|text| Pages::of_text(&text)),
         Format::Html => text::of_html(bytes, content_type, deadline),
@@ -87,15 +88,21 @@ fn parse(format: Format, content_type: &str, bytes: &[u8]) -> Result<Pages> {
 }
 
 /// Runs a parser on a thread, and stops waiting when it takes too long or the process uses too much memory.
-fn watched(most_memory: u64, parse: impl FnOnce() -> Result<Pages> + Send + 'static) -> Result<Pages> {
-    let ((tell, told), began) = (mpsc::channel(), Instant::now());
+fn run_with_limits(
+    most_memory: u64,
+    parse: impl FnOnce() -> Result<Pages> + Send + 'static,
+) -> Result<Pages> {
+    let (sender, receiver) = mpsc::channel();
+    let began = Instant::now();
     let thread = std::thread::Builder::new().name("ingestion".to_owned()).stack_size(STACK);
-    thread.spawn(move || drop(tell.send(parse()))).map_err(|error| not_started(&error))?;
+    thread.spawn(move || drop(sender.send(parse()))).map_err(|error| not_started(&error))?;
     loop {
-        match told.recv_timeout(INTERVAL) {
+        match receiver.recv_timeout(INTERVAL) {
             Ok(pages) => return pages,
             Err(RecvTimeoutError::Disconnected) => return Err(failed("the parser failed on it")),
-            _ if began.elapsed() > 2 * TIME => return Err(failed("parsing it takes too long. Split it")),
+            _ if began.elapsed() > 2 * TIME_LIMIT => {
+                return Err(failed("parsing it takes too long. Split it"));
+            }
             _ if memory().is_some_and(|used| used > most_memory) => {
                 return Err(failed("parsing it takes too much memory. Split it"));
             }
@@ -116,7 +123,8 @@ mod tests {
     #[test]
     fn a_parser_is_given_up_when_the_process_uses_too_much_memory() {
         let (_open, never) = mpsc::channel::<()>();
-        let result = watched(1, move || never.recv().map_or(Ok(Pages::default()), |()| Pages::of_text("a")));
+        let result =
+            run_with_limits(1, move || never.recv().map_or(Ok(Pages::default()), |()| Pages::of_text("a")));
         assert!(result.is_err_and(|error| error.message.contains("too much memory")));
     }
 }

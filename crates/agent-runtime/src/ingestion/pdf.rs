@@ -26,7 +26,7 @@ const fn shift(x: f32, y: f32) -> Matrix {
 }
 
 /// The first transformation, and then the second.
-fn times(first: Matrix, second: Matrix) -> Matrix {
+fn multiply(first: Matrix, second: Matrix) -> Matrix {
     let row = |x: f32, y: f32| (x * second[0] + y * second[2], x * second[1] + y * second[3]);
     let across = row(first[0], first[1]);
     let up = row(first[2], first[3]);
@@ -77,12 +77,12 @@ struct Pen<'d> {
 
 impl Pen<'_> {
     fn next_line(&mut self, x: f32, y: f32) {
-        self.line = times(shift(x, y), self.line);
+        self.line = multiply(shift(x, y), self.line);
         self.text = self.line;
     }
 
     fn advance(&mut self, distance: f32) {
-        self.text = times(shift(distance * self.stretch, 0.0), self.text);
+        self.text = multiply(shift(distance * self.stretch, 0.0), self.text);
     }
 }
 
@@ -138,14 +138,18 @@ impl<'d> Reader<'d> {
         };
         self.draw(&all, &own.into_iter().chain(inherited).collect::<Vec<_>>(), pen, 0)?;
         let Page { text, unknown, .. } = std::mem::take(&mut self.page);
-        Ok(if unknown > text.chars().filter(|it| !it.is_whitespace()).count() { String::new() } else { text })
+        Ok(if unknown > text.chars().filter(|character| !character.is_whitespace()).count() {
+            String::new()
+        } else {
+            text
+        })
     }
 
     fn resource(&self, resources: &[&'d Dictionary], kind: &[u8], name: &[u8]) -> Option<&'d Object> {
         let document = self.document;
-        resources
-            .iter()
-            .find_map(|it| document.get_dict_in_dict(it, kind).ok()?.get_deref(name, document).ok())
+        resources.iter().find_map(|dictionary| {
+            document.get_dict_in_dict(dictionary, kind).ok()?.get_deref(name, document).ok()
+        })
     }
 
     fn draw(
@@ -168,7 +172,7 @@ impl<'d> Reader<'d> {
                 ("q", _) if saved.len() < MOST_SAVED => saved.push(pen.clone()),
                 ("Q", _) => pen = saved.pop().unwrap_or(pen),
                 ("cm", numbers) => {
-                    pen.transform = times(numbers.try_into().unwrap_or(IDENTITY), pen.transform);
+                    pen.transform = multiply(numbers.try_into().unwrap_or(IDENTITY), pen.transform);
                 }
                 ("BT" | "Tm", numbers) => {
                     pen.line = numbers.try_into().unwrap_or(IDENTITY);
@@ -183,7 +187,10 @@ impl<'d> Reader<'d> {
                 ("Tc", &[spacing]) => pen.letter_spacing = spacing,
                 ("Tw", &[spacing]) => pen.word_spacing = spacing,
                 ("Tz", &[percent]) => pen.stretch = percent / 100.0,
-                ("Tf", &[size]) => (pen.font, pen.size) = (self.font(resources, name), size),
+                ("Tf", &[size]) => {
+                    pen.font = self.font(resources, name);
+                    pen.size = size;
+                }
                 ("T*" | "'" | "\"", numbers) => {
                     if let &[word, letter] = numbers {
                         pen.word_spacing = word;
@@ -195,7 +202,10 @@ impl<'d> Reader<'d> {
                 }
                 ("Tj", _) => self.show(&mut pen, &operands)?,
                 ("TJ", _) => {
-                    self.show(&mut pen, operands.iter().filter_map(|it| it.as_array().ok()).flatten())?;
+                    self.show(
+                        &mut pen,
+                        operands.iter().filter_map(|operand| operand.as_array().ok()).flatten(),
+                    )?;
                 }
                 ("Do", _) => self.form(resources, name, &pen, depth)?,
                 _ => {}
@@ -226,7 +236,7 @@ impl<'d> Reader<'d> {
         }
         let matrix = form.dict.get(b"Matrix").and_then(Object::as_array).into_iter().flatten();
         let matrix: Vec<f32> = matrix.filter_map(|number| number.as_float().ok()).collect();
-        let transform = times(matrix.try_into().unwrap_or(IDENTITY), pen.transform);
+        let transform = multiply(matrix.try_into().unwrap_or(IDENTITY), pen.transform);
         let own = self.document.get_dict_in_dict(&form.dict, b"Resources").into_iter();
         let resources: Vec<&Dictionary> = own.chain(resources.iter().copied()).collect();
         self.draw(&content(form)?, &resources, Pen { transform, ..pen.clone() }, depth + 1)
@@ -243,7 +253,8 @@ impl<'d> Reader<'d> {
                 self.page.unknown += bytes.len();
                 continue;
             };
-            let ((text, unknown), at) = (font.text(bytes), times(pen.text, pen.transform));
+            let (text, unknown) = font.text(bytes);
+            let at = multiply(pen.text, pen.transform);
             // How far the pen has jumped along the line and across it, in heights of a line.
             let x = at[4] - self.page.end.0;
             let y = at[5] - self.page.end.1;
@@ -270,7 +281,7 @@ impl<'d> Reader<'d> {
                     width * pen.size + pen.letter_spacing + if is_space { pen.word_spacing } else { 0.0 },
                 );
             }
-            let at = times(pen.text, pen.transform);
+            let at = multiply(pen.text, pen.transform);
             page.end = (at[4], at[5]);
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! What text extraction needs of a PDF font: the characters of its codes, and how far each moves the pen.
+//! The parts of a PDF font that text extraction needs: the characters of its codes, and how far each moves the pen.
 
 use lopdf::{Dictionary, Document, Encoding, Object};
 use std::collections::BTreeMap;
@@ -40,12 +40,14 @@ fn run<'d>(first: i64, widths: impl IntoIterator<Item = &'d Object>, scale: f32)
 fn glyph_names(document: &Document, font: &Dictionary) -> BTreeMap<u8, Vec<u8>> {
     let mut names = BTreeMap::new();
     let encoding = font.get_deref(b"Encoding", document).ok();
-    let changes = encoding.and_then(|it| it.as_dict().ok());
-    if encoding.is_none() || changes.is_some_and(|it| !it.has(b"BaseEncoding")) {
+    let changes = encoding.and_then(|object| object.as_dict().ok());
+    if encoding.is_none() || changes.is_some_and(|dictionary| !dictionary.has(b"BaseEncoding")) {
         let descriptor = document.get_dict_in_dict(font, b"FontDescriptor");
+        let program = descriptor
+            .and_then(|dictionary| dictionary.get_deref(b"FontFile", document))
+            .and_then(Object::as_stream);
         let program =
-            descriptor.and_then(|it| it.get_deref(b"FontFile", document)).and_then(Object::as_stream);
-        let program = program.and_then(|it| it.get_plain_content_with_limit(LARGEST_MAP)).unwrap_or_default();
+            program.and_then(|stream| stream.get_plain_content_with_limit(LARGEST_MAP)).unwrap_or_default();
         let text = String::from_utf8_lossy(&program);
         let clear = text.split("eexec").next().unwrap_or_default().replace('/', " /");
         for words in clear.split_whitespace().collect::<Vec<_>>().windows(4) {
@@ -57,7 +59,7 @@ fn glyph_names(document: &Document, font: &Dictionary) -> BTreeMap<u8, Vec<u8>> 
         }
     }
     let mut code = 0_i64;
-    for item in changes.map(|it| array(document, it, b"Differences")).unwrap_or_default() {
+    for item in changes.map(|dictionary| array(document, dictionary, b"Differences")).unwrap_or_default() {
         match item {
             Object::Integer(next) => code = *next,
             Object::Name(name) => {
@@ -85,11 +87,13 @@ impl<'d> Font<'d> {
     pub(super) fn read(document: &'d Document, font: &'d Dictionary) -> Self {
         let encoding = font.get_font_encoding_with_limit(document, LARGEST_MAP).ok();
         let number = |dictionary: &'d Dictionary, name: &[u8]| dictionary.get_deref(name, document).ok();
-        let Some(Ok(descendant)) = array(document, font, b"DescendantFonts").first().map(|it| it.as_dict())
+        let Some(Ok(descendant)) =
+            array(document, font, b"DescendantFonts").first().map(|object| object.as_dict())
         else {
             // Only a font of type 3 has a matrix, and with it units of its own.
-            let scale = array(document, font, b"FontMatrix").first().and_then(|it| it.as_float().ok());
-            let first = number(font, b"FirstChar").and_then(|it| it.as_i64().ok()).unwrap_or(0);
+            let scale =
+                array(document, font, b"FontMatrix").first().and_then(|object| object.as_float().ok());
+            let first = number(font, b"FirstChar").and_then(|object| object.as_i64().ok()).unwrap_or(0);
             let widths = run(first, array(document, font, b"Widths"), scale.unwrap_or(0.001));
             let widest = widths.iter().map(|(.., width)| width.abs()).fold(0.0, f32::max);
             let em = if scale.is_some() && widest > 0.0 { widest } else { 1.0 };
@@ -119,17 +123,21 @@ impl<'d> Font<'d> {
         }
         widths.sort_by_key(|(first, ..)| *first);
         let default_width =
-            number(descendant, b"DW").and_then(|it| it.as_float().ok()).unwrap_or(1000.0) * 0.001;
+            number(descendant, b"DW").and_then(|object| object.as_float().ok()).unwrap_or(1000.0) * 0.001;
         // For a composite font without a table, the library falls back on a Latin encoding, which gives nonsense.
-        let encoding =
-            encoding.filter(|it| matches!(it, Encoding::UnicodeMapEncoding(_) | Encoding::SimpleEncoding(_)));
+        let encoding = encoding.filter(|encoding| {
+            matches!(encoding, Encoding::UnicodeMapEncoding(_) | Encoding::SimpleEncoding(_))
+        });
         Self { encoding, named: BTreeMap::new(), code_length: 2, widths, default_width, em: 1.0 }
     }
 
     /// The characters of a string, as far as they are known, and how many of its codes have none.
     pub(super) fn text(&self, bytes: &[u8]) -> (String, usize) {
         let decode = |bytes: &[u8]| {
-            self.encoding.as_ref().and_then(|it| it.bytes_to_string(bytes).ok()).unwrap_or_default()
+            self.encoding
+                .as_ref()
+                .and_then(|encoding| encoding.bytes_to_string(bytes).ok())
+                .unwrap_or_default()
         };
         let decoded: String = if self.named.is_empty() {
             decode(bytes)

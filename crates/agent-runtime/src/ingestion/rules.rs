@@ -8,7 +8,7 @@ use formwork_platform::glob_matches;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::cmp::Reverse;
 
-/// What we extract ourselves.
+/// A format whose text Formwork extracts without a converter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Format {
     Text,
@@ -76,7 +76,7 @@ struct Matching {
     content_type_glob: String,
 }
 
-/// What is tried for a file, in this order. It has at least one of the two.
+/// The ways to get a file's text, which are tried in this order. It has at least one of the two.
 pub(crate) struct Plan {
     pub(crate) format: Option<Format>,
     pub(crate) rule: Option<Rule>,
@@ -84,7 +84,8 @@ pub(crate) struct Plan {
 
 /// The content type of a file, or else the one that its name implies.
 pub(crate) fn media_type(declared: Option<&str>, filename: Option<&str>) -> String {
-    let extension = filename.and_then(|name| name.rsplit_once('.')).map(|(_, it)| it.to_ascii_lowercase());
+    let extension =
+        filename.and_then(|name| name.rsplit_once('.')).map(|(_, extension)| extension.to_ascii_lowercase());
     let implied = match extension.as_deref() {
         Some("pdf") => "application/pdf",
         Some("txt") => "text/plain",

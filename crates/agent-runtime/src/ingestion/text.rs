@@ -44,7 +44,7 @@ impl Read for Timed<'_> {
     }
 }
 
-/// What a page shows, without scripts, styles and the addresses of links.
+/// The visible text of a page, without scripts, styles and the addresses of links.
 pub(super) fn of_html(bytes: &[u8], content_type: &str, deadline: Instant) -> Result<Pages> {
     // A page that declares its encoding in ASCII is not UTF-16, whatever it says.
     let own =

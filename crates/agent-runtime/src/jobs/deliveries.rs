@@ -24,9 +24,9 @@ const PUBLIC_URL: &str = "FORMWORK_PUBLIC_URL";
 /// The time that a receiver has to respond.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 /// How many characters of a response are stored.
-const KEPT: usize = 2000;
+const MAX_STORED_CHARS: usize = 2000;
 /// How many bytes are read: enough that a secret which begins in the stored part is seen whole.
-const READ: usize = 64 << 10;
+const MAX_READ_BYTES: usize = 64 << 10;
 
 /// The properties of a delivery.
 #[derive(Deserialize)]
@@ -104,7 +104,7 @@ pub(super) async fn attempt(
         };
         return lease.write(runtime, discard).await;
     };
-    let (status_code, body, may_pass_later) =
+    let (status_code, body, is_retryable) =
         match send(runtime, &webhook, &delivery, &properties, timeout).await {
             Ok((status, body)) => (Some(status), body, true),
             Err(error) => (None, error.to_string(), error.transient),
@@ -117,10 +117,8 @@ pub(super) async fn attempt(
             let now = tx.now()?;
             let made = delivery.system_part::<Attempts>()?.count;
             let succeeded = status_code.is_some_and(|status| (200..300).contains(&status));
-            let next = PAUSES
-                .get(made)
-                .filter(|_| may_pass_later && !succeeded)
-                .map(|pause| after(now, test_pause.unwrap_or(Duration::from_secs(*pause))));
+            let retry_pause = if is_retryable && !succeeded { PAUSES.get(made) } else { None };
+            let next = retry_pause.map(|pause| after(now, test_pause.unwrap_or(Duration::from_secs(*pause))));
             match next {
                 Some(due) => queue::put(tx.raw, Kind::DeliveryRetry, &delivery.id, due)?,
                 None => queue::remove(tx.raw, &delivery.id)?,
@@ -136,7 +134,7 @@ pub(super) async fn attempt(
                 count: made + 1,
                 last_attempt_at: Some(iso(now)),
                 next_attempt_at: next.map(iso),
-                response_body: limits::cut(&body, KEPT).to_owned(),
+                response_body: limits::cut(&body, MAX_STORED_CHARS).to_owned(),
             });
             set(tx, &delivery, outcome).map(drop)
         })
@@ -195,7 +193,7 @@ async fn send(
     }
     let mut read = Vec::new();
     // The status decides; a body that breaks off changes nothing.
-    while read.len() < READ
+    while read.len() < MAX_READ_BYTES
         && let Ok(Some(piece)) = answer.next().await
     {
         read.extend_from_slice(&piece);

@@ -20,12 +20,12 @@ struct Request {
 
 #[derive(Deserialize)]
 struct Generation {
-    input: Option<Vec<Said>>,
+    input: Option<Vec<InputMessage>>,
     output: Option<Output>,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Said {
+struct InputMessage {
     role: String,
     #[serde(default)]
     content: Json,
@@ -39,7 +39,8 @@ struct Output {
 }
 
 async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
-    let (caller, Request { generation_id: id, expected_output, metadata }) = (call.caller()?, call.body()?);
+    let caller = call.caller()?;
+    let Request { generation_id: id, expected_output, metadata } = call.body()?;
     let dataset = runtime.named(&caller, "dataset", call.id(0)).await?;
     let permit = runtime.authorise(&caller, ADD, &dataset).await?;
     let generation = runtime.readable(&caller, "generations:GetGeneration", "generation", &id).await?;

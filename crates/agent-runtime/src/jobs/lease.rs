@@ -11,7 +11,7 @@ use std::time::Duration;
 const LEASE: Duration = Duration::from_secs(15);
 const RENEWAL: Duration = Duration::from_secs(3);
 /// How long a run waits before it asks again for a place in its project.
-const CROWDED: Duration = Duration::from_secs(1);
+const RUN_LIMIT_RETRY: Duration = Duration::from_secs(1);
 
 /// A time plus a duration.
 pub(super) fn after(time: Timestamp, duration: Duration) -> Timestamp {
@@ -57,8 +57,8 @@ impl Lease {
                 };
                 // A child run uses the place of its parent, which waits for it.
                 let counts = kind == Kind::Run && record.system_part::<Nested>()?.parent_run_id.is_none();
-                if counts && is_crowded(tx, &record.project)? {
-                    queue::put(tx.raw, kind, &id, after(now, CROWDED))?;
+                if counts && is_at_run_limit(tx, &record.project)? {
+                    queue::put(tx.raw, kind, &id, after(now, RUN_LIMIT_RETRY))?;
                     return Ok(None);
                 }
                 let due = after(now, LEASE);
@@ -124,7 +124,7 @@ impl Lease {
     }
 }
 
-fn is_crowded(tx: &mut Tx<'_>, project: &ProjectId) -> Result<bool> {
+fn is_at_run_limit(tx: &mut Tx<'_>, project: &ProjectId) -> Result<bool> {
     let settings = tx.raw.get(project.as_str())?.as_ref().map(ProjectSettings::of).transpose()?;
     let Some(most) = settings.and_then(|settings| settings.max_concurrent_runs) else { return Ok(false) };
     Ok(queue::running(tx.raw, project)? as u64 >= most)

@@ -31,8 +31,8 @@ impl Listener {
             Some(given) => signature::is_timed(secret, given, now.0 / 1000, body),
             None => header(signature::PLAIN).is_some_and(|given| signature::is_plain(secret, given, body)),
         });
-        let is_wanted =
-            self.events.is_empty() || self.events.iter().any(|it| Wildcards::TrailingStar.matches(it, event));
+        let is_wanted = self.events.is_empty()
+            || self.events.iter().any(|pattern| Wildcards::TrailingStar.matches(pattern, event));
         let payload = serde_json::from_slice(body).unwrap_or_else(|_| json!(String::from_utf8_lossy(body)));
         let report = json!({
             "timestamp": iso(now), "event_type": event, "delivery_id": header("x-soat-delivery"),

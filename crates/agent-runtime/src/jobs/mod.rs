@@ -35,7 +35,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 /// How many levels of work a request from outside may start.
-const DEEPEST: u32 = 10;
+const MAX_CALL_DEPTH: u32 = 10;
 
 pub(crate) fn routes() -> Vec<Route> {
     let topics = [
@@ -77,7 +77,7 @@ fn derived_id(key: &InstanceKey, prefix: &str, cause: &str) -> String {
 /// The caller as a new run keeps it: one level deeper, so that runs cannot start each other without end.
 fn one_deeper(caller: &Caller, project: &ProjectId) -> Result<StoredCaller> {
     let mut stored = caller.stored(project);
-    let left = stored.lineage.depth_left.unwrap_or(DEEPEST).checked_sub(1).ok_or_else(|| {
+    let left = stored.lineage.depth_left.unwrap_or(MAX_CALL_DEPTH).checked_sub(1).ok_or_else(|| {
         let message = "Runs and agents are nested too deeply. Check for an orchestration that starts itself.";
         Error::new(Code::MaxCallDepthExceeded, message)
     })?;
@@ -101,8 +101,13 @@ async fn starter(runtime: &Runtime, run: &Record) -> Result<Caller> {
     Ok(caller)
 }
 
-/// Demands an action of background work and audits it. The refusal names what is missing, since it is read later.
-async fn demand(runtime: &Runtime, caller: &Caller, action: &str, record: &Record) -> Result<crate::Permit> {
+/// Authorises an action of background work. The refusal names what is missing, since it is read later.
+async fn authorise_work(
+    runtime: &Runtime,
+    caller: &Caller,
+    action: &str,
+    record: &Record,
+) -> Result<crate::Permit> {
     runtime.authorise(caller, action, record).await.map_err(|error| match error.status {
         403 => {
             Error { message: format!("'{}' may not do {action} on '{}'", caller.actor(), record.id), ..error }
@@ -127,7 +132,7 @@ async fn ask(
     agent: &Record,
     request: generation::Request,
 ) -> Result<generation::Outcome> {
-    let permit = Some(demand(runtime, caller, "agents:CreateAgentGeneration", agent).await?);
+    let permit = Some(authorise_work(runtime, caller, "agents:CreateAgentGeneration", agent).await?);
     let cancel = CancelOnDrop(Shutdown::new());
     let request = generation::Request { permit, cancel: Some(cancel.0.clone()), ..request };
     Box::pin(generation::generate(runtime, caller, agent, request)).await
@@ -137,10 +142,11 @@ async fn ask(
 async fn permitted_tool(
     runtime: &Runtime,
     caller: &Caller,
-    (project, tool): (&ProjectId, &str),
+    project: &ProjectId,
+    tool: &str,
 ) -> Result<Record> {
     let tool = runtime.get(project, "tool", tool).await?;
-    let permit = demand(runtime, caller, "tools:CallTool", &tool).await?;
+    let permit = authorise_work(runtime, caller, "tools:CallTool", &tool).await?;
     runtime.write(move |tx| tx.audit(permit)).await.map(|()| tool)
 }
 
@@ -148,14 +154,15 @@ async fn permitted_tool(
 async fn call_tool(
     runtime: &Runtime,
     caller: &Caller,
-    tool: (&ProjectId, &str),
+    project: &ProjectId,
+    tool_id: &str,
     call: crate::tools::Invocation,
 ) -> Result<Json> {
-    let tool = permitted_tool(runtime, caller, tool).await?;
+    let tool = permitted_tool(runtime, caller, project, tool_id).await?;
     Box::pin(crate::tools::call(runtime, caller, &tool, call)).await
 }
 
-/// The error of a generation that waits for a client, where no client is.
+/// The error for a generation that calls a client tool in background work, which has no client.
 fn needs_client(outcome: &generation::Outcome) -> Error {
     let message = "The agent called a client tool, which background work cannot answer. Remove the tool from the agent.";
     Error::new(Code::GenerationRequiresAction, message).with("generation_id", &*outcome.generation_id)

@@ -22,7 +22,7 @@ struct Release {
     promotion_gate: Option<String>,
 }
 
-/// What releases read and write of an agent's system part.
+/// The fields of an agent's system part that releases read and write.
 #[derive(Serialize, Deserialize)]
 struct Versions {
     #[serde(skip_serializing)]
@@ -94,7 +94,7 @@ async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         version(tx, &agent, release.canary_version)?;
         if let Some(gate) = &release.promotion_gate {
             let eval =
-                tx.find(&agent.project, "eval", gate)?.map(|it| it.properties::<Eval>()).transpose()?;
+                tx.find(&agent.project, "eval", gate)?.map(|eval| eval.properties::<Eval>()).transpose()?;
             if eval.is_none_or(|eval| eval.agent_id != agent.id) {
                 return Err(Error::invalid(format!(
                     "`promotion_gate` '{gate}' is not an eval of this agent"
@@ -122,7 +122,7 @@ async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply>
             Error::new(Code::NoActiveRelease, message)
         })?;
         let chosen = if promotes { release.canary_version } else { release.stable_version };
-        let gate = release.promotion_gate.as_deref().filter(|_| promotes);
+        let gate = if promotes { release.promotion_gate.as_deref() } else { None };
         let passed = gate.map(|gate| passed_run(tx, &agent, gate, chosen)).transpose()?;
         let mut agent = store(tx, &agent, None)?;
         if current != Some(chosen) {
@@ -154,7 +154,7 @@ fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Resu
         query.offset = end.saturating_sub(PAGE);
         query.limit = end - query.offset;
         for run in tx.raw.list(&query)?.items.into_iter().rev().filter_map(Record::of) {
-            let facts: evals::Facts = run.system_part()?;
+            let facts: evals::EvalRunFacts = run.system_part()?;
             if facts.has_finished() && facts.agent_version == Some(version) && facts.agent_id == agent.id {
                 if facts.has_passed() {
                     return Ok(run.object.id);

@@ -11,12 +11,19 @@ pub(super) fn message(payload: &Json, is_about_stacks: bool, site: Option<&str>)
     let field = |name: &str| payload[name].as_str().unwrap_or_default();
     let kind = field("resource_type");
     let id = field("resource_id");
-    let mut text = match payload["data"]["summary"].as_str().filter(|_| is_about_stacks) {
-        Some(summary) => format!("{summary} [{id}]"),
-        None => format!("{}: {kind} {id}", field("event")),
+    let mut text = match payload["data"]["summary"].as_str() {
+        Some(summary) if is_about_stacks => format!("{summary} [{id}]"),
+        _ => format!("{}: {kind} {id}", field("event")),
     };
-    text = text.chars().take(MOST_CHARS).map(|it| if it.is_control() { ' ' } else { it }).collect();
-    if let Some(site) = site.filter(|_| is_about_stacks && kind == "review") {
+    text = text
+        .chars()
+        .take(MOST_CHARS)
+        .map(|character| if character.is_control() { ' ' } else { character })
+        .collect();
+    if let Some(site) = site
+        && is_about_stacks
+        && kind == "review"
+    {
         text = format!("{text}\n{}/ui/reviews/{id}", site.trim_end_matches('/'));
     }
     // These three make links and mentions. The rest of Slack's markup has no escape, so it is turned off.

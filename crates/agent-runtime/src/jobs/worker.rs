@@ -1,4 +1,4 @@
-//! Who takes work from the queue: an agent process takes all that is due, and a waiting request takes its own.
+//! Takes work from the queue: an agent process takes all that is due, and a waiting request takes its own.
 
 use super::lease::{Lease, after, until};
 use super::{audit_feed, deliveries, evals, runs, tasks, triggers};
@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 /// How often the queue is read for work that other processes wrote.
 const POLL: Duration = Duration::from_secs(1);
 /// The shortest pause between two readings.
-const GLANCE: Duration = Duration::from_millis(20);
+const MIN_POLL: Duration = Duration::from_millis(20);
 /// How long a run sleeps before it looks again at a child that a restore has paused.
 const PAUSED: Duration = Duration::from_secs(10);
 /// How many records of one kind an agent process works on at once.
@@ -38,11 +38,13 @@ pub(crate) async fn serve(runtime: &Runtime) {
                 Err(error) => failure = Some(error),
             }
         }
-        if let Some(error) = failure.as_ref().filter(|_| !was_failing) {
+        if let Some(error) = &failure
+            && !was_failing
+        {
             tracing::warn!(%error, "cannot read the queue of runs and deliveries");
         }
         was_failing = failure.is_some();
-        let _ = tokio::time::timeout(pause.max(GLANCE), runtime.wake.notified()).await;
+        let _ = tokio::time::timeout(pause.max(MIN_POLL), runtime.wake.notified()).await;
     }
 }
 
@@ -128,7 +130,7 @@ enum Resting {
 }
 
 /// A record that somebody waited for.
-pub(super) struct Attended {
+pub(super) struct AwaitedWork {
     pub(super) record: Record,
     /// When its work goes on, if it has neither ended nor stopped for input.
     pub(super) goes_on: Option<Timestamp>,
@@ -136,25 +138,29 @@ pub(super) struct Attended {
 
 /// Waits until a record ends or needs input, and does its work unless another process does. It returns earlier if the
 /// record sleeps for longer than `patience`, if a restore has paused it, or if this process stops.
-pub(super) async fn attend(runtime: &Runtime, record: &Record, patience: Duration) -> Result<Attended> {
+pub(super) async fn wait_for_work(
+    runtime: &Runtime,
+    record: &Record,
+    patience: Duration,
+) -> Result<AwaitedWork> {
     let read = || runtime.get(&record.project, &record.type_name, &record.id);
-    let mut pause = GLANCE;
+    let mut pause = MIN_POLL;
     loop {
         let Some(entry) = queue::read(&*runtime.reader, &record.id).await? else {
-            return Ok(Attended { record: read().await?, goes_on: None });
+            return Ok(AwaitedWork { record: read().await?, goes_on: None });
         };
         if entry.paused {
-            return Ok(Attended { record: read().await?, goes_on: Some(after(runtime.now(), PAUSED)) });
+            return Ok(AwaitedWork { record: read().await?, goes_on: Some(after(runtime.now(), PAUSED)) });
         }
         let wait = until(runtime.now(), entry.due);
         let is_stopping = runtime.stopping.is_triggered();
         if is_stopping || (entry.claim.is_none() && !wait.is_zero()) {
             let record = read().await?;
             if record.system_part::<Resting>().is_ok() {
-                return Ok(Attended { record, goes_on: None });
+                return Ok(AwaitedWork { record, goes_on: None });
             }
             if is_stopping || wait > patience {
-                return Ok(Attended { record, goes_on: Some(entry.due) });
+                return Ok(AwaitedWork { record, goes_on: Some(entry.due) });
             }
         }
         if wait.is_zero()
@@ -162,11 +168,11 @@ pub(super) async fn attend(runtime: &Runtime, record: &Record, patience: Duratio
         {
             // After a panic, which has been reported, the lease runs out like that of a dead process.
             let _ = runtime.spawn(work(runtime.handle(), lease, record)).await;
-            pause = GLANCE;
+            pause = MIN_POLL;
             continue;
         }
-        tokio::time::sleep(pause.min(wait.max(GLANCE))).await;
-        pause = POLL.min(pause + GLANCE);
+        tokio::time::sleep(pause.min(wait.max(MIN_POLL))).await;
+        pause = POLL.min(pause + MIN_POLL);
     }
 }
 

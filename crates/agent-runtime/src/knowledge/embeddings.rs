@@ -26,7 +26,7 @@ pub(super) struct Embedder {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct EmbeddingResponse {
     data: Vec<Item>,
 }
 
@@ -39,7 +39,7 @@ struct Item {
 
 /// The body of an error.
 #[derive(Deserialize)]
-struct Refused {
+struct ErrorBody {
     error: Reason,
 }
 
@@ -52,7 +52,7 @@ enum Reason {
 
 /// The body of `create-embeddings`.
 #[derive(Deserialize)]
-struct Asked {
+struct CreateBody {
     input: Option<String>,
     inputs: Option<Vec<String>>,
 }
@@ -136,7 +136,7 @@ impl Embedder {
             let error = failed(&format!("HTTP {status}{}", self.reason(&answer.body)));
             return Err(error.with("provider_status_code", status).transient(status == 429 || status >= 500));
         }
-        let Answer { mut data } = serde_json::from_slice(&answer.body)
+        let EmbeddingResponse { mut data } = serde_json::from_slice(&answer.body)
             .map_err(|_| failed("its response holds no list of vectors"))?;
         data.sort_by_key(|item| item.index);
         let length = self.dimensions.or(data.first().map(|item| item.embedding.len())).unwrap_or(0);
@@ -153,7 +153,7 @@ impl Embedder {
 
     /// The provider's own message, without the key that it may quote.
     fn reason(&self, body: &[u8]) -> String {
-        let Ok(Refused { error: Reason::Plain(said) | Reason::Described { message: said } }) =
+        let Ok(ErrorBody { error: Reason::Plain(said) | Reason::Described { message: said } }) =
             serde_json::from_slice(body)
         else {
             return String::new();
@@ -175,7 +175,7 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     {
         return Err(Error::forbidden(CREATE, &formwork_iam::Srn::any_global("embedding")));
     }
-    let Asked { input: one, inputs: many } = call.body()?;
+    let CreateBody { input: one, inputs: many } = call.body()?;
     let texts: Vec<&str> = one.iter().chain(many.iter().flatten()).map(String::as_str).collect();
     if texts.is_empty() || texts.len() > MOST_INPUTS || texts.contains(&"") {
         return Err(Error::invalid(format!(

@@ -45,7 +45,7 @@ impl Filters {
         tags.any(|tag| self.memory_tags.iter().any(|pattern| glob_matches(pattern, tag)))
     }
 
-    fn admits_document(&self, document: &Whole) -> bool {
+    fn admits_document(&self, document: &Container) -> bool {
         let is_below = |path: &str| self.document_paths.iter().any(|prefix| path.starts_with(prefix));
         !self.has_documents()
             || self.document_ids.contains(&document.record.id)
@@ -80,7 +80,7 @@ struct Backing {
 }
 
 /// A memory or a document.
-pub(super) struct Whole {
+pub(super) struct Container {
     pub(super) record: Record,
     about: About,
     backing: Backing,
@@ -103,13 +103,13 @@ struct Part {
 
 /// A text that can be found.
 pub(super) struct Passage {
-    /// What its vector is stored under. A document's chunks get new ids at each write, but keep their places.
+    /// The key that its vector is stored under. A document's chunks get new ids at each write, but keep their places.
     pub(super) key: String,
     pub(super) text: String,
     /// The entry or the chunk.
     pub(super) part: Record,
     /// Its memory or document.
-    pub(super) whole: Arc<Whole>,
+    pub(super) whole: Arc<Container>,
     page: Option<u64>,
     /// Whether a person or a template wrote it.
     pub(super) is_manual: bool,
@@ -120,7 +120,7 @@ pub(super) struct Passage {
 
 impl Passage {
     /// `None` for one without a plain text.
-    fn of(part: Record, read: Part, whole: &Arc<Whole>) -> Option<Self> {
+    fn of(part: Record, read: Part, whole: &Arc<Container>) -> Option<Self> {
         let Part { content, index, page, source_type, .. } = read;
         let key = index.map_or_else(|| part.id.clone(), |index| format!("{}:{index}", whole.record.id));
         let text = content.filter(|text| !text.trim().is_empty())?;
@@ -159,7 +159,8 @@ impl Passage {
 
     /// One of the `results` of a search.
     pub(super) fn to_json(&self) -> Json {
-        let (part, Whole { record: whole, about, backing }) = (&self.part, &*self.whole);
+        let part = &self.part;
+        let Container { record: whole, about, backing } = &*self.whole;
         let mut shown = if self.is_entry() {
             json!({
                 "source_type": "memory", "entry_id": part.id, "memory_id": whole.id, "memory_name": about.name,
@@ -194,7 +195,7 @@ pub(super) async fn gather(
     if filters.has_memories() {
         let named = filters.memory_tags.is_empty().then_some(filters.memory_ids.as_slice());
         let memories = wholes(runtime, project, "memory", named).await?;
-        for entry in parts(runtime, project, ("memory_entry", "memory_id"), ids(&memories)).await? {
+        for entry in parts(runtime, project, "memory_entry", "memory_id", ids(&memories)).await? {
             let read: Part = entry.properties()?;
             let Some(memory) = read.whole_id.as_ref().and_then(|id| memories.get(id)) else { continue };
             let is_meant = filters.memory_ids.contains(&memory.record.id)
@@ -209,8 +210,10 @@ pub(super) async fn gather(
         let only_ids = filters.has_documents() && filters.document_paths.is_empty();
         let named = only_ids.then_some(filters.document_ids.as_slice());
         let mut documents = wholes(runtime, project, "document", named).await?;
-        documents.retain(|_, it| filters.admits_document(it) && may("documents:GetDocument", &it.record));
-        for chunk in parts(runtime, project, ("document_chunk", "document_id"), ids(&documents)).await? {
+        documents.retain(|_, document| {
+            filters.admits_document(document) && may("documents:GetDocument", &document.record)
+        });
+        for chunk in parts(runtime, project, "document_chunk", "document_id", ids(&documents)).await? {
             let read: Part = chunk.properties()?;
             let Some(document) = read.whole_id.as_ref().and_then(|id| documents.get(id)) else { continue };
             found.extend(Passage::of(chunk, read, document));
@@ -219,9 +222,9 @@ pub(super) async fn gather(
     Ok(found)
 }
 
-type Wholes = BTreeMap<String, Arc<Whole>>;
+type Containers = BTreeMap<String, Arc<Container>>;
 
-fn ids(wholes: &Wholes) -> Vec<&str> {
+fn ids(wholes: &Containers) -> Vec<&str> {
     wholes.keys().map(String::as_str).collect()
 }
 
@@ -231,7 +234,7 @@ async fn wholes(
     project: &ProjectId,
     type_name: &str,
     named: Option<&[String]>,
-) -> Result<Wholes> {
+) -> Result<Containers> {
     let mut found = Vec::new();
     if let Some(named) = named.filter(|named| named.len() <= FEW) {
         for id in named {
@@ -242,7 +245,7 @@ async fn wholes(
         found.retain(|record| named.is_none_or(|named| named.contains(&record.id)));
     }
     let read = |record: Record| {
-        let whole = Whole { about: record.properties()?, backing: record.system_part()?, record };
+        let whole = Container { about: record.properties()?, backing: record.system_part()?, record };
         Ok((whole.record.id.clone(), Arc::new(whole)))
     };
     found.into_iter().map(read).collect()
@@ -252,7 +255,8 @@ async fn wholes(
 pub(super) async fn parts(
     runtime: &Runtime,
     project: &ProjectId,
-    (type_name, field): (&str, &str),
+    type_name: &str,
+    field: &str,
     ids: Vec<&str>,
 ) -> Result<Vec<Record>> {
     if ids.len() > FEW {

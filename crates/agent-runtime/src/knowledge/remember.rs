@@ -1,4 +1,4 @@
-//! What agents write to memories: single facts, and the facts of a finished turn.
+//! Writes to an agent's memories: single facts, and the facts of a finished turn.
 
 use super::embeddings::Embedder;
 use super::passages::{Filters, Passage, gather};
@@ -25,7 +25,7 @@ const EXTRACT: &str = "List the facts in this exchange that will still be useful
                        sentence that stands on its own.";
 const AS_ARRAY: &str = "Reply with a JSON array of strings and nothing else; with [] if there are none.";
 
-/// What became of a fact.
+/// The effect of writing a fact to a memory.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
@@ -82,7 +82,7 @@ pub async fn write_memory(
     Ok(json!({ "action": action, "entry_id": entry_id, "memory_id": memory_id }))
 }
 
-/// What a new entry has beside its content.
+/// The optional fields of a new entry.
 #[derive(Debug, Default)]
 pub struct Details {
     /// Its tags.
@@ -96,7 +96,8 @@ pub async fn write_entry(
     runtime: &Runtime,
     caller: &Caller,
     attribution: &Attribution,
-    (memory_id, source): (&str, &'static str),
+    memory_id: &str,
+    source: &'static str,
     content: &str,
     details: Details,
 ) -> Result<Json> {
@@ -195,9 +196,9 @@ pub struct Turn {
     pub agent: Json,
     /// The request's `extract`.
     pub extract: Option<bool>,
-    /// What it was asked.
+    /// The input messages.
     pub messages: Vec<Message>,
-    /// What it answered.
+    /// The agent's answer.
     pub answer: String,
 }
 
@@ -211,10 +212,10 @@ pub async fn after_turn(runtime: &Runtime, turn: Turn) {
         Some(Extraction::Settings(settings)) => (settings.enabled != Some(false), settings),
         other => (matches!(other, Some(Extraction::Switch(true))), Settings::default()),
     };
-    let Some(memory_id) = agent.knowledge_config.write_memory_id.filter(|_| turn.extract.unwrap_or(is_on))
-    else {
+    if !turn.extract.unwrap_or(is_on) {
         return;
-    };
+    }
+    let Some(memory_id) = agent.knowledge_config.write_memory_id else { return };
     let summary = extract(runtime, &turn, &agent.boundary_policy, settings, &memory_id).await;
     let summary = summary.unwrap_or_else(|error| json!({ "error": error.to_json() }));
     let project = turn.attribution.caller.project;
@@ -266,7 +267,7 @@ async fn extract(
         done.push(writer.write(memory_id, fact).await?.0);
     }
     let [created, updated, skipped] = [Action::Created, Action::Updated, Action::Skipped]
-        .map(|action| done.iter().filter(|it| **it == action).count());
+        .map(|action| done.iter().filter(|done| **done == action).count());
     Ok(json!({ "candidates": facts.len(), "created": created, "updated": updated, "skipped": skipped }))
 }
 

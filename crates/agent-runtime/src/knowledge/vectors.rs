@@ -80,7 +80,7 @@ async fn stored(
     passages: &[Passage],
 ) -> Result<Vec<Option<Vec<f32>>>> {
     let wholes: BTreeSet<&str> = passages.iter().map(|passage| passage.whole.record.id.as_str()).collect();
-    let records = parts(runtime, project, (TYPE, WHOLE), wholes.into_iter().collect()).await?;
+    let records = parts(runtime, project, TYPE, WHOLE, wholes.into_iter().collect()).await?;
     let mut by_digest = HashMap::new();
     for record in &records {
         match record.decode::<Stored>() {

@@ -41,7 +41,9 @@ fn takes_dated_path(settings: &Settings, base: &Url) -> bool {
 
 /// A setting that becomes part of a host name. Any other character could send the key elsewhere.
 fn label<'a>(settings: &Settings, name: &str, value: &'a str) -> Result<&'a str> {
-    if value.is_empty() || !value.chars().all(|it| it.is_ascii_alphanumeric() || it == '-') {
+    if value.is_empty()
+        || !value.chars().all(|character| character.is_ascii_alphanumeric() || character == '-')
+    {
         return Err(
             settings.misconfigured(&format!("has a `config.{name}` that is not letters, digits and `-`"))
         );
@@ -127,7 +129,7 @@ pub(super) fn api(settings: &Settings, base: &Url) -> Api {
     }
 }
 
-/// What a provider's secret holds.
+/// The credential in a provider's secret.
 pub(super) enum Credential {
     None,
     Key(Secret<String>),

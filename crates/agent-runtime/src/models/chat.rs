@@ -1,4 +1,4 @@
-//! What is said to a model and what it answers, in no provider's format.
+//! Prompts, messages and completions, independent of any provider's format.
 
 use super::{Image, Reasoning};
 use crate::usage::Tokens;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "role", rename_all = "snake_case")]
 pub enum Message {
-    /// What a user said.
+    /// A user's message.
     User {
         /// The text.
         content: String,
@@ -18,7 +18,7 @@ pub enum Message {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         images: Vec<Image>,
     },
-    /// What a model said.
+    /// A model's message.
     Assistant {
         /// The text; may be empty.
         content: String,
@@ -68,7 +68,7 @@ pub struct ToolCall {
 pub struct ToolSpec {
     /// Its name.
     pub name: String,
-    /// What it does.
+    /// Its description, for the model.
     pub description: String,
     /// The JSON Schema of its arguments.
     pub parameters: Json,
@@ -101,7 +101,7 @@ pub struct Prompt {
     pub temperature: Option<f64>,
     /// The JSON Schema that the answer's text must follow.
     pub schema: Option<Json>,
-    /// What else a client has asked for.
+    /// Further settings from the client.
     pub options: Options,
 }
 
@@ -170,13 +170,13 @@ pub struct Completion {
     pub content: String,
     /// The tools that it called. Each id is new in the conversation. Keep it: the reasoning refers to it.
     pub tool_calls: Vec<ToolCall>,
-    /// What must go back to the provider in this answer's [`Message::Assistant`].
+    /// Reasoning data that must go back to the provider in this answer's [`Message::Assistant`].
     pub reasoning: Option<Reasoning>,
     /// Why it ended.
     pub finish_reason: Finish,
     /// The model that was asked.
     pub model: String,
-    /// What it cost.
+    /// The tokens that it used.
     pub tokens: Tokens,
 }
 

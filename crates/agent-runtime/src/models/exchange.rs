@@ -1,6 +1,6 @@
 //! Sends one request and reads its answer: whole, as server-sent events, or as AWS's event stream.
 
-use super::protocols::{Decoder, Draft, complaint};
+use super::protocols::{Decoder, Draft, error_message};
 use crate::egress::{self, Answer, Arriving, Events, Outbound};
 use crate::{Code, Error, Result, Runtime};
 use aws_smithy_eventstream::frame::{DecodedFrame, MessageFrameDecoder};
@@ -112,7 +112,7 @@ impl Exchange<'_> {
         let body = egress::json_or_text(&text);
         // Google wraps the error of a stream in a list, and AWS has only a `message`.
         let said =
-            complaint(body.get(0).unwrap_or(&body)).or_else(|| body.get("message").map(super::as_text));
+            error_message(body.get(0).unwrap_or(&body)).or_else(|| body.get("message").map(super::as_text));
         let said = self.shortened(said.as_deref().unwrap_or(&text).trim());
         Error::new(Code::AiProviderError, format!("HTTP {status}: {said}"))
             .with("provider_status_code", status)

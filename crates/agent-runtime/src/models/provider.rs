@@ -37,13 +37,13 @@ pub(super) struct Endpoint {
     base: Url,
     /// How errors name it.
     title: String,
-    /// What the provider's own properties hold of secrets.
+    /// The secrets in the provider's own properties.
     secrets: Redactor,
-    /// What earlier calls had to give up.
+    /// The request features that the provider refused in earlier calls.
     conceded: Mutex<Vec<Concession>>,
 }
 
-/// What the attempts of one call share.
+/// The state that the attempts of one call share.
 struct Call<'a> {
     runtime: &'a Runtime,
     prompt: &'a Prompt,
@@ -56,7 +56,9 @@ struct Call<'a> {
 
 impl Call<'_> {
     fn tell(&self, text: &str) {
-        if let Some(on_text) = self.on_text.filter(|_| !text.is_empty()) {
+        if let Some(on_text) = self.on_text
+            && !text.is_empty()
+        {
             self.has_told.store(true, Ordering::Relaxed);
             on_text(&egress::cleaned(&self.secrets, text));
         }
@@ -72,15 +74,15 @@ pub(super) enum Class {
     ProviderError,
 }
 
-/// What a failure's `meta` says.
+/// The fields of a failure's `meta`.
 #[derive(Default, Deserialize)]
-pub(super) struct Facts {
+pub(super) struct FailureFacts {
     provider_status_code: Option<u64>,
     pub(super) error_class: Option<Class>,
     pub(super) retry_after_seconds: Option<u64>,
 }
 
-impl Facts {
+impl FailureFacts {
     pub(super) fn of(error: &Error) -> Self {
         Self::deserialize(&error.meta).unwrap_or_default()
     }
@@ -149,25 +151,28 @@ impl Endpoint {
         loop {
             let api = self.api(call.prompt, &conceded);
             let stream = call.on_text.is_some();
-            let request = Request::new((&self.settings, &host), api, call.prompt, stream, &conceded);
+            let request = Request::new(&self.settings, &host, api, call.prompt, stream, &conceded);
             let error = match self.attempt(call, &request).await {
                 Ok(completion) => {
                     // The reasoning of the next call may be in order.
-                    conceded.retain(|it| *it != Concession::Reasoning);
+                    conceded.retain(|concession| *concession != Concession::Reasoning);
                     *self.conceded.lock().unwrap_or_else(PoisonError::into_inner) = conceded;
                     return Ok(completion);
                 }
                 Err(error) => error,
             };
-            let status = Facts::of(&error)
-                .provider_status_code
-                .filter(|_| !call.has_told.load(Ordering::Relaxed))
-                .unwrap_or(0);
-            let Some(concession) =
-                request.concession(status, &error.message).filter(|it| !conceded.contains(it))
+            // Once text has reached the client, the request must not be sent again.
+            let status = if call.has_told.load(Ordering::Relaxed) {
+                0
+            } else {
+                FailureFacts::of(&error).provider_status_code.unwrap_or(0)
+            };
+            let Some(concession) = request
+                .concession(status, &error.message)
+                .filter(|concession| !conceded.contains(concession))
             else {
                 // A server without the Responses API has said more with its first refusal.
-                return Err(before_switch.filter(|_| matches!(status, 404 | 405)).unwrap_or(error));
+                return Err(if matches!(status, 404 | 405) { before_switch.unwrap_or(error) } else { error });
             };
             tracing::warn!(provider = self.settings.id, ?concession, "a model refused part of a request");
             if concession == Concession::ChatCompletions {
@@ -202,7 +207,7 @@ impl Endpoint {
         if error.status < 500 {
             return error;
         }
-        let class = match Facts::of(&error).provider_status_code {
+        let class = match FailureFacts::of(&error).provider_status_code {
             Some(429) => Some(Class::RateLimited),
             Some(408) => Some(Class::Timeout),
             _ if error.is(Code::UpstreamTimeout) => Some(Class::Timeout),

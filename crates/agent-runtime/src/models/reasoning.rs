@@ -1,4 +1,4 @@
-//! What a provider attaches to an answer, and demands back with it. No I/O.
+//! The reasoning data that a provider attaches to an answer, and that later requests must send back. No I/O.
 
 use formwork_model::Json;
 use serde::{Deserialize, Serialize};

@@ -20,11 +20,11 @@ pub(super) fn blocks(mut text: &str, calls: &[ToolCall], reasoning: Option<&Reas
         match part {
             Part::Thought(data) => blocks.push(Block::Thought(data.clone())),
             Part::Text { bytes, extra } => {
-                let split = text.split_at_checked(*bytes).filter(|_| Some(index) != last_text);
+                let split = if Some(index) == last_text { None } else { text.split_at_checked(*bytes) };
                 let (own, rest) = split.unwrap_or((text, ""));
-                blocks.extend(
-                    (!own.is_empty()).then(|| Block::Text { text: own.to_owned(), extra: extra.clone() }),
-                );
+                if !own.is_empty() {
+                    blocks.push(Block::Text { text: own.to_owned(), extra: extra.clone() });
+                }
                 text = rest;
             }
             Part::Call { id, extra } => {

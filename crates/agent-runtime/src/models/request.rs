@@ -12,8 +12,8 @@ const ANSWER: &str = "answer";
 /// The Responses API rejects a lower limit of tokens.
 const FEWEST_TOKENS: u64 = 16;
 
-/// What is given up after a provider has refused it. A model's name does not always say what it takes: it may be new,
-/// or the name of a deployment.
+/// A request feature that is dropped after a provider has refused it. A model's name does not always say what it
+/// accepts: it may be new, or the name of a deployment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Concession {
     /// Chat completions, for the Responses API.
@@ -49,7 +49,8 @@ pub(super) struct Request<'a> {
 impl<'a> Request<'a> {
     /// `host` is the origin of the provider's URL.
     pub(super) fn new(
-        (settings, host): (&'a Settings, &str),
+        settings: &'a Settings,
+        host: &str,
         api: Api,
         prompt: &Prompt,
         stream: bool,
@@ -59,7 +60,7 @@ impl<'a> Request<'a> {
         let facts = ModelFacts::of(model);
         let origin = sha256_hex(format!("{id} {host} {api:?} {model}").as_bytes())[..16].to_owned();
         let style = Style {
-            origin: Some(origin.as_str()).filter(|_| !conceded.contains(&Concession::Reasoning)),
+            origin: if conceded.contains(&Concession::Reasoning) { None } else { Some(origin.as_str()) },
             ids: match api {
                 _ if facts.demands_short_ids() => Ids::Short,
                 Api::ChatCompletions if !facts.is_claude() => Ids::Free,
@@ -79,7 +80,7 @@ impl<'a> Request<'a> {
             instructions: prompt.instructions.clone().filter(|text| !text.trim().is_empty()),
             turns,
             tools: tools
-                .map(|it| ToolSpec { parameters: schemas::of_tool(&it.parameters), ..it.clone() })
+                .map(|tool| ToolSpec { parameters: schemas::of_tool(&tool.parameters), ..tool.clone() })
                 .collect(),
             tool_choice: if prompt.tools.is_empty() { ToolChoice::Auto } else { prompt.tool_choice.clone() },
             schema: None,
@@ -101,7 +102,7 @@ impl<'a> Request<'a> {
             && request.facts.takes_forced_tool()
             && request.thinking() != Some("enabled");
         if !may_force {
-            request.demand_tool_in_words();
+            request.request_tool_in_instructions();
         }
         if let Some(schema) = &prompt.schema {
             request.fit_schema(schema, !conceded.contains(&Concession::Schema), may_force);
@@ -144,14 +145,14 @@ impl<'a> Request<'a> {
             self.options.top_p = None;
         }
         if self.facts.is_claude() || self.api == Api::Converse {
-            self.temperature = self.temperature.map(|it| it.clamp(0.0, 1.0));
+            self.temperature = self.temperature.map(|temperature| temperature.clamp(0.0, 1.0));
         }
         if self.facts.is_claude() && self.temperature.is_some() {
             self.options.top_p = None;
         }
     }
 
-    fn demand_tool_in_words(&mut self) {
+    fn request_tool_in_instructions(&mut self) {
         match std::mem::take(&mut self.tool_choice) {
             ToolChoice::Auto => {}
             ToolChoice::Required => self.instruct("Answer by calling one of the tools."),
@@ -189,7 +190,7 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// What to give up after a refusal with this status and text. It is always something that this request has.
+    /// The feature to drop after a refusal with this status and text. It is always something that this request has.
     pub(super) fn concession(&self, status: u64, said: &str) -> Option<Concession> {
         let said = said.to_ascii_lowercase();
         let says = |words: &[&str]| words.iter().any(|word| said.contains(word));

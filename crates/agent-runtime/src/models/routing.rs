@@ -1,6 +1,6 @@
 //! Which models are asked, in which order and how often.
 
-use super::provider::{Class, Endpoint, Facts};
+use super::provider::{Class, Endpoint, FailureFacts};
 use super::{Binding, Completion, OnText, Prompt};
 use crate::usage::{self, Attribution, ModelUse};
 use crate::whole::Whole;
@@ -45,7 +45,7 @@ impl Target {
 
 /// The properties of a `model_route`.
 #[derive(Deserialize)]
-struct Declared {
+struct RouteProperties {
     targets: Vec<DeclaredTarget>,
     #[serde(default)]
     retry_on: Vec<Class>,
@@ -110,21 +110,21 @@ impl Models {
         }
         let missing = || Error::wire(WireCode::ModelRouteNotFound, format!("Model route '{id}' not found."));
         let record = runtime.find(project, "model_route", &id).await?.ok_or_else(missing)?;
-        let route: Declared = record.parse(runtime.open(&record)?.expose())?;
+        let route: RouteProperties = record.parse(runtime.open(&record)?.expose())?;
         let mut targets = Vec::new();
         for target in route.targets {
             let seconds = target.timeout_seconds.map(|seconds| seconds.clamp(0.001, 3600.0));
             targets.push(Target {
                 endpoint: endpoint(runtime, project, &target.ai_provider_id, target.model.as_deref()).await?,
                 timeout: seconds.map_or(TIMEOUT, Duration::from_secs_f64),
-                retries: target.max_retries.map_or(0, |it| it.0),
+                retries: target.max_retries.map_or(0, |number| number.0),
             });
         }
         let route = Route {
             id,
             retry_on: route.retry_on,
-            failure_threshold: route.failure_threshold.map_or(3, |it| it.0),
-            cooldown: Duration::from_secs(route.cooldown_seconds.map_or(60, |it| it.0)),
+            failure_threshold: route.failure_threshold.map_or(3, |number| number.0),
+            cooldown: Duration::from_secs(route.cooldown_seconds.map_or(60, |number| number.0)),
         };
         Ok(Self { targets, route: Some(route) })
     }
@@ -149,7 +149,7 @@ impl Models {
     }
 
     /// The indexes of the targets that do not rest; the first one if all do.
-    fn awake(&self, state: &State) -> Vec<usize> {
+    fn available_targets(&self, state: &State) -> Vec<usize> {
         let failures = state.lock();
         let rests = |target: &Target| {
             let known = self.route.as_ref().zip(failures.get(&target.key()));
@@ -157,9 +157,13 @@ impl Models {
                 *count >= route.failure_threshold && last.elapsed() < route.cooldown
             })
         };
-        let awake: Vec<usize> =
+        let available_targets: Vec<usize> =
             (0..self.targets.len()).filter(|index| !rests(&self.targets[*index])).collect();
-        if awake.is_empty() { (0..self.targets.len()).take(1).collect() } else { awake }
+        if available_targets.is_empty() {
+            (0..self.targets.len()).take(1).collect()
+        } else {
+            available_targets
+        }
     }
 
     /// Notes an attempt's outcome, and says whether another may follow.
@@ -170,7 +174,7 @@ impl Models {
         } else {
             let mut failures = state.lock();
             let (count, last) = failures.entry(target.key()).or_insert((0, Instant::now()));
-            *count = *count + 1;
+            *count += 1;
             *last = Instant::now();
         }
         class.is_some_and(|class| route.retry_on.contains(&class))
@@ -193,7 +197,7 @@ impl Models {
         let tell: Option<OnText<'_>> = if on_text.is_some() { Some(&tell) } else { None };
         let mut attempts = Vec::new();
         let mut last = Error::new(Code::AiProviderError, "The model route has no targets");
-        'targets: for (fallbacks, index) in self.awake(runtime.state()).into_iter().enumerate() {
+        'targets: for (fallbacks, index) in self.available_targets(runtime.state()).into_iter().enumerate() {
             let target = &self.targets[index];
             let (ai_provider_id, model) = target.key();
             for retry in 0..=target.retries {
@@ -201,7 +205,7 @@ impl Models {
                     tokio::time::sleep(pause(retry, &last)).await;
                 }
                 let answered = target.endpoint.ask(runtime, prompt, tell, target.timeout).await;
-                let class = answered.as_ref().err().and_then(|error| Facts::of(error).error_class);
+                let class = answered.as_ref().err().and_then(|error| FailureFacts::of(error).error_class);
                 let goes_on = self.note(runtime.state(), target, class);
                 attempts.push(json!({
                     "target_index": index, "ai_provider_id": ai_provider_id, "model": model, "error_class": class,
@@ -235,7 +239,7 @@ impl Models {
 
 /// The pause before a retry, counted from 1: what the provider asked for, else twice the one before.
 fn pause(retry: u64, last: &Error) -> Duration {
-    let asked = Facts::of(last).retry_after_seconds.map(Duration::from_secs);
+    let asked = FailureFacts::of(last).retry_after_seconds.map(Duration::from_secs);
     let doublings = u32::try_from(retry - 1).unwrap_or(u32::MAX);
     asked.unwrap_or(BACKOFF.delay(doublings)).min(BACKOFF.max)
 }

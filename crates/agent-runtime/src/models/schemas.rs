@@ -34,7 +34,9 @@ fn walk(schema: &mut Json, change: &mut impl FnMut(&mut Schema)) {
 }
 
 fn has_type(schema: &Schema, name: &str) -> bool {
-    schema.get("type").is_some_and(|kind| kind == name || super::items(kind).iter().any(|it| it == name))
+    schema
+        .get("type")
+        .is_some_and(|kind| kind == name || super::items(kind).iter().any(|listed| listed == name))
 }
 
 /// Removes a keyword, and tells the model of it in the description.
@@ -63,7 +65,7 @@ pub(super) fn of_tool(schema: &Json) -> Json {
     walk(&mut schema, &mut |schema| {
         describe(schema, "propertyNames");
         let pattern = schema.get("pattern").and_then(Json::as_str).unwrap_or_default();
-        if ["(?=", "(?!", "(?<=", "(?<!"].iter().any(|it| pattern.contains(it)) {
+        if ["(?=", "(?!", "(?<=", "(?<!"].iter().any(|lookaround| pattern.contains(lookaround)) {
             describe(schema, "pattern");
         }
         if has_type(schema, "array") {
@@ -83,7 +85,8 @@ pub(super) fn for_claude(schema: &Json) -> Option<Json> {
         if let Some(branches) = schema.shift_remove("oneOf") {
             fits &= schema.insert("anyOf".to_owned(), branches).is_none();
         }
-        let is_typed = ["type", "enum", "const", "anyOf", "allOf"].iter().any(|it| schema.contains_key(*it));
+        let is_typed =
+            ["type", "enum", "const", "anyOf", "allOf"].iter().any(|keyword| schema.contains_key(*keyword));
         let is_open = schema.get("additionalProperties").is_some_and(|more| *more != false);
         fits &=
             is_typed && !is_open && !schema.contains_key("$ref") && !schema.contains_key("patternProperties");
@@ -96,7 +99,8 @@ pub(super) fn for_claude(schema: &Json) -> Option<Json> {
         }
         if has_type(schema, "object") {
             let count = schema.get("properties").and_then(Json::as_object).map_or(0, Map::len);
-            optional += count.saturating_sub(schema.get("required").map_or(0, |it| super::items(it).len()));
+            optional += count
+                .saturating_sub(schema.get("required").map_or(0, |required| super::items(required).len()));
             fits &= count > 0 || is_closed;
             schema.insert("additionalProperties".to_owned(), json!(false));
         }

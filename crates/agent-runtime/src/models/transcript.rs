@@ -60,8 +60,11 @@ pub(super) struct Style<'a> {
 
 /// A name that a model made up, as every protocol takes it.
 fn fit_name(name: &str) -> String {
-    let fitted: String =
-        name.chars().map(|it| if is_plain(it) { it } else { '_' }).take(LONGEST_NAME).collect();
+    let fitted: String = name
+        .chars()
+        .map(|character| if is_plain(character) { character } else { '_' })
+        .take(LONGEST_NAME)
+        .collect();
     if fitted.is_empty() { "_".to_owned() } else { fitted }
 }
 
@@ -76,7 +79,9 @@ pub(super) fn turns(messages: &[Message], style: Style<'_>) -> Vec<Turn> {
             Turn::Model(std::iter::once(content.clone()).chain(calls).map(Block::text).collect())
         }
         Message::Assistant { content, tool_calls, reasoning } => {
-            let own = reasoning.as_ref().filter(|it| style.origin.is_some_and(|origin| it.is_from(origin)));
+            let own = reasoning
+                .as_ref()
+                .filter(|reasoning| style.origin.is_some_and(|origin| reasoning.is_from(origin)));
             let mut blocks = replay::blocks(content, tool_calls, own);
             for block in &mut blocks {
                 let Block::Call { id, name, .. } = block else { continue };

@@ -1,4 +1,4 @@
-//! What must hold of a tool for a call that a person approves.
+//! Checks for an approved tool call: the tool still sends it to the same place, and edited arguments are valid.
 
 use super::offer::{check_arguments, visible};
 use super::{Kind, Tool, builtin};
@@ -45,7 +45,7 @@ impl Tool {
     }
 
     /// Fails unless the destination is still the one that an approval was asked for. Earlier releases kept none.
-    pub(crate) async fn demand_destination(
+    pub(crate) async fn ensure_same_destination(
         &self,
         runtime: &Runtime,
         project: &ProjectId,

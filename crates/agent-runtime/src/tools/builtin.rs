@@ -74,8 +74,7 @@ fn operations(runtime: &Runtime) -> &'static BTreeMap<String, Operation> {
                 if let Ok(operation @ Documented { security: None, .. }) = Documented::deserialize(operation)
                 {
                     let name = kebab(&operation.operation_id);
-                    operations
-                        .insert(name.clone(), Operation::of(&document, &name, (method, path), operation));
+                    operations.insert(name.clone(), Operation::of(&document, &name, method, path, operation));
                 }
             }
         }
@@ -113,7 +112,7 @@ fn inlined(document: &Json, schema: &Json, depth: usize) -> Json {
 }
 
 impl Operation {
-    fn of(document: &Json, name: &str, (method, path): (&str, &str), operation: Documented) -> Self {
+    fn of(document: &Json, name: &str, method: &str, path: &str, operation: Documented) -> Self {
         let body = inlined(document, &operation.request_body["content"]["application/json"]["schema"], 3);
         let mut properties = body["properties"].as_object().cloned().unwrap_or_default();
         let mut required = Vec::<String>::deserialize(&body["required"]).unwrap_or_default();

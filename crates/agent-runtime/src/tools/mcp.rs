@@ -2,7 +2,7 @@
 //! limit hold. Each listing and each call has a session of its own.
 
 use super::definition::Definition;
-use super::mcp_result::Answer;
+use super::mcp_result::McpResult;
 use super::{Arguments, Scope, http};
 use crate::egress::{self, Arriving, Egress, Events, Outbound};
 use crate::models::ToolSpec;
@@ -25,14 +25,14 @@ const SESSION: &str = "mcp-session-id";
 /// The most pages of a server's tools.
 const MOST_PAGES: usize = 20;
 /// How long ending a session may take.
-const FAREWELL: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause before a stream is resumed, unless its server asks for another, and the shortest one.
 const PAUSE: Duration = Duration::from_secs(1);
 const SHORTEST_PAUSE: Duration = Duration::from_millis(50);
 /// How often in a row resuming a stream may fail.
 const MOST_FAILURES: u32 = 3;
 
-/// What the requests of a session share.
+/// The state that the requests of a session share.
 struct Link {
     egress: Egress,
     name: String,
@@ -204,7 +204,7 @@ impl Transport<RoleClient> for Http {
     }
 
     async fn close(&mut self) -> Result<()> {
-        let request = self.link.request(Method::DELETE, FAREWELL);
+        let request = self.link.request(Method::DELETE, CLOSE_TIMEOUT);
         if request.headers.contains_key(SESSION) {
             // A server need not support it, and ends idle sessions itself.
             let _ = self.link.egress.send(request).await;
@@ -274,7 +274,7 @@ pub(super) async fn call(
     params.arguments = Some(arguments);
     let result = Box::pin(service.call_tool(params)).await.map_err(|error| link.error(&error));
     let _ = service.cancel().await;
-    let answer = serde_json::to_value(result?).and_then(Answer::deserialize);
+    let answer = serde_json::to_value(result?).and_then(McpResult::deserialize);
     let answer = answer.map_err(|_| link.error(&"its result is not valid"))?;
     if answer.is_error == Some(true) {
         return Err(link.error(&answer.text()));

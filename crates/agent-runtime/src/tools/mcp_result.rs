@@ -12,7 +12,7 @@ const MORE: &str = "mcp_content";
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct Answer {
+pub(super) struct McpResult {
     content: Vec<Json>,
     structured_content: Option<Json>,
     pub(super) is_error: Option<bool>,
@@ -43,7 +43,7 @@ impl Part {
         };
         let bytes = data.as_ref().and_then(|data| STANDARD.decode(data).ok());
         let is_text =
-            mime_type.as_ref().is_none_or(|it| !it.starts_with("image/") && !it.starts_with("audio/"));
+            mime_type.as_ref().is_none_or(|mime| !mime.starts_with("image/") && !mime.starts_with("audio/"));
         let decoded = bytes.as_deref().filter(|bytes| is_text && !bytes.contains(&0));
         let text = text.or_else(|| String::from_utf8(decoded?.to_vec()).ok());
         let is_link = data.is_none() && uri.is_some();
@@ -57,7 +57,7 @@ impl Part {
     }
 }
 
-impl Answer {
+impl McpResult {
     /// The plain texts, and the other parts in words.
     fn split(&self) -> (Vec<String>, Vec<String>) {
         let mut texts = Vec::new();
@@ -88,9 +88,10 @@ impl Answer {
             structured => {
                 let value = json_or_text(&texts.join("\n"));
                 // JSON text repeats the structured content, and SDKs repeat any other result as `{result}`.
-                let repeats = |it: &Json| it.as_object().is_some_and(|it| it.keys().eq(["result"]));
-                let structured = structured.filter(|it| value.is_string() && !repeats(it));
-                others.extend(structured.map(|it| it.to_string()));
+                let repeats =
+                    |content: &Json| content.as_object().is_some_and(|members| members.keys().eq(["result"]));
+                let structured = structured.filter(|content| value.is_string() && !repeats(content));
+                others.extend(structured.map(|content| content.to_string()));
                 value
             }
         };
@@ -140,7 +141,8 @@ mod tests {
             (json!([image]), Json::Null, false, json!([image])),
             (json!([image]), Json::Null, true, json!(named)),
         ] {
-            let answer = Answer::deserialize(json!({ "content": content, "structuredContent": structured }));
+            let answer =
+                McpResult::deserialize(json!({ "content": content, "structuredContent": structured }));
             assert_eq!(answer.expect("an answer").result(for_model), expected, "{content}");
         }
     }

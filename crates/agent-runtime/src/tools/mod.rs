@@ -114,7 +114,7 @@ pub(crate) struct Tool {
     /// `None` for an inline tool.
     pub(crate) id: Option<String>,
     definition: Secret<Definition>,
-    /// What the definition holds of secrets.
+    /// The secrets in the definition.
     secrets: Redactor,
 }
 
@@ -209,7 +209,7 @@ impl Tool {
     pub(crate) async fn call(&self, scope: &Scope<'_>, action: Option<&str>, input: Json) -> Result<Json> {
         let action = self.action(action)?;
         let arguments = self.arguments(scope.caller, input)?;
-        guardrails::judge(scope, Some(self), action, &arguments, None).await?.demand(self.name())?;
+        guardrails::judge(scope, Some(self), action, &arguments, None).await?.ensure_allowed(self.name())?;
         self.execute(scope, action, arguments).await
     }
 

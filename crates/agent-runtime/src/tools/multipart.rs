@@ -26,7 +26,8 @@ fn quoted(name: &str) -> String {
 pub(super) fn body(arguments: &Arguments, boundary: &str) -> Result<Vec<u8>> {
     let mut body = Vec::new();
     for (name, value) in arguments.iter().filter(|(_, value)| !value.is_null()) {
-        let (more, bytes) = match File::deserialize(value).ok().filter(|_| value.is_object()) {
+        let file = if value.is_object() { File::deserialize(value).ok() } else { None };
+        let (more, bytes) = match file {
             Some(file) => file.part(name)?,
             None => (String::new(), as_text(value).into_bytes()),
         };
@@ -45,7 +46,7 @@ impl File {
     /// The rest of its headers, and its bytes.
     fn part(self, name: &str) -> Result<(String, Vec<u8>)> {
         let or = |text: Option<String>, default: &str| {
-            text.filter(|it| !it.is_empty()).unwrap_or(default.to_owned())
+            text.filter(|text| !text.is_empty()).unwrap_or(default.to_owned())
         };
         let filename = or(self.filename, "file");
         let kind = or(self.content_type, "application/octet-stream");

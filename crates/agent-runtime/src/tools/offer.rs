@@ -13,7 +13,7 @@ const LONGEST_NAME: usize = 64;
 
 /// One thing that a model can call.
 pub(crate) struct Offer {
-    /// What the model is shown.
+    /// The name, description and schema that the model is shown.
     pub(crate) spec: ToolSpec,
     /// `name` or `name_action` as declared, which rules may use instead of the name that was made fit for providers.
     pub(crate) declared: String,
@@ -45,7 +45,10 @@ impl Offer {
     /// Checks a model's or an approver's arguments against the tool's `parameters`, which guardrails rely on. The
     /// actions of `builtin` and `mcp` tools check their own.
     pub(crate) fn check(&self, arguments: &Json) -> Result<()> {
-        let Some(tool) = self.tool.as_ref().filter(|_| self.action.is_none()) else { return Ok(()) };
+        if self.action.is_some() {
+            return Ok(());
+        }
+        let Some(tool) = &self.tool else { return Ok(()) };
         let Some(mut members) = arguments.as_object().cloned() else { return Ok(()) };
         members.retain(|name, _| !tool.definition().preset_parameters.contains_key(name));
         check_arguments(&self.spec.name, &self.spec.parameters, &members.into())

@@ -87,7 +87,7 @@ pub(super) fn query(arguments: &Map<String, Json>) -> String {
     pairs.join("&")
 }
 
-/// What tokens stand for.
+/// The values of `{{secret:…}}` and `{{context:…}}` tokens.
 pub(super) struct Values<'v> {
     pub(super) secrets: BTreeMap<String, Secret<String>>,
     pub(super) context: &'v BTreeMap<String, String>,

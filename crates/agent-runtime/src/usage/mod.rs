@@ -136,11 +136,13 @@ pub fn record(tx: &mut Tx<'_>, attribution: &Attribution, used: &ModelUse) -> Re
     let counted = [(INPUT, input_tokens), (OUTPUT, output_tokens), (CACHED, cached_tokens)];
     let counted = counted.into_iter().filter(|(name, quantity)| *name != CACHED || *quantity > 0);
     let components: Vec<Component> = counted.map(|(name, quantity)| book.component(name, quantity)).collect();
-    let cost = components.iter().filter_map(|it| it.cost_usd).reduce(|sum, more| sum + more);
+    let cost = components.iter().filter_map(|component| component.cost_usd).reduce(|sum, more| sum + more);
     let added = totals::Total {
         tokens: input_tokens.saturating_add(cached_tokens).saturating_add(output_tokens),
         cost_usd: cost.unwrap_or(0.0),
-        unpriced: u64::from(components.iter().any(|it| it.quantity > 0 && it.cost_usd.is_none())),
+        unpriced: u64::from(
+            components.iter().any(|component| component.quantity > 0 && component.cost_usd.is_none()),
+        ),
         ..totals::Total::default()
     };
     let agent = attribution.agent_id.as_deref();

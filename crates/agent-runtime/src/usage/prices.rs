@@ -72,7 +72,7 @@ impl Book {
     #[expect(clippy::cast_precision_loss, reason = "counts of tokens are far below 2^52")]
     pub(super) fn component(&self, name: &str, quantity: u64) -> Component {
         let find = |name: &str| self.0.iter().find(|(_, price)| price.component == name);
-        let price = find(name).or_else(|| find(INPUT).filter(|_| name == CACHED));
+        let price = find(name).or_else(|| if name == CACHED { find(INPUT) } else { None });
         let unit_price = price.and_then(|(_, price)| price.each.as_f64());
         let cost_usd = unit_price.map(|each| each * quantity as f64);
         let price_id = price.map(|(id, _)| id.clone());
@@ -144,8 +144,8 @@ fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp
     let value =
         json!([link.to, price.provider, price.model, price.component, price.effective_from]).to_string();
     let key = UniqueKey { key: "price".to_owned(), value };
-    let project = owner.map(|it| it.project.clone());
-    let doc = json!({ "properties": price, PROVIDER_ID: owner.map(|it| &it.id) });
+    let project = owner.map(|owner| owner.project.clone());
+    let doc = json!({ "properties": price, PROVIDER_ID: owner.map(|owner| &owner.id) });
     if let Some(old) = tx.raw.find(project.as_ref(), type_name, &key)? {
         if old.doc == doc {
             return Ok(shown(&old));
@@ -184,7 +184,7 @@ async fn set_all(runtime: &Runtime, call: &Call, owner: Option<Record>, audit: A
     }
     let written = runtime.write(move |tx| {
         tx.raw.audit(audit)?;
-        let owner = owner.map(|it| tx.get(&it.project, "ai_provider", &it.id)).transpose()?;
+        let owner = owner.map(|owner| tx.get(&owner.project, "ai_provider", &owner.id)).transpose()?;
         let now = tx.now()?;
         given.into_iter().map(|price| set(tx, owner.as_ref(), price, now)).collect::<Result<Vec<_>>>()
     });

@@ -107,7 +107,8 @@ impl Budget {
     }
 
     fn refusal(&self, now: Timestamp) -> Error {
-        let (Quota { metric, limit, window, .. }, resets) = (&self.quota, self.quota.window.resets_at(now));
+        let Quota { metric, limit, window, .. } = &self.quota;
+        let resets = window.resets_at(now);
         let [metric, window] = [json!(metric), json!(window)].map(|name| formwork_model::as_text(&name));
         let message = format!(
             "Quota '{}' is used up: {limit} {metric} per {window}. It resets at {}.",
@@ -128,8 +129,11 @@ impl Budget {
         if self.is_announced(&record, now)? {
             return Ok(());
         }
-        let (Quota { scope, scope_ref, mode, metric, window, .. }, mut data) = (&self.quota, self.facts(now));
-        (data["scope"], data["scope_ref"], data["mode"]) = (json!(scope), json!(scope_ref), json!(mode));
+        let Quota { scope, scope_ref, mode, metric, window, .. } = &self.quota;
+        let mut data = self.facts(now);
+        data["scope"] = json!(scope);
+        data["scope_ref"] = json!(scope_ref);
+        data["mode"] = json!(mode);
         data["observed_value"] = json!(total.amount(*metric));
         tx.rewrite(&record, |_, system| {
             drop(system.insert("announced_window".to_owned(), json!(window.key(now))));
@@ -201,9 +205,10 @@ pub async fn admit(runtime: &Runtime, attribution: &Attribution) -> Result<()> {
 /// Counts a request of a project's API key against the `requests` quotas. Logins are never counted, so a quota cannot
 /// lock people out.
 pub(crate) async fn admit_request(runtime: &Runtime, principal: &Principal) -> Result<()> {
-    let Some(project) = principal.scope.clone().filter(|_| principal.actor != principal.owner) else {
+    if principal.actor == principal.owner {
         return Ok(());
-    };
+    }
+    let Some(project) = principal.scope.clone() else { return Ok(()) };
     count_request(runtime, project, principal.actor.clone()).await
 }
 

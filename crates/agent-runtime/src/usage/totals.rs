@@ -8,7 +8,7 @@ use formwork_store_core::{NewObject, ObjectChange, Record, StoredRecord, UniqueK
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
-/// What a project, agent, actor or key has used in one window.
+/// The usage of a project, agent, actor or key in one window.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Total {
@@ -46,7 +46,7 @@ fn within(totals: Option<&StoredRecord<Totals>>, window: Window, now: Timestamp)
     totals.and_then(|totals| totals.doc.0.get(&window.key(now))).cloned().unwrap_or_default()
 }
 
-/// What a subject has used in the current window.
+/// A subject's usage in the current window.
 pub(super) async fn read(
     runtime: &Runtime,
     project: &ProjectId,

@@ -5,7 +5,7 @@ use formwork_platform::records::iso;
 use jiff::{ToSpan as _, tz::Offset};
 use serde::{Deserialize, Serialize};
 
-/// What is counted.
+/// The quantity that a quota or threshold counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Metric {
@@ -14,7 +14,7 @@ pub(super) enum Metric {
     CostUsd,
 }
 
-/// Over which time.
+/// The period over which usage is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Window {
     #[serde(rename = "rolling_1m")]

@@ -31,7 +31,9 @@ async fn the_usual_arguments_reach_the_provider_that_the_model_names() {
         ("other".to_owned(), "other", "Given."),
     ] {
         let mut body = passed.clone();
-        (body["model"], body["messages"], body["user"]) = (json!(model), messages.clone(), json!("u"));
+        body["model"] = json!(model);
+        body["messages"] = messages.clone();
+        body["user"] = json!("u");
         let answer = world.post(PATH, body).await.ok();
         assert!(
             answer["id"].is_string() && answer["created"].is_u64() && answer["model"] == asked,

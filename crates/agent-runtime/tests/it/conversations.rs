@@ -67,7 +67,9 @@ async fn a_new_request_cancels_the_running_one() {
     let first = world.post(&format!("/sessions/{session}/generate"), json!({})).await;
     assert_eq!((first.status, &first.body["session_id"]), (202, &json!(session)));
     let path = format!("/sessions/{session}");
-    world.until(&path, |it| it["generating_at"].is_string() && world.provider.model_calls().len() == 1).await;
+    world
+        .until(&path, |shown| shown["generating_at"].is_string() && world.provider.model_calls().len() == 1)
+        .await;
     reply(&world, &session, json!({})).await.ok();
     let generation = format!("/generations/{}", first.body["generation_id"].as_str().expect("an id"));
     world.until(&generation, |generation| generation["status"] == "failed").await;
@@ -216,9 +218,10 @@ async fn until_result_is_stored(world: &World, generation: &str) {
         loop {
             let stored = world.runtime.reader.object(generation).await.expect("read").expect("it exists");
             assert!(!stored.doc["system"].to_string().contains("the sight"), "{}", stored.doc);
-            let opened =
-                stored.doc["system"][UNFINISHED].as_str().map(|it| world.runtime.unseal(generation, it));
-            if opened.is_some_and(|it| it.expect("it opens").to_string().contains("the sight")) {
+            let opened = stored.doc["system"][UNFINISHED]
+                .as_str()
+                .map(|sealed| world.runtime.unseal(generation, sealed));
+            if opened.is_some_and(|unsealed| unsealed.expect("it opens").to_string().contains("the sight")) {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -269,7 +272,7 @@ async fn a_session_remembers_the_calls_of_a_reply_whose_process_died() {
             reply(world, &session, json!({})).await.ok();
             let results = world.provider.model_calls().pop().expect("a call").tool_results();
             assert_eq!((results.len(), &results[0]), (1 + usize::from(is_in_call), &seen), "{results:?}");
-            assert!(results[1..].iter().all(|it| it.to_string().contains("may have had its effect")));
+            assert!(results[1..].iter().all(|result| result.to_string().contains("may have had its effect")));
         }
     }
 }

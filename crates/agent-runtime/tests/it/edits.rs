@@ -83,7 +83,11 @@ async fn a_deploy_changes_a_session_in_place_and_replaces_nothing_that_has_histo
     let first = async |collection: &str| world.get(collection).await["data"][0].clone();
     let session = first("/sessions").await;
     let all = world.get("/conversations").await;
-    let own = all["data"].as_array().into_iter().flatten().find(|it| it["id"] != session["conversation_id"]);
+    let own = all["data"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|conversation| conversation["id"] != session["conversation_id"]);
     let messages = format!("/sessions/{}/messages", id(&session, "id"));
     world.post(&messages, json!({ "message": "Hi" })).await.ok();
     let said = json!({ "message": "Hi", "role": "user" });

@@ -100,7 +100,7 @@ async fn without_wait_the_record_exists_at_once_and_a_refusal_leaves_none() {
     let accepted = world.post(&path, json!({ "messages": hello() })).await;
     assert_eq!((accepted.status, &accepted.body["status"]), (202, &json!("accepted")));
     let record = format!("/generations/{}", id(&accepted.body, "generation_id"));
-    let done = world.until(&record, |it| it["status"] == "completed").await;
+    let done = world.until(&record, |generation| generation["status"] == "completed").await;
     assert_eq!(done["output"]["content"], "You said: Hello");
 }
 

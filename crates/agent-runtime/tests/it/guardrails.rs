@@ -58,7 +58,7 @@ async fn pending(world: &World, agent: &str) -> String {
 
 async fn follow_up(world: &World, approval: &Json) -> Json {
     let path = format!("/generations/{}", id(approval, "follow_up_generation_id"));
-    world.until(&path, |it| it["status"] != "in_progress").await
+    world.until(&path, |generation| generation["status"] != "in_progress").await
 }
 
 #[tokio::test]

@@ -35,7 +35,11 @@ fn used(source: &str) -> Vec<&str> {
         Some(group) => group.split(';').next().unwrap_or_default().split(',').collect(),
         None => vec![rest],
     });
-    paths.filter_map(|path| path.trim().split(|it: char| !it.is_alphanumeric() && it != '_').next()).collect()
+    paths
+        .filter_map(|path| {
+            path.trim().split(|character: char| !character.is_alphanumeric() && character != '_').next()
+        })
+        .collect()
 }
 
 #[test]
@@ -47,7 +51,10 @@ fn a_topic_uses_only_the_layers_below_it() {
         let own = layer(name.split(['/', '.']).next().unwrap_or_default());
         let source = std::fs::read_to_string(&file).expect("a text");
         upward.extend(
-            used(&source).into_iter().filter(|it| layer(it) > own).map(|it| format!("{name} uses {it}")),
+            used(&source)
+                .into_iter()
+                .filter(|module| layer(module) > own)
+                .map(|module| format!("{name} uses {module}")),
         );
     }
     assert_eq!(upward, [""; 0]);

@@ -140,7 +140,7 @@ async fn a_route_falls_back_to_anthropic_with_ids_that_it_takes() {
     let sent = world.provider.model_calls();
     assert_eq!(sent[1].messages()[2]["tool_call_id"], "functions.look:0");
     let fitted = id(&sent[2].messages()[1]["content"][0], "id");
-    assert!(fitted.chars().all(|it| it.is_ascii_alphanumeric()), "{fitted}");
+    assert!(fitted.chars().all(|character| character.is_ascii_alphanumeric()), "{fitted}");
     assert_eq!(sent[2].body["max_tokens"], 64_000);
 }
 
@@ -207,7 +207,7 @@ async fn what_an_unknown_model_refuses_is_left_out_and_a_wrong_value_is_an_error
     world.ask(&agent, "Go").await.refused(502, "AI_PROVIDER_ERROR");
     let sent = world.provider.model_calls();
     let sent: Vec<_> =
-        sent.iter().map(|it| (it.body["temperature"].is_number(), it.text.contains("c2ln"))).collect();
+        sent.iter().map(|call| (call.body["temperature"].is_number(), call.text.contains("c2ln"))).collect();
     assert_eq!(sent, [(true, false), (false, false), (false, true), (false, false), (true, false)]);
 }
 
@@ -254,7 +254,7 @@ async fn a_plan_warns_of_settings_that_do_not_reach_the_model() {
     for path in ["/formations/validate", "/formations/plan"] {
         let answer = world.post(path, json!({ "template": { "resources": resources } })).await.ok();
         let warnings = answer["warnings"].as_array().unwrap_or_else(|| panic!("no warnings in {answer}"));
-        let mut messages: Vec<&str> = warnings.iter().map(|it| id(it, "message")).collect();
+        let mut messages: Vec<&str> = warnings.iter().map(|warning| id(warning, "message")).collect();
         messages.sort_unstable();
         assert_eq!(messages, expected, "{path}");
     }

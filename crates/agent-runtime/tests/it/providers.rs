@@ -131,7 +131,8 @@ async fn incomplete_and_invalid_settings_are_refused_before_anything_is_sent() {
         json!({ "provider": "custom", "base_url": url, "config": { "stream": true } }),
         json!({ "provider": "custom", "base_url": url, "config": { "max_tokens": "many" } }),
     ] {
-        (settings["name"], settings["default_model"]) = (json!("p"), json!("m"));
+        settings["name"] = json!("p");
+        settings["default_model"] = json!("m");
         let agent =
             world.agent(json!({ "ai_provider_id": world.create("/ai-providers", settings).await })).await;
         world.ask(&agent, "Hello").await.refused(400, "AI_PROVIDER_MISCONFIGURED");

@@ -139,7 +139,7 @@ async fn a_builtin_tool_acts_as_the_caller_of_that_moment_within_the_boundary() 
         results => Reply::text(
             results
                 .iter()
-                .map(|it| it["error"]["meta"]["tool_status_code"].clone())
+                .map(|result| result["error"]["meta"]["tool_status_code"].clone())
                 .collect::<Json>()
                 .to_string(),
         ),

@@ -31,19 +31,22 @@ const MOST_NAMED: usize = 10;
 
 /// The refusal to delete an object that this work needs.
 fn needed_by(object: &StoredObject, work: &[&StoredObject]) -> InUse {
-    let definition =
-        |it: &StoredObject| PlatformCatalog::shared().entry(&it.type_name).map(|it| it.definition());
+    let definition = |record: &StoredObject| {
+        PlatformCatalog::shared().entry(&record.type_name).map(|entry| entry.definition())
+    };
     let named = &work[..work.len().min(MOST_NAMED)];
-    let name = |it: &&StoredObject| format!("{} '{}'", definition(it).map_or("", |it| it.title), it.id);
+    let name = |record: &&StoredObject| {
+        format!("{} '{}'", definition(record).map_or("", |definition| definition.title), record.id)
+    };
     let mut names: Vec<String> = named.iter().map(name).collect();
     if work.len() > named.len() {
         names.push(format!("{} more", work.len() - named.len()));
     }
-    let remedies: BTreeSet<&str> = work.iter().filter_map(|it| remedy(&it.type_name)).collect();
+    let remedies: BTreeSet<&str> = work.iter().filter_map(|record| remedy(&record.type_name)).collect();
     let remedies: String = remedies.into_iter().flat_map(|remedy| [", or ", remedy]).collect();
     let message = format!(
         "{} '{}' cannot be deleted, because unfinished work needs it: {}. Try again when that has ended{remedies}.",
-        definition(object).map_or("Object", |it| it.noun),
+        definition(object).map_or("Object", |definition| definition.noun),
         object.id,
         names.join(", "),
     );
@@ -91,7 +94,7 @@ fn find(
 }
 
 /// Refuses the delete of an object that work needs.
-pub(crate) fn demand_unused(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+pub(crate) fn ensure_unused(tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
     let Some(project) = &object.project else { return Ok(()) };
     let Some(used) = find(tx, project, std::slice::from_ref(object), &BTreeSet::new())?.pop() else {
         return Ok(());

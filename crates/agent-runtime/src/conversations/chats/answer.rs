@@ -8,20 +8,20 @@ use serde::Deserialize as _;
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Fails for an empty answer that has no reason to be. The client learns of a cut-off or filtered one from its
+/// Fails for an unexplained empty answer. The client learns of a cut-off or filtered one from its
 /// `finish_reason`.
 pub(super) fn check(completion: &Completion, prompt: &Prompt) -> Result<()> {
     let is_told = matches!(completion.finish_reason, Finish::Length | Finish::ContentFilter);
     if is_told || !prompt.options.stop.is_empty() { Ok(()) } else { completion.check() }
 }
 
-fn purpose(project: &ProjectId) -> String {
+fn encryption_context(project: &ProjectId) -> String {
     format!("reasoning:{project}")
 }
 
 /// The reasoning that an earlier answer gave its client, if it is intact and this project's.
 pub(super) fn unseal(runtime: &Runtime, project: &ProjectId, sealed: &str) -> Option<Reasoning> {
-    Reasoning::deserialize(runtime.unseal(&purpose(project), sealed).ok()?).ok()
+    Reasoning::deserialize(runtime.unseal(&encryption_context(project), sealed).ok()?).ok()
 }
 
 fn finish_reason(completion: &Completion) -> String {
@@ -36,7 +36,7 @@ fn usage(Tokens { input_tokens, cached_tokens, output_tokens }: Tokens) -> Json 
     })
 }
 
-/// What all parts of one answer share.
+/// The fields that all chunks of one answer share.
 pub(super) struct Envelope {
     id: String,
     created: i64,
@@ -53,7 +53,7 @@ impl Envelope {
         Self { id, created, project, model: model.to_owned(), has_begun: AtomicBool::new(false) }
     }
 
-    fn around(&self, object: &str, model: &str, choices: &Json) -> Json {
+    fn wrap_choices(&self, object: &str, model: &str, choices: &Json) -> Json {
         json!({ "id": self.id, "object": object, "created": self.created, "model": model, "choices": choices })
     }
 
@@ -66,7 +66,7 @@ impl Envelope {
         let mut calls: Vec<Json> = calls.collect();
         if let Some((first, reasoning)) = calls.first_mut().zip(completion.reasoning.as_ref()) {
             first["extra_content"] =
-                json!({ "formwork": runtime.seal(&purpose(&self.project), &json!(reasoning)) });
+                json!({ "formwork": runtime.seal(&encryption_context(&self.project), &json!(reasoning)) });
         }
         calls
     }
@@ -78,7 +78,7 @@ impl Envelope {
             message["tool_calls"] = self.calls(runtime, completion).into();
         }
         let choices = json!([{ "index": 0, "message": message, "finish_reason": finish_reason(completion) }]);
-        let mut whole = self.around("chat.completion", &completion.model, &choices);
+        let mut whole = self.wrap_choices("chat.completion", &completion.model, &choices);
         whole["usage"] = usage(completion.tokens);
         whole
     }
@@ -87,7 +87,7 @@ impl Envelope {
         if !self.has_begun.swap(true, Ordering::Relaxed) {
             delta["role"] = json!("assistant");
         }
-        self.around(
+        self.wrap_choices(
             "chat.completion.chunk",
             model,
             &json!([{ "index": 0, "delta": delta, "finish_reason": finish_reason }]),
@@ -108,7 +108,7 @@ impl Envelope {
         let mut chunks: Vec<Json> = calls.collect();
         chunks.push(self.chunk(model, json!({}), Some(&finish_reason(completion))));
         if counts {
-            let mut last = self.around("chat.completion.chunk", model, &json!([]));
+            let mut last = self.wrap_choices("chat.completion.chunk", model, &json!([]));
             last["usage"] = usage(completion.tokens);
             chunks.push(last);
         }

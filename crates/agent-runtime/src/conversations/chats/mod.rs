@@ -18,11 +18,11 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 
 const COMPLETE: &str = "chats:CreateChatCompletion";
-const WHOM: &str = "Give either `chat_id` or `ai_provider_id`, or one of these ids as `model`";
+const TARGET_HINT: &str = "Give either `chat_id` or `ai_provider_id`, or one of these ids as `model`";
 /// How many of a project's providers are searched for a model.
 const MOST_PROVIDERS: usize = 500;
 
-/// What is read of a chat or a provider.
+/// The properties of a chat or a provider that a completion needs.
 #[derive(Deserialize)]
 struct Stored {
     ai_provider_id: Option<String>,
@@ -42,9 +42,9 @@ async fn target(runtime: &Runtime, caller: &Caller, body: &Body) -> Result<(Reco
     let model = body.model.as_deref();
     // OpenAI's clients must send a `model`, so it can be an id, with the provider's model after a slash.
     let (head, tail) =
-        model.and_then(|it| it.split_once('/')).map_or((model, None), |(a, b)| (Some(a), Some(b)));
+        model.and_then(|model| model.split_once('/')).map_or((model, None), |(a, b)| (Some(a), Some(b)));
     let (type_name, id) = match (body.chat_id.as_deref(), body.ai_provider_id.as_deref(), head) {
-        (Some(_), Some(_), _) | (None, None, None) => return Err(Error::invalid(WHOM)),
+        (Some(_), Some(_), _) | (None, None, None) => return Err(Error::invalid(TARGET_HINT)),
         (Some(id), None, _) => ("chat", id),
         (None, Some(id), _) => ("ai_provider", id),
         (None, None, Some(id)) if id.starts_with("chat_") => ("chat", id),
@@ -66,14 +66,16 @@ async fn provider_of(
     caller: &Caller,
     model: Option<String>,
 ) -> Result<(Record, Permit, Option<String>)> {
-    let project = caller.project(None).map_err(|_| Error::invalid(WHOM))?;
+    let project = caller.project(None).map_err(|_| Error::invalid(TARGET_HINT))?;
     let permit = runtime.authorise_any(caller, COMPLETE, &project, "chat").await?;
     let mut providers = runtime.list(&project, "ai_provider", None, MOST_PROVIDERS).await?;
     if providers.len() > 1 {
-        providers.retain(|it| Stored::of(runtime, it).is_ok_and(|stored| stored.default_model == model));
+        providers.retain(|provider| {
+            Stored::of(runtime, provider).is_ok_and(|stored| stored.default_model == model)
+        });
     }
     let [provider] = <[Record; 1]>::try_from(providers).map_err(|_| {
-        Error::invalid(format!("No single AI provider of the project has this `model`. {WHOM}"))
+        Error::invalid(format!("No single AI provider of the project has this `model`. {TARGET_HINT}"))
     })?;
     Ok((provider, permit, model))
 }
@@ -87,7 +89,8 @@ async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         if target.type_name == "chat" { stored.ai_provider_id } else { Some(target.id.clone()) };
     let binding = Binding { ai_provider_id, model_route_id: None, model: model.or(stored.model) };
     let streams = body.stream;
-    let counts = body.stream_options.as_ref().is_some_and(|it| it.include_usage == Some(true));
+    let include_usage =
+        body.stream_options.as_ref().is_some_and(|options| options.include_usage == Some(true));
     let models = Models::of(&runtime, &target.project, &binding).await?;
     let prompt = Box::pin(body.prompt(&runtime, &caller, &target.project, stored.instructions)).await?;
     runtime.write(move |tx| tx.audit(permit)).await?;
@@ -96,7 +99,7 @@ async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     usage::admit(&runtime, &attribution).await?;
     let envelope = Envelope::new(&runtime, target.project, models.first_model());
     if streams {
-        return Ok(stream(&runtime, (attribution, models, prompt), envelope, counts));
+        return Ok(stream(&runtime, attribution, models, prompt, envelope, include_usage));
     }
     let completion = models.complete(&runtime, &attribution, &prompt, None).await?;
     answer::check(&completion, &prompt)?;
@@ -105,22 +108,23 @@ async fn complete(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
 
 fn stream(
     runtime: &Runtime,
-    asked: (Attribution, Models, Prompt),
+    attribution: Attribution,
+    models: Models,
+    prompt: Prompt,
     envelope: Envelope,
-    counts: bool,
+    include_usage: bool,
 ) -> Reply {
     // The limit on a provider's response bounds what can pile up here.
     let (frames, mut arriving) = mpsc::unbounded_channel();
     let handle = runtime.handle();
     runtime.spawn(async move {
-        let (attribution, models, prompt) = asked;
         // A client that has gone stops nothing: the call is paid for, and must be recorded.
         let send = |frame: String| drop(frames.send(frame));
         let on_text = |text: &str| send(envelope.text(text).to_string());
         let done = models.complete(&handle, &attribution, &prompt, Some(&on_text)).await;
         match done.and_then(|done| answer::check(&done, &prompt).map(|()| done)) {
             Ok(done) => {
-                for chunk in envelope.ending(&handle, &done, counts) {
+                for chunk in envelope.ending(&handle, &done, include_usage) {
                     send(chunk.to_string());
                 }
                 send("[DONE]".to_owned());

@@ -147,8 +147,8 @@ struct TextPart {
     text: String,
 }
 
-/// What a message of the request becomes.
-enum Read {
+/// A message of the request after parsing.
+enum ParsedMessage {
     Instructions(String),
     Message(Message),
     /// One that a generation takes too, in that form. It may have images, or name a document or a tool.
@@ -166,10 +166,10 @@ fn text_of(content: &Json, index: usize) -> Result<String> {
 }
 
 /// Reads the messages, in which the results of a message's calls must directly follow it.
-fn read(runtime: &Runtime, project: &ProjectId, messages: Vec<Given>) -> Result<Vec<Read>> {
+fn read(runtime: &Runtime, project: &ProjectId, messages: Vec<Given>) -> Result<Vec<ParsedMessage>> {
     let mut all = Vec::new();
     let mut open = Vec::<ToolCall>::new();
-    let demand_results = |open: &[ToolCall]| match open.first() {
+    let ensure_no_open_calls = |open: &[ToolCall]| match open.first() {
         Some(call) => {
             Err(Error::invalid(format!("The tool call `{}` needs a `tool` message with its result", call.id)))
         }
@@ -179,17 +179,17 @@ fn read(runtime: &Runtime, project: &ProjectId, messages: Vec<Given>) -> Result<
         messages.into_iter().enumerate()
     {
         if !matches!(role, Role::Tool) {
-            demand_results(&open)?;
+            ensure_no_open_calls(&open)?;
         }
         all.push(match (role, tool_calls.unwrap_or_default()) {
-            (Role::System | Role::Developer, _) => Read::Instructions(text_of(&content, index)?),
+            (Role::System | Role::Developer, _) => ParsedMessage::Instructions(text_of(&content, index)?),
             (Role::Tool, _) => {
                 let at = open.iter().position(|call| Some(&call.id) == tool_call_id.as_ref());
                 let problem =
                     || format!("`messages[{index}].tool_call_id` names no open call of the message before");
                 let ToolCall { id, tool_name, .. } =
                     open.remove(at.ok_or_else(|| Error::invalid(problem()))?);
-                Read::Message(Message::Tool {
+                ParsedMessage::Message(Message::Tool {
                     tool_call_id: id,
                     tool_name,
                     content: text_of(&content, index)?.into(),
@@ -204,22 +204,22 @@ fn read(runtime: &Runtime, project: &ProjectId, messages: Vec<Given>) -> Result<
                     args: json_or_text(&function.arguments),
                 };
                 open = calls.into_iter().map(call).collect();
-                Read::Message(Message::Assistant {
+                ParsedMessage::Message(Message::Assistant {
                     content: text_of(&content, index)?,
                     tool_calls: open.clone(),
                     reasoning,
                 })
             }
             (Role::User | Role::Assistant, _) => {
-                let document = document_id.filter(|_| content.is_null());
+                let document = if content.is_null() { document_id } else { None };
                 let content = document.map_or(content, |id| json!({ "type": "document", "document_id": id }));
                 let role = if matches!(role, Role::User) { "user" } else { "assistant" };
-                Read::Common(json!({ "role": role, "content": content }))
+                ParsedMessage::Common(json!({ "role": role, "content": content }))
             }
         });
     }
-    demand_results(&open)?;
-    if all.iter().all(|it| matches!(it, Read::Instructions(_))) {
+    ensure_no_open_calls(&open)?;
+    if all.iter().all(|message| matches!(message, ParsedMessage::Instructions(_))) {
         return Err(Error::invalid("`messages` must have at least one message of a user"));
     }
     Ok(all)
@@ -231,7 +231,8 @@ fn check_tools(tools: &[Tool], choice: &ToolChoice) -> Result<()> {
     }
     let names: Vec<&str> = tools.iter().map(|tool| tool.function.name.as_str()).collect();
     for (index, name) in names.iter().enumerate() {
-        let is_plain = name.chars().all(|it| it.is_ascii_alphanumeric() || matches!(it, '_' | '-'));
+        let is_plain =
+            name.chars().all(|character| character.is_ascii_alphanumeric() || matches!(character, '_' | '-'));
         if !is_plain || !(1..=64).contains(&name.len()) || names[..index].contains(name) {
             let rule = "must be unique, and have 1 to 64 letters, digits, `_` or `-`";
             return Err(Error::invalid(format!("`tools[{index}].function.name` {rule}")));
@@ -251,7 +252,8 @@ fn check_tools(tools: &[Tool], choice: &ToolChoice) -> Result<()> {
 
 impl Body {
     fn check(&self) -> Result<()> {
-        let outside = |value: Option<f64>, most: f64| value.is_some_and(|it| !(0.0..=most).contains(&it));
+        let outside =
+            |value: Option<f64>, most: f64| value.is_some_and(|value| !(0.0..=most).contains(&value));
         let problems = [
             (self.n.is_some_and(|n| n != 1), "`n` must be 1. Send one request for each answer."),
             (self.logprobs, "Formwork returns no `logprobs`. Remove it."),
@@ -289,8 +291,8 @@ impl Body {
         check_tools(&self.tools, &tool_choice)?;
         let read = read(runtime, project, self.messages)?;
         // The others keep their places, so that an error names the right index.
-        let common = read.iter().map(|it| match it {
-            Read::Common(message) => message.clone(),
+        let common = read.iter().map(|parsed| match parsed {
+            ParsedMessage::Common(message) => message.clone(),
             _ => json!({ "role": "user", "content": "-" }),
         });
         let common: Json = common.collect();
@@ -299,9 +301,9 @@ impl Body {
         let mut messages = Vec::new();
         for (read, common) in read.into_iter().zip(common) {
             match read {
-                Read::Instructions(text) => instructions.push(text),
-                Read::Message(message) => messages.push(message),
-                Read::Common(_) => messages.push(common),
+                ParsedMessage::Instructions(text) => instructions.push(text),
+                ParsedMessage::Message(message) => messages.push(message),
+                ParsedMessage::Common(_) => messages.push(common),
             }
         }
         let (schema, any_object, strict) = match self.response_format {
@@ -311,7 +313,8 @@ impl Body {
                 (Some(json_schema.schema.into()), false, json_schema.strict)
             }
         };
-        let strict_tools = self.tools.iter().map(|tool| &tool.function).filter(|it| it.strict == Some(true));
+        let strict_tools =
+            self.tools.iter().map(|tool| &tool.function).filter(|function| function.strict == Some(true));
         let options = Options {
             max_tokens: self.max_completion_tokens.or(self.max_tokens),
             top_p: self.top_p,

@@ -14,8 +14,8 @@ use serde_json::json;
 const JUDGE: &str = "You grade an answer. Reply with one JSON object and nothing else: \
     {\"score\": <a number from 0 to 1>, \"reasoning\": \"<why>\"}";
 
-/// What all items of a run have in common.
-pub(super) struct Setting {
+/// The context that all items of a run share.
+pub(super) struct RunContext {
     pub(super) run: Record,
     pub(super) agent: Record,
     pub(super) agent_version: Option<u64>,
@@ -28,7 +28,7 @@ pub(super) struct Setting {
 }
 
 /// The result of an item. A failure is a result too.
-pub(super) async fn result(runtime: &Runtime, setting: &Setting, item: &Record) -> Result<Scored> {
+pub(super) async fn result(runtime: &Runtime, setting: &RunContext, item: &Record) -> Result<Scored> {
     let shown: Item = item.parse(&item.shown()?)?;
     let mut result = Scored {
         eval_id: setting.eval_id.clone(),
@@ -39,7 +39,10 @@ pub(super) async fn result(runtime: &Runtime, setting: &Setting, item: &Record) 
         ..Scored::default()
     };
     match score(runtime, setting, item, &mut result).await {
-        Ok(scores) => (result.passed, result.scores) = (scores.iter().all(|score| score.passed), scores),
+        Ok(scores) => {
+            result.passed = scores.iter().all(|score| score.passed);
+            result.scores = scores;
+        }
         Err(error) => {
             let failed = error.meta["generation_id"].as_str().map(str::to_owned);
             result.generation_id = result.generation_id.or(failed);
@@ -52,11 +55,11 @@ pub(super) async fn result(runtime: &Runtime, setting: &Setting, item: &Record) 
 
 async fn score(
     runtime: &Runtime,
-    setting: &Setting,
+    setting: &RunContext,
     item: &Record,
     result: &mut Scored,
 ) -> Result<Vec<Score>> {
-    let Setting { run, agent, .. } = setting;
+    let RunContext { run, agent, .. } = setting;
     if item.doc.get("sealed").is_some() {
         return Err(Error::invalid("The item holds a secret, which is never sent to a model or a scorer"));
     }
@@ -88,19 +91,22 @@ async fn score(
     let mut scores = Vec::new();
     for (index, scorer) in setting.eval.expose().scorers.iter().enumerate() {
         let mut score =
-            one(runtime, &caller, setting, (scorer, format!("{key}:scorer:{index}")), &case).await?;
+            run_scorer(runtime, &caller, setting, scorer, format!("{key}:scorer:{index}"), &case).await?;
         // Reasons quote the answer.
-        score.reasoning = score.reasoning.filter(|_| setting.keeps_content);
+        if !setting.keeps_content {
+            score.reasoning = None;
+        }
         scores.push(score);
     }
     Ok(scores)
 }
 
-async fn one(
+async fn run_scorer(
     runtime: &Runtime,
     caller: &Caller,
-    setting: &Setting,
-    (scorer, key): (&Scorer, String),
+    setting: &RunContext,
+    scorer: &Scorer,
+    key: String,
     case: &Case,
 ) -> Result<Score> {
     let project = &setting.run.project;
@@ -124,7 +130,7 @@ async fn one(
             let mut input = preset_parameters.clone().unwrap_or_default();
             input.extend(json!(case).as_object().cloned().unwrap_or_default());
             let call = Invocation { action: action.clone(), input: input.into(), idempotency_key: Some(key) };
-            (*pass_threshold, Reply::of(call_tool(runtime, caller, (project, tool_id), call).await?))
+            (*pass_threshold, Reply::of(call_tool(runtime, caller, project, tool_id, call).await?))
         }
         Scorer::EmbeddingSimilarity { pass_threshold } => {
             let expected = case.expected.as_deref();

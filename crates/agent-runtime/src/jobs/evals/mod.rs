@@ -1,13 +1,14 @@
-//! Eval runs. Each item's result is stored when it is known, so a run that is taken up again skips it.
+//! Eval runs, which test an agent on each item of a dataset and score its answers. Each item's result is stored when
+//! it is known, so a resumed run skips it.
 
 mod item;
 mod record;
 mod scoring;
 
-pub(super) use record::Facts;
+pub(super) use record::EvalRunFacts;
 
 use super::lease::Lease;
-use super::worker::attend;
+use super::worker::wait_for_work;
 use super::{derived_id, emit_about, one_deeper, schema, set, starter};
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Code, Error, Permit, Record, Result, Runtime};
@@ -17,8 +18,8 @@ use formwork_platform::TraceContentMode;
 use formwork_platform::records::iso;
 use formwork_platform::work::queue::{self, Kind};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use item::Setting;
-use record::{Asked, Change, Scored};
+use item::RunContext;
+use record::{Change, EvalRunProperties, Scored};
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -46,7 +47,7 @@ async fn run_eval(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     struct Body {
         project_id: Option<String>,
         #[serde(flatten)]
-        asked: Asked,
+        asked: EvalRunProperties,
     }
     let caller = call.caller()?;
     let eval = runtime.named(&caller, "eval", call.id(0)).await?;
@@ -59,9 +60,9 @@ async fn run_eval(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
             return Err(Error::invalid(format!("`{name}` must be that of the eval in the path")));
         }
     }
-    let mut run = start(&runtime, &caller, &eval, (None, json!(asked)), permit).await?;
+    let mut run = start(&runtime, &caller, &eval, None, json!(asked), permit).await?;
     if asked.wait == Some(true) {
-        run = attend(&runtime, &run, Duration::MAX).await?.record;
+        run = wait_for_work(&runtime, &run, Duration::MAX).await?.record;
     }
     Ok(Reply::Json(201, run.shown()?))
 }
@@ -71,7 +72,8 @@ pub(super) async fn start(
     runtime: &Runtime,
     caller: &Caller,
     eval: &Record,
-    (id, mut properties): (Option<String>, Json),
+    id: Option<String>,
+    mut properties: Json,
     mut permit: Permit,
 ) -> Result<Record> {
     let stored = one_deeper(caller, &eval.project)?;
@@ -83,13 +85,13 @@ pub(super) async fn start(
                 return Ok(earlier);
             }
             let run = tx.create(project, "eval_run", id.as_deref(), properties, &stored.actor)?;
-            if run.system_part::<Facts>()?.item_count > MOST_ITEMS {
+            if run.system_part::<EvalRunFacts>()?.item_count > MOST_ITEMS {
                 return Err(Error::invalid(format!("An eval can run at most {MOST_ITEMS} items. Split the dataset.")));
             }
             queue::push(tx.raw, Kind::EvalRun, &run.id)?;
             permit.0.subject.clone_from(&run.id);
             tx.audit(permit)?;
-            if run.properties::<Asked>()?.wait != Some(true) {
+            if run.properties::<EvalRunProperties>()?.wait != Some(true) {
                 tx.wake();
             }
             let trigger_id = &stored.lineage.trigger_id;
@@ -101,7 +103,7 @@ pub(super) async fn start(
 /// Scores the items of a claimed run that have no result yet, and ends it.
 pub(super) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
     let begun = lease.write(runtime, |tx, run| {
-        let Facts { started_at, completed_count, errored_count, .. } = run.system_part()?;
+        let EvalRunFacts { started_at, completed_count, errored_count, .. } = run.system_part()?;
         let started_at = Some(started_at.unwrap_or(iso(tx.now()?)));
         set(tx, &run, json!(Change::Running { started_at, completed_count, errored_count }))
     });
@@ -123,7 +125,7 @@ pub(super) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Result<()> {
                 Change::Completed { passed, aggregate_scores, .. } => ("eval_run.completed", passed, aggregate_scores),
                 _ => ("eval_run.failed", None, Json::Null),
             };
-            let eval_id = run.properties::<Asked>()?.eval_id;
+            let eval_id = run.properties::<EvalRunProperties>()?.eval_id;
             let data = json!({ "eval_id": eval_id, "eval_run_id": run.id, "passed": passed, "aggregate_scores": sums });
             emit_about(tx, &run, event, data)
         })
@@ -135,7 +137,7 @@ async fn results_of(runtime: &Runtime, run: &Record, id: &str) -> Result<Vec<Sco
     results.iter().map(Record::properties).collect()
 }
 
-async fn setting(runtime: &Runtime, run: Record) -> Result<Setting> {
+async fn setting(runtime: &Runtime, run: Record) -> Result<RunContext> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Agent {
@@ -143,8 +145,8 @@ async fn setting(runtime: &Runtime, run: Record) -> Result<Setting> {
         trace_content_mode: Option<String>,
     }
     starter(runtime, &run).await?;
-    let Facts { agent_id, agent_version, .. } = run.system_part()?;
-    let eval_id = run.properties::<Asked>()?.eval_id.unwrap_or_default();
+    let EvalRunFacts { agent_id, agent_version, .. } = run.system_part()?;
+    let eval_id = run.properties::<EvalRunProperties>()?.eval_id.unwrap_or_default();
     let eval = runtime.get(&run.project, "eval", &eval_id).await?;
     let agent = runtime.get(&run.project, "agent", &agent_id).await?;
     let version = runtime.open_version(&agent, agent_version.unwrap_or(1)).await?;
@@ -152,7 +154,7 @@ async fn setting(runtime: &Runtime, run: Record) -> Result<Setting> {
     let keeps_content = runtime.settings(&run.project).await?.trace_content_mode == TraceContentMode::Full
         && agent.properties::<Agent>()?.trace_content_mode.as_deref() != Some("none");
     let eval = Secret::new(eval.parse(runtime.open(&eval)?.expose())?);
-    Ok(Setting { run, agent, agent_version, eval_id, eval, output_schema, keeps_content })
+    Ok(RunContext { run, agent, agent_version, eval_id, eval, output_schema, keeps_content })
 }
 
 /// How the run ends; `None` if the process stops first.
@@ -161,7 +163,7 @@ async fn score_all(runtime: &Runtime, lease: &Lease, run: Record) -> Result<Opti
     let run = &setting.run;
     let eval = setting.eval.expose();
     let dataset = Some(("dataset_id", &*eval.dataset_id));
-    let count = run.system_part::<Facts>()?.item_count;
+    let count = run.system_part::<EvalRunFacts>()?.item_count;
     let mut items = runtime.list(&run.project, "dataset_item", dataset, count).await?;
     let done: BTreeSet<String> =
         results_of(runtime, run, &run.id).await?.into_iter().map(|result| result.dataset_item_id).collect();
@@ -173,13 +175,13 @@ async fn score_all(runtime: &Runtime, lease: &Lease, run: Record) -> Result<Opti
     }
     let results = results_of(runtime, run, &run.id).await?;
     let (mut sums, passed) = scoring::aggregate(&results, eval.pass_threshold);
-    if let Some(baseline) = run.properties::<Asked>()?.baseline_run_id {
+    if let Some(baseline) = run.properties::<EvalRunProperties>()?.baseline_run_id {
         sums["baseline"] = scoring::compare(&results, &baseline, &results_of(runtime, run, &baseline).await?);
     }
     Ok(Some(Change::Completed { passed, aggregate_scores: sums, item_count: results.len() }))
 }
 
-async fn score_item(runtime: &Runtime, lease: &Lease, setting: &Setting, item: Record) -> Result<()> {
+async fn score_item(runtime: &Runtime, lease: &Lease, setting: &RunContext, item: Record) -> Result<()> {
     if runtime.stopping.is_triggered() {
         return Ok(());
     }
@@ -192,7 +194,8 @@ async fn score_item(runtime: &Runtime, lease: &Lease, setting: &Setting, item: R
     let id = derived_id(&runtime.key, "evres", &format!("{}:{}", lease.id, item.id));
     lease
         .write(runtime, move |tx, run| {
-            let Facts { caller, started_at, completed_count, errored_count, .. } = run.system_part()?;
+            let EvalRunFacts { caller, started_at, completed_count, errored_count, .. } =
+                run.system_part()?;
             let starter = caller.ok_or_else(|| Error::internal("a claimed eval run has no caller"))?;
             tx.create(&run.project, "eval_result", Some(&id), json!(result), &starter.actor)?;
             let completed_count = completed_count + u64::from(!has_failed);

@@ -63,7 +63,7 @@ pub(super) enum Scorer {
 }
 
 impl Scorer {
-    /// What results call it: its `name` if it is a tool, else its type.
+    /// The scorer's name in results: its `name` if it is a tool, else its type.
     pub(super) fn name(&self) -> &str {
         match self {
             Self::ExactMatch => "exact_match",
@@ -80,7 +80,7 @@ impl Scorer {
 /// The properties of a run.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct EvalRunProperties {
     pub(super) eval_id: Option<String>,
     pub(super) agent_version: Option<u64>,
     pub(super) baseline_run_id: Option<String>,
@@ -90,7 +90,7 @@ pub(super) struct Asked {
 /// The system part of a run.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(in crate::jobs) struct Facts {
+pub(in crate::jobs) struct EvalRunFacts {
     pub(in crate::jobs) agent_id: String,
     pub(in crate::jobs) agent_version: Option<u64>,
     pub(super) item_count: usize,
@@ -107,7 +107,7 @@ pub(super) struct Starter {
     pub(super) actor: ActorId,
 }
 
-impl Facts {
+impl EvalRunFacts {
     /// Whether the run has come to a verdict. A canceled one has not.
     pub(in crate::jobs) fn has_finished(&self) -> bool {
         matches!(self.status.as_str(), "completed" | "failed")
@@ -137,7 +137,7 @@ pub(super) struct Item {
     pub(super) metadata: Json,
 }
 
-/// What scorers read.
+/// The input of a scorer: a dataset item and the agent's answer to it.
 #[derive(Default, Serialize)]
 pub(super) struct Case {
     pub(super) input: Json,

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
 
-/// What a judge or a tool says of an answer. A member of another type counts as absent.
+/// A judge's or a tool's assessment of an answer. A member of another type counts as absent.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Reply {
@@ -19,7 +19,10 @@ pub(super) struct Reply {
 
 impl Reply {
     pub(super) fn of(reply: Json) -> Self {
-        Some(reply).filter(Json::is_object).and_then(|it| Self::deserialize(it).ok()).unwrap_or_default()
+        Some(reply)
+            .filter(Json::is_object)
+            .and_then(|object| Self::deserialize(object).ok())
+            .unwrap_or_default()
     }
 }
 
@@ -115,7 +118,9 @@ fn by_scorer<'r>(results: &[&'r Scored]) -> BTreeMap<&'r str, (f64, f64)> {
     for score in results.iter().flat_map(|result| &result.scores) {
         scores.entry(&score.scorer).or_default().push(score);
     }
-    let sums = |all: &[&Score]| mean(all.iter().map(|it| it.score)).zip(rate(all.iter().map(|it| it.passed)));
+    let sums = |all: &[&Score]| {
+        mean(all.iter().map(|score| score.score)).zip(rate(all.iter().map(|score| score.passed)))
+    };
     scores.into_iter().filter_map(|(name, all)| Some((name, sums(&all)?))).collect()
 }
 
@@ -141,7 +146,8 @@ pub(super) fn aggregate(results: &[Scored], threshold: Option<f64>) -> (Json, Op
 pub(super) fn compare(results: &[Scored], baseline_id: &str, baseline: &[Scored]) -> Json {
     let current = without_errors(results);
     let baseline = without_errors(baseline);
-    let by_item: BTreeMap<&str, &Scored> = baseline.iter().map(|it| (&*it.dataset_item_id, *it)).collect();
+    let by_item: BTreeMap<&str, &Scored> =
+        baseline.iter().map(|result| (&*result.dataset_item_id, *result)).collect();
     let (now, before): (Vec<&Scored>, Vec<&Scored>) =
         current.iter().filter_map(|result| Some((*result, *by_item.get(&*result.dataset_item_id)?))).unzip();
     let earlier = by_scorer(&before);

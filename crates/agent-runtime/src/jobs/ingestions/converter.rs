@@ -79,7 +79,7 @@ pub(super) async fn convert(
             }
             let call =
                 Invocation { action: action.clone(), input, idempotency_key: Some(attempt.id.clone()) };
-            let output = call_tool(runtime, &caller, (&document.project, tool_id), call).await;
+            let output = call_tool(runtime, &caller, &document.project, tool_id, call).await;
             match Converted::parse(&output.map_err(|error| failed(tool_id, error))?)? {
                 Converted::Pending if callback.is_none() => Err(Error::new(
                     Code::ConverterFailed,
@@ -100,7 +100,9 @@ async fn of_agent(
 ) -> Result<String> {
     let is_pdf = file.bytes.starts_with(b"%PDF-");
     let seen = if is_pdf { Some(Image::pdf(&file.bytes)) } else { Image::of(&file.bytes).ok() };
-    let message = if let Some(image) = seen.filter(|_| !file.content_type.starts_with("text/")) {
+    let message = if let Some(image) = seen
+        && !file.content_type.starts_with("text/")
+    {
         Message::User { content: TRANSCRIBE.to_owned(), images: vec![image] }
     } else {
         let unfit = "An agent can be given text, a PDF, or a PNG, JPEG, GIF or WebP image. Use a tool as the converter.";

@@ -43,7 +43,7 @@ struct Owner {
     document_id: Option<String>,
 }
 
-fn demand_unused(file: &Record) -> Result<()> {
+fn ensure_not_ingested(file: &Record) -> Result<()> {
     let Owner { document_id: Some(document) } = file.system_part()? else { return Ok(()) };
     let message = format!(
         "File '{}' already belongs to document '{document}'. Run `reingest-document`, or upload a copy.",
@@ -57,7 +57,7 @@ fn demand_unused(file: &Record) -> Result<()> {
 /// The document without its text: 201 once its attempt has ended, and 202 before.
 async fn answer(runtime: &Runtime, mut document: Record, wait: bool) -> Result<Reply> {
     if wait {
-        document = worker::attend(runtime, &document, Duration::ZERO).await?.record;
+        document = worker::wait_for_work(runtime, &document, Duration::ZERO).await?.record;
     }
     let status = Ingestion::of(&document)?.unwrap_or_default().status;
     let mut shown = document.shown()?;
@@ -83,7 +83,7 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let permit = runtime.authorise_any(&caller, INGEST, &source.project, DOCUMENT).await?;
     // The document shows the file's content, so ingesting it is reading it.
     drop(runtime.authorise(&caller, "files:DownloadFile", &source).await?);
-    demand_unused(&source)?;
+    ensure_not_ingested(&source)?;
     let File { filename, content_type, path } = source.parse(&source.shown()?)?;
     let content_type = media_type(content_type.as_deref(), filename.as_deref());
     Plan::of(&runtime, &source.project, &content_type).await?;
@@ -93,15 +93,16 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         parts.filter(|part| !part.is_empty()).flat_map(|part| ["/", part]).collect::<String>()
     };
     let mut properties = chunking.properties();
-    (properties["path"], properties["tags"]) =
-        (json!(request.path_prefix.map(moved).or(path)), json!(request.tags));
-    (properties["filename"], properties["title"]) = (json!(filename), json!(filename));
+    properties["path"] = json!(request.path_prefix.map(moved).or(path));
+    properties["tags"] = json!(request.tags);
+    properties["filename"] = json!(filename);
+    properties["title"] = json!(filename);
     let state = Ingestion { content_type, ..Ingestion::default() };
     let state = Attempt::begin(state, one_deeper(&caller, &source.project)?, chunking);
     let actor = caller.actor().clone();
     let created = runtime.write(move |tx| {
         let source = tx.get(&source.project, "file", &source.id)?;
-        demand_unused(&source)?;
+        ensure_not_ingested(&source)?;
         tx.audit(permit)?;
         tx.wake();
         let object = ingested::create(tx.raw, tx.key, &source, (properties, &state), &actor)?;

@@ -1,4 +1,4 @@
-//! Runs a document's attempt.
+//! Runs one attempt at turning a document's file into text.
 
 use super::converter;
 use crate::ingestion::{self, Attempt, Chunking, Converted, Pages, Plan};
@@ -80,7 +80,10 @@ async fn text_of(
     if let Some(format) = format {
         pages = ingestion::extract(runtime, format, &file.content_type, file.bytes.clone()).await?;
     }
-    let Some(rule) = rule.filter(|_| pages.count() == 0) else { return Ok(Converted::Ready(pages)) };
+    let rule = match rule {
+        Some(rule) if pages.count() == 0 => rule,
+        _ => return Ok(Converted::Ready(pages)),
+    };
     // Saved first, because the callback may come before the converter's own answer.
     attempt.chunking = Chunking::or(attempt.chunking, rule.chunking);
     let saved = attempt.clone();

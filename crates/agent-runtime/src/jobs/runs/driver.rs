@@ -3,7 +3,7 @@
 use super::graph::Graph;
 use super::nodes::{Effects, Execution};
 use super::progress::{Next, Progress, Task};
-use super::record::{Asked, Change, Facts, Members, RUN, Status, graph_of, progress_of};
+use super::record::{Change, Members, RUN, RunFacts, RunProperties, Status, graph_of, progress_of};
 use crate::guardrails::approvals::APPROVAL;
 use crate::guardrails::{self, Approval};
 use crate::jobs::lease::Lease;
@@ -19,11 +19,11 @@ use serde_json::json;
 /// How many nodes of one round run at once.
 const AT_ONCE: usize = 16;
 
-/// Runs rounds until the run rests or ends.
+/// Runs rounds (sets of nodes that execute together) until the run ends or has to wait.
 pub(in crate::jobs) async fn advance(runtime: &Runtime, lease: &Lease, run: Record) -> Result<()> {
     let begun = lease.write(runtime, |tx, run| {
         let now = tx.now()?;
-        let is_first = run.system_part::<Facts>()?.started_at.is_none();
+        let is_first = run.system_part::<RunFacts>()?.started_at.is_none();
         let change = Change { started_at: is_first.then(|| iso(now)), ..Change::to(Status::Running) };
         let run = change.write(tx, &run, None)?;
         if is_first {
@@ -41,9 +41,11 @@ pub(in crate::jobs) async fn advance(runtime: &Runtime, lease: &Lease, run: Reco
     let graph = match graph_of(runtime, &run).await {
         Ok(graph) => graph,
         Err(error) if error.status >= 500 => return Err(error),
-        Err(error) => return come_to_rest(runtime, lease, None, Next::Fail { error: error.to_json() }).await,
+        Err(error) => {
+            return suspend_or_finish(runtime, lease, None, Next::Fail { error: error.to_json() }).await;
+        }
     };
-    let input = run.properties::<Asked>()?.input;
+    let input = run.properties::<RunProperties>()?.input;
     let mut progress = progress.unwrap_or_else(|| Progress::start(&graph, &input));
     loop {
         if runtime.stopping.is_triggered() {
@@ -51,8 +53,8 @@ pub(in crate::jobs) async fn advance(runtime: &Runtime, lease: &Lease, run: Reco
             return lease.release(runtime).await;
         }
         match progress.next(&graph, runtime.now().max(claimed_at)) {
-            Next::Execute(tasks) => round(runtime, lease, (&run, &graph), &mut progress, tasks).await?,
-            rest => return come_to_rest(runtime, lease, Some(progress), rest).await,
+            Next::Execute(tasks) => round(runtime, lease, &run, &graph, &mut progress, tasks).await?,
+            rest => return suspend_or_finish(runtime, lease, Some(progress), rest).await,
         }
     }
 }
@@ -61,10 +63,10 @@ pub(in crate::jobs) async fn advance(runtime: &Runtime, lease: &Lease, run: Reco
 fn wake_nodes(tx: &mut Tx<'_>, progress: &mut Progress) -> Result<bool> {
     progress.wake(|id| {
         Ok(match tx.raw.get(id)?.and_then(Record::of) {
-            Some(it) if it.type_name == APPROVAL => {
-                it.properties::<Approval>()?.status != guardrails::Status::Pending
+            Some(record) if record.type_name == APPROVAL => {
+                record.properties::<Approval>()?.status != guardrails::Status::Pending
             }
-            Some(it) if it.type_name == RUN => it.system_part::<Facts>()?.status.has_ended(),
+            Some(record) if record.type_name == RUN => record.system_part::<RunFacts>()?.status.has_ended(),
             _ => true,
         })
     })
@@ -73,7 +75,8 @@ fn wake_nodes(tx: &mut Tx<'_>, progress: &mut Progress) -> Result<bool> {
 async fn round(
     runtime: &Runtime,
     lease: &Lease,
-    (run, graph): (&Record, &Graph),
+    run: &Record,
+    graph: &Graph,
     progress: &mut Progress,
     tasks: Vec<Task>,
 ) -> Result<()> {
@@ -131,7 +134,7 @@ async fn save(
 }
 
 /// Stores how the run rests or ends, and gives up the claim.
-async fn come_to_rest(
+async fn suspend_or_finish(
     runtime: &Runtime,
     lease: &Lease,
     mut progress: Option<Progress>,
@@ -148,7 +151,8 @@ async fn come_to_rest(
     };
     lease
         .write(runtime, move |tx, run| {
-            let (facts, now): (Facts, _) = (run.system_part()?, tx.now()?);
+            let facts: RunFacts = run.system_part()?;
+            let now = tx.now()?;
             // Nothing wakes a run while it is claimed, so this is the last moment to notice a decision.
             if progress.as_mut().map(|progress| wake_nodes(tx, progress)).transpose()? == Some(true) {
                 change = Change::to(Status::Running);
@@ -167,7 +171,9 @@ async fn come_to_rest(
             if change.status == Status::Failed {
                 runs::withdraw_approvals(tx.raw, tx.key, &run)?;
             }
-            if let Some(parent) = facts.parent_run_id.filter(|_| has_ended) {
+            if let Some(parent) = facts.parent_run_id
+                && has_ended
+            {
                 runs::wake(tx.raw, tx.key, &parent)?;
             }
             if has_ended || is_news { announce(tx, &run, &change.status.name()) } else { Ok(()) }

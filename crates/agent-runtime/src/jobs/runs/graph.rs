@@ -32,7 +32,7 @@ enum Activation {
     Any,
 }
 
-/// What a person or a guardrail decided on a node. It is the label of the edges to follow.
+/// The decision of a person or a guardrail on a node. It is the label of the edges to follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Decision {
@@ -48,7 +48,8 @@ impl Edge {
     fn is_followed(&self, artifact: &Json, decision: Option<Decision>) -> bool {
         let has_run = decision.is_none_or(|decision| decision == Decision::Approved);
         let Some(wanted) = &self.condition else { return has_run };
-        let is_labelled = || artifact.get("label").is_some_and(|it| logic::text(it) == logic::text(wanted));
+        let is_labelled =
+            || artifact.get("label").is_some_and(|label| logic::text(label) == logic::text(wanted));
         decision.is_some_and(|decision| serde_json::json!(decision) == *wanted) || (has_run && is_labelled())
     }
 }
@@ -96,8 +97,9 @@ impl Graph {
                 None => group().any(|other| other.activation_condition == Some(Activation::Any)),
             };
             // A source with an edge for each of its labels needs only one of them.
-            let arrived: BTreeSet<&str> = group().filter(|it| is_followed(it)).map(|it| &*it.from).collect();
-            edge.activation_group.is_none() || is_any || group().all(|it| arrived.contains(&*it.from))
+            let arrived: BTreeSet<&str> =
+                group().filter(|member| is_followed(member)).map(|member| &*member.from).collect();
+            edge.activation_group.is_none() || is_any || group().all(|member| arrived.contains(&*member.from))
         };
         let followed =
             self.edges.iter().filter(|edge| edge.from == from && is_followed(edge) && is_joined(edge));

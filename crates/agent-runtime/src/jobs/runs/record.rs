@@ -1,4 +1,5 @@
-//! The record of a run.
+//! The stored record of an orchestration run. Its properties are the request, and its system part is the state that
+//! the server maintains.
 
 use super::graph::{Decision, Graph};
 use super::progress::{Progress, RequiredAction};
@@ -39,7 +40,7 @@ impl Status {
 /// The properties of a run.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct RunProperties {
     pub(super) orchestration_id: String,
     pub(super) input: Json,
     pub(super) tool_context: Json,
@@ -49,7 +50,7 @@ pub(super) struct Asked {
 /// The system part of a run, without its [`Progress`].
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Facts {
+pub(super) struct RunFacts {
     pub(super) status: Status,
     pub(super) orchestration_version: u64,
     pub(super) checks_state: bool,
@@ -79,7 +80,7 @@ pub(super) struct Change {
     pub(super) started_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) completed_at: Option<String>,
-    /// What the last `awaiting_input` event was about.
+    /// The subject of the last `awaiting_input` event.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) announced_node: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -121,7 +122,7 @@ impl<'a> Members<'a> {
 
 /// The stored progress of a run; `None` before its first round.
 pub(super) fn progress_of(run: &Record) -> Result<Option<Progress>> {
-    run.system_part::<Facts>()?.state.map(|_| run.system_part()).transpose()
+    run.system_part::<RunFacts>()?.state.map(|_| run.system_part()).transpose()
 }
 
 /// The graph of the version that a run was started on.
@@ -136,7 +137,8 @@ pub(super) async fn graph_of(runtime: &Runtime, run: &Record) -> Result<Graph> {
         graph: Graph,
         state_schema: Option<Json>,
     }
-    let (asked, facts): (Asked, Facts) = (run.properties()?, run.system_part()?);
+    let asked: RunProperties = run.properties()?;
+    let facts: RunFacts = run.system_part()?;
     let value = format!("{}:{}", asked.orchestration_id, facts.orchestration_version);
     let key = UniqueKey { key: "version".to_owned(), value };
     let version = runtime.reader.find_object(Some(&run.project), "orchestration_version", &key).await?;
@@ -152,6 +154,8 @@ pub(super) async fn graph_of(runtime: &Runtime, run: &Record) -> Result<Graph> {
     // Not an internal fault, after which the run would be taken up again for ever.
     let unreadable = |error: Error| Error::invalid(format!("The run cannot go on: {}", error.message));
     let Content { mut graph, state_schema } = version.properties::<Version>().map_err(unreadable)?.properties;
-    graph.schema = state_schema.filter(|_| facts.checks_state).as_ref().map(StateSchema::read).transpose()?;
+    if facts.checks_state {
+        graph.schema = state_schema.as_ref().map(StateSchema::read).transpose()?;
+    }
     Ok(graph)
 }

@@ -1,11 +1,11 @@
-//! What makes a run go on: its routes, and decisions on its approvals.
+//! The routes that start and continue an orchestration run, and its reaction to decisions on its approvals.
 
 use super::graph::Graph;
 use super::progress::Outcome;
-use super::record::{Asked, Change, Facts, RUN, Status, graph_of, progress_of};
+use super::record::{Change, RUN, RunFacts, RunProperties, Status, graph_of, progress_of};
 use super::spec::Kind;
 use super::start::{NewRun, START, StartedBy, check_input, start};
-use crate::jobs::worker::attend;
+use crate::jobs::worker::wait_for_work;
 use crate::jobs::{schema, set};
 use crate::route::{Call, Reply, Route};
 use crate::{Caller, Code, Error, Record, Result, Runtime, Tx};
@@ -64,7 +64,7 @@ async fn start_run(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     struct Body {
         project_id: Option<String>,
         #[serde(flatten)]
-        asked: Asked,
+        asked: RunProperties,
     }
     let mut caller = call.caller()?;
     let Body { project_id: named, asked } = call.body()?;
@@ -95,22 +95,24 @@ async fn start_run(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     if asked.wait == Some(true)
         || (asked.wait.is_none() && graph_of(&runtime, &run).await.is_ok_and(asks_first))
     {
-        return Ok(Reply::Json(201, rested(&runtime, &run).await?.shown()?));
+        return Ok(Reply::Json(201, wait_for_run(&runtime, &run).await?.shown()?));
     }
     runtime.wake.notify_one();
     Ok(Reply::Json(201, run.shown()?))
 }
 
 /// Waits for a run and, once it has ended, for the runs above it that it has woken.
-async fn rested(runtime: &Runtime, run: &Record) -> Result<Record> {
-    let run = attend(runtime, run, PATIENCE).await?.record;
-    let mut facts: Facts = run.system_part()?;
-    while let Some(parent) = facts.parent_run_id.take().filter(|_| facts.status.has_ended()) {
+async fn wait_for_run(runtime: &Runtime, run: &Record) -> Result<Record> {
+    let run = wait_for_work(runtime, run, PATIENCE).await?.record;
+    let mut facts: RunFacts = run.system_part()?;
+    while let Some(parent) = facts.parent_run_id.take()
+        && facts.status.has_ended()
+    {
         let Some(parent) = runtime.find(&run.project, RUN, &parent).await? else { break };
-        if parent.system_part::<Facts>()?.status != Status::Queued {
+        if parent.system_part::<RunFacts>()?.status != Status::Queued {
             break;
         }
-        facts = attend(runtime, &parent, PATIENCE).await?.record.system_part()?;
+        facts = wait_for_work(runtime, &parent, PATIENCE).await?.record.system_part()?;
     }
     Ok(run)
 }
@@ -128,7 +130,7 @@ fn not_waiting(run: &Record, status: Status) -> Error {
 }
 
 /// Fails for a run that a restore has paused, since it would not go on.
-fn demand_resumed(tx: &mut Tx<'_>, run: &Record) -> Result<()> {
+fn ensure_not_paused(tx: &mut Tx<'_>, run: &Record) -> Result<()> {
     if queue::get(tx.raw, &run.id)?.is_none_or(|entry| !entry.paused) {
         return Ok(());
     }
@@ -154,18 +156,20 @@ async fn submit_input(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let graph = graph_of(&runtime, &run).await?;
     let answered = runtime.write(move |tx| {
         let run = tx.get(&run.project, RUN, &run.id)?;
-        demand_resumed(tx, &run)?;
-        let status = run.system_part::<Facts>()?.status;
-        let waiting = progress_of(&run)?.filter(|_| status == Status::AwaitingInput);
-        let mut progress = waiting.ok_or_else(|| not_waiting(&run, status))?;
-        progress.demand_answerable(&node_id)?;
+        ensure_not_paused(tx, &run)?;
+        let status = run.system_part::<RunFacts>()?.status;
+        let mut progress = match progress_of(&run)? {
+            Some(progress) if status == Status::AwaitingInput => progress,
+            _ => return Err(not_waiting(&run, status)),
+        };
+        progress.ensure_awaits_input(&node_id)?;
         let node = graph.node(&node_id).ok_or_else(|| Error::not_found("node", &node_id))?;
         progress.settle(node, Ok(Outcome::Done(output.into())), tx.now()?);
         queue::push(tx.raw, queue::Kind::Run, &run.id)?;
         tx.audit(permit)?;
         Change::to(Status::Queued).write(tx, &run, Some(&progress))
     });
-    Ok(Reply::Json(200, rested(&runtime, &answered.await?).await?.shown()?))
+    Ok(Reply::Json(200, wait_for_run(&runtime, &answered.await?).await?.shown()?))
 }
 
 /// Waits for a run. One that an earlier release left `queued` is started, as the caller.
@@ -174,24 +178,27 @@ async fn resume(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let run = named_run(&runtime, &caller, call.id(0)).await?;
     let permit = runtime.authorise(&caller, RESUME, &run).await?;
     let mut adoption = None;
-    if run.system_part::<Facts>()?.caller.is_none() {
+    if run.system_part::<RunFacts>()?.caller.is_none() {
         runtime.authorise(&caller, START, &run).await?;
-        caller.add_tool_context(&run.properties::<Asked>()?.tool_context)?;
+        caller.add_tool_context(&run.properties::<RunProperties>()?.tool_context)?;
         adoption = Some(StartedBy::new(&runtime, &caller, &run.project, &run.id)?);
     }
     let resumed = runtime.write(move |tx| {
         let run = tx.get(&run.project, RUN, &run.id)?;
-        let facts: Facts = run.system_part()?;
+        let facts: RunFacts = run.system_part()?;
         if facts.status.has_ended() {
             return Err(not_waiting(&run, facts.status));
         }
-        demand_resumed(tx, &run)?;
+        ensure_not_paused(tx, &run)?;
         tx.audit(permit)?;
-        let Some(started_by) = adoption.filter(|_| facts.caller.is_none()) else { return Ok(run) };
+        if facts.caller.is_some() {
+            return Ok(run);
+        }
+        let Some(started_by) = adoption else { return Ok(run) };
         queue::push(tx.raw, queue::Kind::Run, &run.id)?;
         set(tx, &run, json!(started_by))
     });
-    Ok(Reply::Json(200, rested(&runtime, &resumed.await?).await?.shown()?))
+    Ok(Reply::Json(200, wait_for_run(&runtime, &resumed.await?).await?.shown()?))
 }
 
 /// Wakes the run that an approval is part of, in the transaction of the decision. Nothing can be approved for a run
@@ -204,8 +211,9 @@ pub(crate) fn approval_decided(
 ) -> Result<()> {
     let mut next = is_approved.then(|| run.to_owned());
     while let Some(id) = next {
-        let facts = tx.find(project, RUN, &id)?.map(|run| run.system_part::<Facts>()).transpose()?;
-        let Some(facts) = facts.filter(|it| !matches!(it.status, Status::Cancelled | Status::Failed)) else {
+        let facts = tx.find(project, RUN, &id)?.map(|run| run.system_part::<RunFacts>()).transpose()?;
+        let Some(facts) = facts.filter(|facts| !matches!(facts.status, Status::Cancelled | Status::Failed))
+        else {
             let message =
                 format!("Run '{id}' has ended, so its call can no longer run. Reject the approval.");
             return Err(Error::new(Code::OrchestrationRunEnded, message));
@@ -220,7 +228,7 @@ pub(crate) fn approval_decided(
 pub(crate) async fn go_on(runtime: &Runtime, project: ProjectId, run: String) {
     let handle = runtime.handle();
     let work = runtime.spawn(async move {
-        let rest = async { rested(&handle, &handle.get(&project, RUN, &run).await?).await };
+        let rest = async { wait_for_run(&handle, &handle.get(&project, RUN, &run).await?).await };
         if let Err(error) = Box::pin(rest).await {
             tracing::warn!(run, %error, "the run is left to an agent process");
         }

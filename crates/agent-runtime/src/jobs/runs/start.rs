@@ -1,6 +1,6 @@
 //! Starting a run.
 
-use super::record::{Asked, RUN};
+use super::record::{RUN, RunProperties};
 use crate::jobs::{one_deeper, set};
 use crate::{Caller, Code, Error, Permit, Record, Result, Runtime, StoredCaller};
 use formwork_json_schema::{Faults, JsonSchema, Verdict};
@@ -64,7 +64,8 @@ pub(in crate::jobs) async fn start(
     let actor = caller.actor().clone();
     let started_by = StartedBy::new(runtime, caller, &project, &id)?;
     let first = First { started_by, parent_run_id: parent, node_executions: [], active_nodes: [] };
-    let asked = Asked { orchestration_id: orchestration.id.clone(), ..orchestration.parse(&properties)? };
+    let asked =
+        RunProperties { orchestration_id: orchestration.id.clone(), ..orchestration.parse(&properties)? };
     runtime
         .write(move |tx| {
             if let Some(earlier) = tx.find(&project, RUN, &id)? {

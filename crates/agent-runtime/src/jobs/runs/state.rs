@@ -55,7 +55,9 @@ impl StateSchema {
         match self.schema.judge(&seen) {
             Verdict::Fits => {}
             Verdict::TooLarge | Verdict::Unfit(Faults::Untold) => {
-                problems.extend(is_final.then(|| "it is too large to check".to_owned()));
+                if is_final {
+                    problems.push("it is too large to check".to_owned());
+                }
             }
             Verdict::Unfit(Faults::Told(faults)) => {
                 for fault in &faults {

@@ -1,7 +1,7 @@
 //! One attempt at the action of a task's state, as whoever last moved the task.
 
 use crate::generation::{self, Afterwards, Outcome, Request};
-use crate::jobs::{ask, call_tool, demand, needs_client, runs};
+use crate::jobs::{ask, authorise_work, call_tool, needs_client, runs};
 use crate::tools::Invocation;
 use crate::{Caller, Code, Error, Record, Result, Runtime, StoredCaller, egress, logic};
 use formwork_model::{Json, WireCode};
@@ -12,7 +12,7 @@ use serde_json::{Map, json};
 use std::time::Duration;
 
 /// How often a task looks at the approvals that its agent waits for.
-const APPROVALS: Duration = Duration::from_secs(3);
+const APPROVAL_POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// The most bytes of an agent's messages that a result keeps.
 const MOST_OF_MESSAGES: usize = 256 << 10;
 
@@ -26,7 +26,7 @@ pub(super) struct Job {
     pub(super) key: String,
 }
 
-/// What came of an attempt.
+/// The outcome of an attempt.
 pub(super) enum Step {
     /// It has a result.
     Done { result: Json, generation_id: Option<String> },
@@ -76,7 +76,7 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
                 crate::redaction::add_all(&mut hidden, secrets.values.expose());
             }
             let call = Invocation { action: operation_id.clone(), input, idempotency_key: Some(key.clone()) };
-            let called = call_tool(runtime, &caller, (&task.project, tool_id), call).await;
+            let called = call_tool(runtime, &caller, &task.project, tool_id, call).await;
             let mut result = called.map_err(|error| error.redacted(&hidden))?;
             egress::redact(&hidden, &mut result);
             let result =
@@ -85,7 +85,7 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
         }
         Target::Orchestration { orchestration_id } => {
             let orchestration = runtime.get(&task.project, "orchestration", orchestration_id).await?;
-            let permit = demand(runtime, &caller, runs::START, &orchestration).await?;
+            let permit = authorise_work(runtime, &caller, runs::START, &orchestration).await?;
             runs::check_input(runtime, &orchestration, &input)?;
             let id = standing.awaited_run().unwrap_or_default().to_owned();
             let new = runs::NewRun { id, properties: json!({ "input": input }), parent: None, permit };
@@ -107,17 +107,17 @@ async fn caller(runtime: &Runtime, Job { task, standing, .. }: &Job) -> Result<C
     Ok(caller)
 }
 
-/// What an agent is asked: `messages`, else `prompt`, else the whole input as JSON.
+/// The messages for an agent: `messages`, else `prompt`, else the whole input as JSON.
 fn messages(input: &Json) -> Json {
     #[derive(Deserialize)]
     #[serde(untagged)]
-    enum Asked {
+    enum AgentInput {
         Messages { messages: Vec<Json> },
         Prompt { prompt: String },
     }
-    let content = match Asked::deserialize(input) {
-        Ok(Asked::Messages { messages }) => return messages.into(),
-        Ok(Asked::Prompt { prompt }) if !prompt.is_empty() => prompt,
+    let content = match AgentInput::deserialize(input) {
+        Ok(AgentInput::Messages { messages }) => return messages.into(),
+        Ok(AgentInput::Prompt { prompt }) if !prompt.is_empty() => prompt,
         _ => input.to_string(),
     };
     json!([{ "role": "user", "content": content }])
@@ -131,7 +131,7 @@ fn answered(outcome: Outcome) -> Result<Step> {
     let Outcome { generation_id, model, content, finish_reason, object, approvals, .. } = outcome;
     let generation_id = Some(generation_id);
     if !approvals.is_empty() {
-        return Ok(Step::Waits { generation_id, approvals, pause: APPROVALS });
+        return Ok(Step::Waits { generation_id, approvals, pause: APPROVAL_POLL_INTERVAL });
     }
     let messages = Some(response_messages).filter(|all| all.to_string().len() <= MOST_OF_MESSAGES);
     let result = json!({
@@ -147,7 +147,7 @@ async fn after_approvals(runtime: &Runtime, Job { task, standing, .. }: &Job) ->
         let generation_id = standing.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone());
         let new = pending.into_iter().filter(|id| !standing.approvals.contains(id));
         let approvals = standing.approvals.iter().cloned().chain(new).collect();
-        Ok(Step::Waits { generation_id, approvals, pause: APPROVALS })
+        Ok(Step::Waits { generation_id, approvals, pause: APPROVAL_POLL_INTERVAL })
     };
     match generation::after_approvals(runtime, &task.project, &standing.approvals).await? {
         Afterwards::Running => waits(Vec::new()),

@@ -59,9 +59,10 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
         return outcome::settle(tx, &task, Step::Started).map(|()| None);
     }
     let machine = Machine::of(tx.raw, tx.key, &task)?;
-    let is_due = standing.awaited_run().is_some() || standing.attempt.is_some_and(|it| it.due <= now);
-    let (Some(attempt), Ok(Some(action)), true) = (standing.attempt, machine.action(&standing.state), is_due)
-    else {
+    let is_due =
+        standing.awaited_run().is_some() || standing.attempt.is_some_and(|attempt| attempt.due <= now);
+    let due_attempt = if is_due { standing.attempt } else { None };
+    let (Some(attempt), Ok(Some(action))) = (due_attempt, machine.action(&standing.state)) else {
         standing.schedule(tx.raw, &task.id)?;
         return Ok(None);
     };

@@ -1,4 +1,4 @@
-//! Stores what came of an attempt, and takes the transition for it.
+//! Stores the outcome of an attempt at a workflow task's action, and takes the transition that follows from it.
 
 use super::dispatch::{Step, data, mapped};
 use super::moves;
@@ -34,7 +34,7 @@ struct Failure {
     message: Option<String>,
 }
 
-/// A task whose attempt has come to something.
+/// A task whose attempt has an outcome to store.
 struct Settling {
     task: Record,
     standing: Standing,
@@ -50,25 +50,28 @@ pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
         action.ok_or_else(|| Error::internal(format!("the state of '{}' has no action", task.id)))?;
     let tool_id =
         if let Target::Tool { tool_id, .. } = &action.dispatch.target { Some(tool_id.clone()) } else { None };
-    let mut it =
+    let mut settling =
         Settling { task: task.clone(), standing, action, cause: Cause { tool_id, ..Cause::default() } };
     tx.wake();
     match step {
         Step::Done { result, generation_id } => {
-            it.cause.generation_id = generation_id;
-            it.complete(tx, result)
+            settling.cause.generation_id = generation_id;
+            settling.complete(tx, result)
         }
-        Step::Started => it.follow_run(tx),
+        Step::Started => settling.follow_run(tx),
         Step::Waits { generation_id, approvals, pause } => {
-            it.cause.generation_id = generation_id;
-            it.standing.approvals = approvals;
-            it.wait(tx, pause)
+            settling.cause.generation_id = generation_id;
+            settling.standing.approvals = approvals;
+            settling.wait(tx, pause)
         }
         Step::Failed { error, is_final } => {
-            let waited =
-                it.standing.active_dispatch.as_ref().and_then(|it| it.id.clone()).filter(|_| is_final);
-            it.cause.generation_id = error.meta["generation_id"].as_str().map(str::to_owned).or(waited);
-            it.fail(tx, &error, is_final)
+            let waited = if is_final {
+                settling.standing.active_dispatch.as_ref().and_then(|dispatch| dispatch.id.clone())
+            } else {
+                None
+            };
+            settling.cause.generation_id = error.meta["generation_id"].as_str().map(str::to_owned).or(waited);
+            settling.fail(tx, &error, is_final)
         }
     }
 }
@@ -129,7 +132,7 @@ impl Settling {
         let shown = error.to_json();
         let message = shown["message"].as_str().unwrap_or_default().to_owned();
         self.standing.automation_error = shown;
-        let retry = self.action.retry.filter(|_| !is_final);
+        let retry = if is_final { None } else { self.action.retry };
         if let Some((retry, pause)) = retry.and_then(|retry| Some((retry, retry.pause_after(number)?))) {
             self.standing.attempt = Some(Attempt { number: number + 1, due: after(tx.now()?, pause) });
             self.save(tx, Automation::Failed)?;

@@ -94,7 +94,8 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         #[serde(flatten)]
         properties: Map<String, Json>,
     }
-    let (caller, Body { project_id, state, tool_context, properties }) = (call.caller()?, call.body()?);
+    let caller = call.caller()?;
+    let Body { project_id, state, tool_context, properties } = call.body()?;
     let workflow = properties.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
     let workflow = runtime.reader.object(workflow).await?.filter(|found| found.type_name == "workflow");
     let home =
@@ -114,8 +115,8 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let created = runtime.write(move |tx| {
         let task = tasks::create(tx.raw, tx.key, &project, (properties.into(), state.as_deref()), &by)?;
         // The refusal undoes the transaction.
-        if let Some(state) =
-            state.filter(|state| Machine::of(tx.raw, tx.key, &task).is_ok_and(|it| !it.has_state(state)))
+        if let Some(state) = state
+            .filter(|state| Machine::of(tx.raw, tx.key, &task).is_ok_and(|machine| !machine.has_state(state)))
         {
             return Err(Error::new(
                 Code::TaskStateNotFound,
@@ -185,8 +186,8 @@ async fn history(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let Standing { placement, state, .. } = Standing::of(&task)?;
     // An earlier version did not store how a task began.
     let first = shown.first().map_or(json!(state), |entry| entry["from_state"].clone());
-    let (first, kind, id) =
-        placement.map_or((first, None, None), |it| (json!(it.state), it.principal_kind, it.principal_id));
+    let (first, kind, id) = placement
+        .map_or((first, None, None), |start| (json!(start.state), start.principal_kind, start.principal_id));
     let created = json!({
         "id": task.id, "task_id": task.id, "transition": null, "from_state": null, "to_state": first,
         "principal_kind": kind, "principal_id": id, "generation_id": null, "orchestration_run_id": null,

@@ -6,7 +6,7 @@ use formwork_model::{ActorId, ProjectId, WireCode};
 use formwork_platform::{Platform, rest_routes, work};
 
 /// The action of reading the subject of an event, and its type in resource names.
-fn reading(resource_type: &str) -> Option<(String, &'static str)> {
+fn read_permission(resource_type: &str) -> Option<(String, &'static str)> {
     let type_name = match resource_type {
         "exception" => return Some(("exceptions:GetException".to_owned(), "exception")),
         "usage_threshold" => return Some(("usage:ListThresholds".to_owned(), "usage")),
@@ -17,19 +17,20 @@ fn reading(resource_type: &str) -> Option<(String, &'static str)> {
     Some((route.permission(route.get), Platform::srn_type(&type_name.into())?))
 }
 
-/// Demands that a trigger's creator may read the event's subject, and counts the firing as a request of its project.
+/// Checks that a trigger's creator may read the event's subject, and counts the firing as a request of its project.
 /// The trigger's policy limits what a firing does, not what it is told, so `creator` comes without it.
 pub(super) async fn admit(
     runtime: &Runtime,
     creator: &Caller,
-    (project, trigger): (&ProjectId, &str),
+    project: &ProjectId,
+    trigger: &str,
     event: &HeldEvent,
 ) -> Result<()> {
     let HeldEvent { resource_type, resource_id, data } = event;
     let id = if resource_type == work::MESSAGE { data["conversationId"].as_str() } else { None };
     let subject = runtime.reader.object(id.unwrap_or(resource_id)).await?.and_then(Record::of);
     let unknown = || Error::internal(format!("no permission covers events about a {resource_type}"));
-    let (action, srn_type) = reading(resource_type).ok_or_else(unknown)?;
+    let (action, srn_type) = read_permission(resource_type).ok_or_else(unknown)?;
     let is_named =
         |subject: &Record| Platform::srn_type(&subject.type_name.as_str().into()) == Some(srn_type);
     let may = match subject.filter(is_named) {

@@ -1,12 +1,12 @@
-//! Carrying a firing out, as the creator of its trigger.
+//! Runs a firing, which is one activation of a trigger, with the permissions of the trigger's creator.
 
 use super::event;
-use super::types::{Fired, Firing, Kept, Queued, Started, Status, TargetType, Trigger};
+use super::types::{Fired, Firing, Queued, Started, Status, TargetType, Trigger, TriggerState};
 use crate::generation::{self, Request};
 use crate::jobs::lease::Lease;
 use crate::jobs::limits::abridged;
-use crate::jobs::worker::attend;
-use crate::jobs::{ask, call_tool, demand, derived_id, evals, runs};
+use crate::jobs::worker::wait_for_work;
+use crate::jobs::{ask, authorise_work, call_tool, derived_id, evals, runs};
 use crate::tools::Invocation;
 use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller, egress};
 use formwork_model::{Json, Path, Secret, WireCode};
@@ -33,7 +33,7 @@ fn invalid_input(message: impl Into<String>) -> Error {
     Error::new(Code::TriggerInputInvalid, message)
 }
 
-fn demand_active(record: &Record, trigger: &Trigger) -> Result<()> {
+fn ensure_active(record: &Record, trigger: &Trigger) -> Result<()> {
     if trigger.active == Some(false) {
         return Err(Error::wire(
             WireCode::TriggerNotActive,
@@ -47,7 +47,7 @@ fn demand_active(record: &Record, trigger: &Trigger) -> Result<()> {
 pub(super) async fn check(runtime: &Runtime, record: &Record, given: &Json) -> Result<()> {
     let trigger = Trigger::of(runtime, record)?;
     let opened = runtime.open(record)?;
-    demand_active(record, &trigger)?;
+    ensure_active(record, &trigger)?;
     creator(runtime, record, Lineage::default()).await?;
     let parts = [&opened.expose()[INPUT], given].into_iter().filter_map(Json::as_object);
     let input = Json::Object(parts.flat_map(Map::clone).collect());
@@ -67,9 +67,9 @@ async fn target(runtime: &Runtime, record: &Record, trigger: &Trigger) -> Result
     runtime.get(&record.project, trigger.target_type.type_name(), &trigger.target_id).await
 }
 
-/// Whoever last set what the trigger does.
+/// The caller that a trigger acts as: the credential that last set what it does.
 async fn creator(runtime: &Runtime, trigger: &Record, lineage: Lineage) -> Result<Caller> {
-    let actor = trigger.system_part::<Kept>()?.created_by.unwrap_or_else(|| "".into());
+    let actor = trigger.system_part::<TriggerState>()?.created_by.unwrap_or_else(|| "".into());
     let stored = StoredCaller { actor: actor.clone(), project: trigger.project.clone(), lineage };
     runtime.restore(&stored).await.map_err(|error| match error.status {
         401 => {
@@ -84,7 +84,7 @@ async fn creator(runtime: &Runtime, trigger: &Record, lineage: Lineage) -> Resul
     })
 }
 
-/// What an agent is asked: `messages`, else `message`, else the whole input as JSON.
+/// The messages for an agent: `messages`, else `message`, else the whole input as JSON.
 fn messages(input: &Json) -> Result<Json> {
     if input["messages"].as_array().is_some_and(|messages| !messages.is_empty()) {
         return Ok(input["messages"].clone());
@@ -137,15 +137,16 @@ pub(in crate::jobs) async fn carry_out(runtime: &Runtime, lease: &Lease) -> Resu
 async fn admitted_input(
     runtime: &Runtime,
     lease: &Lease,
-    (record, trigger): (&Record, &Trigger),
+    record: &Record,
+    trigger: &Trigger,
     firing: &Record,
 ) -> Result<Secret<Json>> {
     let mut input = runtime.open(firing)?.expose()[INPUT].clone();
     if let Some(held) = firing.system_part::<Queued>()?.event {
         // Making a trigger inactive must stop a flood that is already queued.
-        demand_active(record, trigger)?;
+        ensure_active(record, trigger)?;
         let creator = creator(runtime, record, Lineage::default()).await?;
-        event::admit(runtime, &creator, (&record.project, &record.id), &held).await?;
+        event::admit(runtime, &creator, &record.project, &record.id, &held).await?;
         input["data"] = held.data.clone();
         let shown = lease.write(runtime, move |tx, firing| {
             // An input that is encrypted as a whole has no such member.
@@ -163,7 +164,7 @@ async fn admitted_input(
 async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Result<Fired> {
     let record = runtime.get(&firing.project, "trigger", &firing.properties::<Firing>()?.trigger_id).await?;
     let trigger = Trigger::of(runtime, &record)?;
-    let input = admitted_input(runtime, lease, (&record, &trigger), &firing).await?;
+    let input = admitted_input(runtime, lease, &record, &trigger, &firing).await?;
     let lineage = Lineage {
         policy_ids: trigger.policy_id.iter().cloned().collect(),
         trigger_id: Some(record.id.clone()),
@@ -183,7 +184,7 @@ async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Resul
     };
     match target_type {
         TargetType::Tool => {
-            let output = call(runtime, &caller, &trigger, (&firing, input)).await?;
+            let output = call(runtime, &caller, &trigger, &firing, input).await?;
             Ok(fired(None, Started { status: "completed".to_owned(), output, error: Json::Null }))
         }
         _ if firing.doc.get("sealed").is_some() => Err(invalid_input(
@@ -201,20 +202,20 @@ async fn start_target(runtime: &Runtime, lease: &Lease, firing: Record) -> Resul
             Ok(fired(Some(outcome.generation_id), Started { status, output, error: Json::Null }))
         }
         TargetType::Eval => {
-            let permit = demand(runtime, &caller, evals::RUN, &target).await?;
+            let permit = authorise_work(runtime, &caller, evals::RUN, &target).await?;
             let id = Some(derived_id(&runtime.key, "evrun", &firing.id));
             let options = json!(firing.parse::<EvalOptions>(input)?);
-            let run = evals::start(runtime, &caller, &target, (id, options), permit).await?;
+            let run = evals::start(runtime, &caller, &target, id, options, permit).await?;
             let started = Started { output: Json::Null, error: Json::Null, ..run.system_part()? };
             Ok(fired(Some(run.object.id), started))
         }
         TargetType::Orchestration => {
-            let permit = demand(runtime, &caller, runs::START, &target).await?;
+            let permit = authorise_work(runtime, &caller, runs::START, &target).await?;
             check_schema(runtime, &target, input)?;
             let id = derived_id(&runtime.key, "orch_run", &firing.id);
             let new = runs::NewRun { id, properties: json!({ "input": input }), parent: None, permit };
             let run = runs::start(runtime, &caller, &target, new).await?;
-            let run = attend(runtime, &run, PATIENCE).await?.record;
+            let run = wait_for_work(runtime, &run, PATIENCE).await?.record;
             if runtime.stopping.is_triggered() {
                 return Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down."));
             }
@@ -228,7 +229,8 @@ async fn call(
     runtime: &Runtime,
     caller: &Caller,
     trigger: &Trigger,
-    (firing, input): (&Record, &Json),
+    firing: &Record,
+    input: &Json,
 ) -> Result<Json> {
     let opened = runtime.open(firing)?;
     let mut secrets = Redactor::new();
@@ -240,7 +242,7 @@ async fn call(
         input: input.clone(),
         idempotency_key: Some(firing.id.clone()),
     };
-    let called = call_tool(runtime, caller, (&firing.project, &trigger.target_id), invocation).await;
+    let called = call_tool(runtime, caller, &firing.project, &trigger.target_id, invocation).await;
     let mut output = called.map_err(|error| error.redacted(&secrets))?;
     egress::redact(&secrets, &mut output);
     Ok(output)

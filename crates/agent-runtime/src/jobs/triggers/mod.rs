@@ -7,7 +7,7 @@ mod types;
 pub(super) use firing::carry_out;
 
 use super::lease::Lease;
-use super::worker::attend;
+use super::worker::wait_for_work;
 use super::{derived_id, schema, set, signature};
 use crate::route::{Call, Reply, Route};
 use crate::{Code, Error, Record, Result, Runtime, Tx};
@@ -20,7 +20,7 @@ use serde::Deserialize;
 use serde_json::{Map, json};
 use std::sync::Arc;
 use std::time::Duration;
-use types::{Firing, Kept, Source, Typed};
+use types::{Firing, Source, TriggerState, Typed};
 
 const FIRE: &str = "triggers:FireTrigger";
 /// The largest body of an inbound request.
@@ -84,7 +84,7 @@ async fn fire(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     });
     let mut firing = queued.await?;
     if wait {
-        firing = attend(&runtime, &firing, Duration::MAX).await?.record;
+        firing = wait_for_work(&runtime, &firing, Duration::MAX).await?.record;
     }
     Ok(Reply::Json(202, firing.shown()?))
 }
@@ -113,7 +113,7 @@ async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let found = runtime.reader.object(call.id(0)).await?.and_then(Record::of);
     let trigger = found.filter(|found| {
         found.type_name == "trigger"
-            && found.properties::<Typed>().is_ok_and(|it| it.source == Source::Webhook)
+            && found.properties::<Typed>().is_ok_and(|typed| typed.source == Source::Webhook)
     });
     let trigger = trigger.ok_or_else(|| Error::not_found("trigger", call.id(0)))?;
     if call.request.raw.len() > LARGEST {
@@ -125,14 +125,18 @@ async fn receive(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     // The same signed request is the same firing.
     let id = timed.map(|signed| derived_id(&runtime.key, "trg_fire", &format!("{}:{signed}", trigger.id)));
     let queued = runtime.write(move |tx| {
-        let sealed = trigger.system_part::<Kept>()?.signing_secret;
+        let sealed = trigger.system_part::<TriggerState>()?.signing_secret;
         let mut trigger = tx.get(&trigger.project, "trigger", &trigger.id)?;
         if let Some(id) = &id {
             if let Some(earlier) = tx.find(&trigger.project, "trigger_firing", id)? {
                 return Ok(earlier);
             }
-            if trigger.system_part::<Kept>()?.timed_signatures_of != sealed {
-                trigger = set(tx, &trigger, json!(Kept { timed_signatures_of: sealed, ..Kept::default() }))?;
+            if trigger.system_part::<TriggerState>()?.timed_signatures_of != sealed {
+                trigger = set(
+                    tx,
+                    &trigger,
+                    json!(TriggerState { timed_signatures_of: sealed, ..TriggerState::default() }),
+                )?;
             }
         }
         tx.wake();
@@ -157,7 +161,7 @@ fn verify<'c>(runtime: &Runtime, trigger: &Record, call: &'c Call) -> Result<Opt
             Ok(Some(given))
         }
         (Some(secret), None, Some(given)) if signature::is_plain(&secret, given, body) => {
-            let kept: Kept = trigger.system_part()?;
+            let kept: TriggerState = trigger.system_part()?;
             if kept.timed_signatures_of == kept.signing_secret {
                 return refused(format!(
                     "This trigger requires {} until its secret is rotated",

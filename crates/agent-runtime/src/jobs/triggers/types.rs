@@ -4,7 +4,7 @@ use crate::{Record, Result, Runtime};
 use formwork_model::{ActorId, Json};
 use serde::{Deserialize, Serialize};
 
-/// What fires a trigger.
+/// The way in which a trigger is fired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Source {
@@ -60,7 +60,7 @@ pub(super) struct Typed {
 /// The system part of a trigger.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Kept {
+pub(super) struct TriggerState {
     #[serde(skip_serializing)]
     pub(super) created_by: Option<ActorId>,
     /// The encrypted signing secret.

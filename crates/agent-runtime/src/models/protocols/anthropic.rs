@@ -1,6 +1,6 @@
 //! Anthropic's Messages API.
 
-use super::{Decoder, Draft, broke_off, joined, list, object, parse, sparse, spoken};
+use super::{Decoder, Draft, broke_off, joined, list, non_blank, object, parse, sparse};
 use crate::models::reasoning::Block;
 use crate::models::request::Request;
 use crate::models::transcript::Turn;
@@ -16,8 +16,9 @@ pub(super) fn body(request: &Request<'_>) -> Json {
     let options = &request.options;
     let messages = joined(request.turns.iter().map(turn));
     let tools = request.tools.iter();
-    let tools = tools
-        .map(|it| json!({ "name": it.name, "description": it.description, "input_schema": it.parameters }));
+    let tools = tools.map(
+        |tool| json!({ "name": tool.name, "description": tool.description, "input_schema": tool.parameters }),
+    );
     let is_serial = options.parallel_tool_calls == Some(false) && !request.tools.is_empty();
     let (kind, name) = match &request.tool_choice {
         ToolChoice::Auto => (is_serial.then_some("auto"), None),
@@ -43,7 +44,7 @@ pub(super) fn body(request: &Request<'_>) -> Json {
 }
 
 fn turn(turn: &Turn) -> (&'static str, Vec<Json>) {
-    let said = |text: &str| spoken(text).map(|text| json!({ "type": "text", "text": text }));
+    let said = |text: &str| non_blank(text).map(|text| json!({ "type": "text", "text": text }));
     match turn {
         Turn::User { text, images } => {
             let images = images.iter().map(|image| {
@@ -152,7 +153,7 @@ struct Delta {
 
 /// An answer so far.
 #[derive(Default)]
-pub(super) struct Reading {
+pub(super) struct ResponseDecoder {
     blocks: BTreeMap<usize, Content>,
     finish: Option<Finish>,
     tokens: Tokens,
@@ -160,7 +161,7 @@ pub(super) struct Reading {
     written: u64,
 }
 
-impl Reading {
+impl ResponseDecoder {
     fn take(&mut self, Message { content, stop_reason, usage }: Message) -> Result<(), String> {
         self.blocks.extend(content.into_iter().flatten().enumerate());
         if let Some(Usage { input, written, cached, output }) = usage {
@@ -204,7 +205,7 @@ impl Reading {
     }
 }
 
-impl Decoder for Reading {
+impl Decoder for ResponseDecoder {
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         let message: Message = parse(body)?;
         message.content.as_ref().ok_or("its answer is not a message")?;

@@ -1,6 +1,6 @@
 //! Amazon Bedrock's Converse API.
 
-use super::{Decoder, Draft, broke_off, joined, list, object, parse, sparse, spoken};
+use super::{Decoder, Draft, broke_off, joined, list, non_blank, object, parse, sparse};
 use crate::models::reasoning::Block;
 use crate::models::request::Request;
 use crate::models::transcript::Turn;
@@ -16,7 +16,7 @@ pub(super) fn body(request: &Request<'_>) -> Result<Json> {
     let options = &request.options;
     let messages = joined(request.turns.iter().map(turn).collect::<Result<Vec<_>>>()?);
     let tools = request.tools.iter().map(|tool| {
-        let spec = json!({ "name": tool.name, "description": spoken(&tool.description), "inputSchema": { "json": tool.parameters } });
+        let spec = json!({ "name": tool.name, "description": non_blank(&tool.description), "inputSchema": { "json": tool.parameters } });
         json!({ "toolSpec": present(&spec) })
     });
     let tool_choice = match &request.tool_choice {
@@ -52,7 +52,7 @@ fn image(image: &Image) -> Result<Json> {
 }
 
 fn turn(turn: &Turn) -> Result<(&'static str, Vec<Json>)> {
-    let said = |text: &str| spoken(text).map(|text| json!({ "text": text }));
+    let said = |text: &str| non_blank(text).map(|text| json!({ "text": text }));
     Ok(match turn {
         Turn::User { text, images } => {
             ("user", said(text).map(Ok).into_iter().chain(images.iter().map(image)).collect::<Result<_>>()?)
@@ -77,7 +77,7 @@ fn turn(turn: &Turn) -> Result<(&'static str, Vec<Json>)> {
 /// A whole answer, or the payload of `messageStop` or `metadata`.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Answer {
+struct ConverseResponse {
     output: Option<Output>,
     stop_reason: Option<String>,
     usage: Option<Usage>,
@@ -140,7 +140,7 @@ struct Event {
     #[serde(alias = "contentBlockStart")]
     content_block_delta: Option<Piece>,
     #[serde(alias = "messageStop")]
-    metadata: Option<Answer>,
+    metadata: Option<ConverseResponse>,
 }
 
 #[derive(Deserialize)]
@@ -165,13 +165,13 @@ struct Partial {
 
 /// An answer so far.
 #[derive(Default)]
-pub(super) struct Reading {
+pub(super) struct ResponseDecoder {
     blocks: BTreeMap<usize, Partial>,
     finish: Option<Finish>,
     tokens: Tokens,
 }
 
-impl Reading {
+impl ResponseDecoder {
     /// Takes in a block or a piece, and returns the text that it adds.
     fn take(&mut self, index: usize, Content { text, tool_use, reasoning }: Content) -> String {
         let block = self.blocks.entry(index).or_default();
@@ -182,7 +182,7 @@ impl Reading {
         }
         if let Some(mut thought) = reasoning {
             let Thought { text, signature, redacted_content, .. } =
-                thought.reasoning_text.take().map_or(thought, |it| *it);
+                thought.reasoning_text.take().map_or(thought, |inner| *inner);
             block.thought.get_or_insert_default().extend(text);
             for (own, piece) in [(&mut block.signature, signature), (&mut block.redacted, redacted_content)] {
                 if let Some(piece) = piece {
@@ -195,8 +195,11 @@ impl Reading {
         text
     }
 
-    fn end(&mut self, Answer { output, stop_reason, usage }: Answer) -> Result<(), String> {
-        for (index, content) in output.into_iter().flat_map(|it| it.message.content).enumerate() {
+    fn end(
+        &mut self,
+        ConverseResponse { output, stop_reason, usage }: ConverseResponse,
+    ) -> Result<(), String> {
+        for (index, content) in output.into_iter().flat_map(|output| output.message.content).enumerate() {
             self.take(index, content);
         }
         if let Some(Usage { input, written, cached, output }) = usage {
@@ -217,7 +220,7 @@ impl Reading {
     }
 }
 
-impl Decoder for Reading {
+impl Decoder for ResponseDecoder {
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         self.end(parse(body)?)
     }

@@ -44,7 +44,7 @@ pub(super) fn body(request: &Request<'_>) -> Json {
         "messages": list(system.chain(request.turns.iter().map(|turn| message(request, turn)))),
         "tools": list(tools),
         "tool_choice": tool_choice,
-        "parallel_tool_calls": options.parallel_tool_calls.filter(|_| !request.tools.is_empty()),
+        "parallel_tool_calls": if request.tools.is_empty() { None } else { options.parallel_tool_calls },
         "response_format": format,
         limit: options.max_tokens,
         "temperature": request.temperature,
@@ -63,12 +63,12 @@ fn message(request: &Request<'_>, turn: &Turn) -> Json {
     match turn {
         Turn::User { text, images } if images.is_empty() => json!({ "role": "user", "content": text }),
         Turn::User { text, images } => {
-            let text = super::spoken(text).map(|text| json!({ "type": "text", "text": text }));
-            let images = images.iter().map(|it| {
-                if it.is_pdf() {
-                    json!({ "type": "file", "file": { "filename": "file.pdf", "file_data": it.url() } })
+            let text = super::non_blank(text).map(|text| json!({ "type": "text", "text": text }));
+            let images = images.iter().map(|image| {
+                if image.is_pdf() {
+                    json!({ "type": "file", "file": { "filename": "file.pdf", "file_data": image.url() } })
                 } else {
-                    json!({ "type": "image_url", "image_url": { "url": it.url() } })
+                    json!({ "type": "image_url", "image_url": { "url": image.url() } })
                 }
             });
             json!({ "role": "user", "content": list(text.into_iter().chain(images)) })
@@ -100,7 +100,7 @@ fn answer(request: &Request<'_>, blocks: &[Block]) -> Json {
     }
     match &mut message["content"] {
         Json::Array(parts) => {
-            parts.extend(super::spoken(&said).map(|text| json!({ "type": "text", "text": text })));
+            parts.extend(super::non_blank(&said).map(|text| json!({ "type": "text", "text": text })));
         }
         content => *content = said.into(),
     }
@@ -213,7 +213,7 @@ struct Partial {
 
 /// An answer so far.
 #[derive(Default)]
-pub(super) struct Reading {
+pub(super) struct ResponseDecoder {
     content: String,
     /// The members of the message that go back with it.
     thoughts: Map<String, Json>,
@@ -260,11 +260,13 @@ fn append_entry(entries: &mut Vec<Json>, piece: Json) {
     }
 }
 
-impl Reading {
+impl ResponseDecoder {
     fn count(&mut self, usage: Usage) {
         let Some(input) = usage.prompt_tokens else { return };
-        let cached =
-            usage.prompt_tokens_details.and_then(|it| it.cached_tokens).or(usage.prompt_cache_hit_tokens);
+        let cached = usage
+            .prompt_tokens_details
+            .and_then(|details| details.cached_tokens)
+            .or(usage.prompt_cache_hit_tokens);
         // xAI and Gemini count reasoning only in the total.
         let output = usage.completion_tokens.max(usage.total_tokens.map(|total| total.saturating_sub(input)));
         self.tokens = tokens(input, cached.unwrap_or(0), output.unwrap_or(0));
@@ -279,7 +281,7 @@ impl Reading {
     /// Takes in a completion or a chunk, and returns the text that it adds. `None` if it has no message or delta.
     fn take(&mut self, body: &Json, is_whole: bool) -> Result<Option<String>, String> {
         let Chunk { choices, usage, x_groq } = parse(body)?;
-        let (of_groq, error) = x_groq.map_or((None, None), |it| (it.usage, it.error));
+        let (of_groq, error) = x_groq.map_or((None, None), |groq| (groq.usage, groq.error));
         error.map_or(Ok(()), Err)?;
         let mut choice = choices.into_iter().flatten().next();
         if let Some(usage) = usage.or(of_groq).or_else(|| choice.as_mut()?.usage.take()) {
@@ -337,13 +339,17 @@ impl Reading {
     /// A piece continues the last call with its index. Some servers give every call the index 0, so a new id begins
     /// a new call.
     fn take_call(&mut self, CallPiece { index, id, function, extra_content }: CallPiece, is_whole: bool) {
-        let (id, Function { name, arguments }) = (id.unwrap_or_default(), function.unwrap_or_default());
+        let id = id.unwrap_or_default();
+        let Function { name, arguments } = function.unwrap_or_default();
         let continued =
             self.calls.iter().rposition(|call| call.index == index && (id.is_empty() || call.id == id));
-        let at = continued.filter(|_| !is_whole).unwrap_or_else(|| {
-            self.calls.push(Partial { index, id, ..Partial::default() });
-            self.calls.len() - 1
-        });
+        let at = match continued {
+            Some(at) if !is_whole => at,
+            _ => {
+                self.calls.push(Partial { index, id, ..Partial::default() });
+                self.calls.len() - 1
+            }
+        };
         let call = &mut self.calls[at];
         if call.name.is_empty() {
             call.name = name.unwrap_or_default();
@@ -355,7 +361,7 @@ impl Reading {
     }
 }
 
-impl Decoder for Reading {
+impl Decoder for ResponseDecoder {
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         self.take(body, true)?.ok_or("its answer is not a chat completion")?;
         self.finish.get_or_insert(Finish::Other);
@@ -369,8 +375,10 @@ impl Decoder for Reading {
     fn finish(&mut self) -> Option<Draft> {
         let Self { content, thoughts, calls, has_refused, finish, tokens } = std::mem::take(self);
         let finish =
-            finish.map(|it| if has_refused && it == Finish::Stop { Finish::ContentFilter } else { it })?;
-        let thought = Some(sparse(&thoughts.into())).filter(|it| !it.is_null()).map(Block::Thought);
+            finish.map(
+                |reason| if has_refused && reason == Finish::Stop { Finish::ContentFilter } else { reason },
+            )?;
+        let thought = Some(sparse(&thoughts.into())).filter(|thought| !thought.is_null()).map(Block::Thought);
         let calls = calls.into_iter();
         let calls = calls.map(|Partial { id, name, arguments, extra, .. }| Block::Call {
             id,

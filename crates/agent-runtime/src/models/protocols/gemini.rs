@@ -1,6 +1,6 @@
 //! Google's `generateContent`, in the Gemini API and in Vertex AI.
 
-use super::{Decoder, Draft, broke_off, joined, list, object, parse, sparse, spoken, tokens};
+use super::{Decoder, Draft, broke_off, joined, list, non_blank, object, parse, sparse, tokens};
 use crate::models::reasoning::Block;
 use crate::models::request::Request;
 use crate::models::settings::Kind;
@@ -32,7 +32,7 @@ fn own_name(sent: String) -> String {
 
 pub(super) fn body(request: &Request<'_>) -> Json {
     let options = &request.options;
-    let contents = joined(request.turns.iter().map(|it| turn(request, it))).into_iter();
+    let contents = joined(request.turns.iter().map(|next| turn(request, next))).into_iter();
     let contents = contents
         .map(|(role, parts)| json!({ "role": if role == RESULTS { "user" } else { role }, "parts": parts }));
     let functions = list(request.tools.iter().map(|tool| {
@@ -55,7 +55,7 @@ pub(super) fn body(request: &Request<'_>) -> Json {
         "stopSequences": list(options.stop.clone()),
         "seed": options.seed,
         "responseMimeType": request.schema.as_ref().map(|_| "application/json"),
-        "responseJsonSchema": request.schema.as_ref().filter(|_| !options.any_object),
+        "responseJsonSchema": if options.any_object { None } else { request.schema.as_ref() },
         "thinkingConfig": thinking,
     });
     json!({
@@ -72,8 +72,11 @@ fn image(image: &Image) -> Json {
         Image::Data { media_type, data } => json!({ "inlineData": { "mimeType": media_type, "data": data } }),
         Image::Url { url } => {
             let path = url.split(['?', '#']).next().unwrap_or_default().to_ascii_lowercase();
-            let format =
-                path.rsplit('.').next().filter(|it| matches!(*it, "png" | "gif" | "webp")).unwrap_or("jpeg");
+            let format = path
+                .rsplit('.')
+                .next()
+                .filter(|extension| matches!(*extension, "png" | "gif" | "webp"))
+                .unwrap_or("jpeg");
             json!({ "fileData": { "mimeType": format!("image/{format}"), "fileUri": url } })
         }
     }
@@ -84,7 +87,7 @@ fn turn(request: &Request<'_>, turn: &Turn) -> (&'static str, Vec<Json>) {
     let id_of = |id: &String| (request.settings.kind != Kind::Vertex).then(|| id.clone());
     match turn {
         Turn::User { text, images } => {
-            let text = spoken(text).map(|text| json!({ "text": text }));
+            let text = non_blank(text).map(|text| json!({ "text": text }));
             ("user", text.into_iter().chain(images.iter().map(image)).collect())
         }
         Turn::Model(blocks) => {
@@ -93,7 +96,7 @@ fn turn(request: &Request<'_>, turn: &Turn) -> (&'static str, Vec<Json>) {
             let parts = blocks.iter().filter_map(|block| match block {
                 Block::Thought(part) => Some(part.clone()),
                 Block::Text { text, extra } => {
-                    Some(json!({ "text": spoken(text)?, "thoughtSignature": extra }))
+                    Some(json!({ "text": non_blank(text)?, "thoughtSignature": extra }))
                 }
                 Block::Call { id, name, arguments, extra } => {
                     let call = json!({ "id": id_of(id), "name": sent_name(name), "args": object(arguments) });
@@ -171,7 +174,7 @@ struct Usage {
 
 /// An answer so far.
 #[derive(Default)]
-pub(super) struct Reading {
+pub(super) struct ResponseDecoder {
     blocks: Vec<Block>,
     finish: Option<Finish>,
     tokens: Tokens,
@@ -195,7 +198,7 @@ fn finish(reason: &str) -> Result<Finish, String> {
     }
 }
 
-impl Reading {
+impl ResponseDecoder {
     /// Takes in a part, and returns the text that it adds.
     fn take(&mut self, Part { text, thought, thought_signature, function_call }: Part) -> String {
         let text = text.unwrap_or_default();
@@ -223,7 +226,7 @@ impl Reading {
     }
 }
 
-impl Decoder for Reading {
+impl Decoder for ResponseDecoder {
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         self.event(body)?;
         if !self.blocks.is_empty() {
@@ -237,18 +240,23 @@ impl Decoder for Reading {
         if let Some(Usage { prompt: Some(prompt), of_tools, cached, answer, thoughts }) = usage_metadata {
             self.tokens = tokens(prompt.saturating_add(of_tools), cached, answer.saturating_add(thoughts));
         }
-        if prompt_feedback.is_some_and(|it| it.block_reason.is_some()) {
+        if prompt_feedback.is_some_and(|feedback| feedback.block_reason.is_some()) {
             self.finish = Some(Finish::ContentFilter);
         }
         let Some(Candidate { content, finish_reason }) = candidates.into_iter().flatten().next() else {
             return Ok(String::new());
         };
         if let Some(reason) =
-            finish_reason.filter(|it| !matches!(it.as_str(), "" | "FINISH_REASON_UNSPECIFIED"))
+            finish_reason.filter(|reason| !matches!(reason.as_str(), "" | "FINISH_REASON_UNSPECIFIED"))
         {
             self.finish = Some(finish(&reason)?);
         }
-        Ok(content.and_then(|it| it.parts).into_iter().flatten().map(|part| self.take(part)).collect())
+        Ok(content
+            .and_then(|content| content.parts)
+            .into_iter()
+            .flatten()
+            .map(|part| self.take(part))
+            .collect())
     }
 
     fn finish(&mut self) -> Option<Draft> {

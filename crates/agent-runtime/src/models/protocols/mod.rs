@@ -55,11 +55,11 @@ pub(super) fn write(request: &Request<'_>, mut outbound: Outbound) -> Result<Out
 
 pub(super) fn decoder(request: &Request<'_>) -> Box<dyn Decoder> {
     match request.api {
-        Api::ChatCompletions => Box::new(chat_completions::Reading::default()),
-        Api::Responses => Box::new(responses::Reading::default()),
-        Api::Messages => Box::new(anthropic::Reading::default()),
-        Api::Gemini => Box::new(gemini::Reading::default()),
-        Api::Converse => Box::new(bedrock::Reading::default()),
+        Api::ChatCompletions => Box::new(chat_completions::ResponseDecoder::default()),
+        Api::Responses => Box::new(responses::ResponseDecoder::default()),
+        Api::Messages => Box::new(anthropic::ResponseDecoder::default()),
+        Api::Gemini => Box::new(gemini::ResponseDecoder::default()),
+        Api::Converse => Box::new(bedrock::ResponseDecoder::default()),
     }
 }
 
@@ -87,7 +87,7 @@ fn object(arguments: &str) -> Json {
 }
 
 /// Text that is not blank, which most protocols reject.
-fn spoken(text: &str) -> Option<&str> {
+fn non_blank(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.trim().is_empty())
 }
 
@@ -104,15 +104,15 @@ fn joined(turns: impl IntoIterator<Item = (&'static str, Vec<Json>)>) -> Vec<(&'
     all
 }
 
-/// What a provider says in an error object; `None` if the value is none.
-pub(super) fn complaint(body: &Json) -> Option<String> {
+/// The message of a provider's error object; `None` if the body has no error.
+pub(super) fn error_message(body: &Json) -> Option<String> {
     let error = body.get("error").filter(|error| !error.is_null())?;
     Some(super::as_text(error.get("message").unwrap_or(error)))
 }
 
 /// An answer or an event as a type, unless it is an error.
 fn parse<T: DeserializeOwned>(body: &Json) -> Result<T, String> {
-    complaint(body).map_or(Ok(()), Err)?;
+    error_message(body).map_or(Ok(()), Err)?;
     serde_path_to_error::deserialize(body)
         .map_err(|error| format!("its answer is unreadable at `{}`", error.path()))
 }

@@ -1,6 +1,6 @@
 //! OpenAI's Responses API, which Azure and xAI have too.
 
-use super::{Decoder, Draft, broke_off, list, parse, sparse, spoken, tokens};
+use super::{Decoder, Draft, broke_off, list, non_blank, parse, sparse, tokens};
 use crate::models::reasoning::Block;
 use crate::models::request::Request;
 use crate::models::settings::Kind;
@@ -54,7 +54,7 @@ pub(super) fn body(request: &Request<'_>) -> Result<Json> {
     }))
 }
 
-/// What `config` may change. The provider stores nothing, so reasoning comes encrypted and is sent back.
+/// The request fields that `config` may override. The provider stores nothing, so reasoning comes encrypted and is sent back.
 pub(super) fn defaults(request: &Request<'_>) -> Json {
     let reasons = request.facts.is_openai_reasoner()
         || request.settings.kind == Kind::Xai
@@ -62,7 +62,7 @@ pub(super) fn defaults(request: &Request<'_>) -> Json {
     present(&json!({ "store": false, "include": reasons.then_some(["reasoning.encrypted_content"]) }))
 }
 
-/// What goes back with a message or a call. An item's id ties it to the reasoning before it.
+/// The data that is sent back with a message or a call. An item's id ties it to the reasoning before it.
 #[derive(Default, Serialize, Deserialize)]
 struct Extra {
     id: Option<String>,
@@ -73,12 +73,12 @@ fn items(turn: &Turn) -> Vec<Json> {
     match turn {
         Turn::User { text, images } if images.is_empty() => vec![json!({ "role": "user", "content": text })],
         Turn::User { text, images } => {
-            let text = spoken(text).map(|text| json!({ "type": "input_text", "text": text }));
-            let images = images.iter().map(|it| {
-                if it.is_pdf() {
-                    json!({ "type": "input_file", "filename": "file.pdf", "file_data": it.url() })
+            let text = non_blank(text).map(|text| json!({ "type": "input_text", "text": text }));
+            let images = images.iter().map(|image| {
+                if image.is_pdf() {
+                    json!({ "type": "input_file", "filename": "file.pdf", "file_data": image.url() })
                 } else {
-                    json!({ "type": "input_image", "image_url": it.url(), "detail": "auto" })
+                    json!({ "type": "input_image", "image_url": image.url(), "detail": "auto" })
                 }
             });
             vec![json!({ "role": "user", "content": list(text.into_iter().chain(images)) })]
@@ -191,38 +191,39 @@ enum Event {
 
 /// An answer so far.
 #[derive(Default)]
-pub(super) struct Reading {
+pub(super) struct ResponseDecoder {
     streamed: String,
     items: Vec<Item>,
     finish: Option<Finish>,
     tokens: Tokens,
 }
 
-impl Reading {
+impl ResponseDecoder {
     fn end(
         &mut self,
         Response { status, error, incomplete_details, output, usage }: Response,
     ) -> Result<(), String> {
         error.map_or(Ok(()), |error| Err(error.message))?;
-        self.finish =
-            Some(match (status.as_deref(), incomplete_details.and_then(|it| it.reason).as_deref()) {
+        self.finish = Some(
+            match (status.as_deref(), incomplete_details.and_then(|details| details.reason).as_deref()) {
                 (_, Some("content_filter")) => Finish::ContentFilter,
                 (Some("incomplete"), _) | (_, Some(_)) => Finish::Length,
                 (None | Some("completed"), None) => Finish::Stop,
                 (Some(status), None) => return Err(broke_off(status)),
-            });
+            },
+        );
         if let Some(output) = output.filter(|output| output.len() > self.items.len()) {
             self.items = output;
         }
         if let Some(Usage { input_tokens, output_tokens, input_tokens_details }) = usage {
-            let cached = input_tokens_details.and_then(|it| it.cached_tokens);
+            let cached = input_tokens_details.and_then(|details| details.cached_tokens);
             self.tokens = tokens(input_tokens.unwrap_or(0), cached.unwrap_or(0), output_tokens.unwrap_or(0));
         }
         Ok(())
     }
 }
 
-impl Decoder for Reading {
+impl Decoder for ResponseDecoder {
     fn whole(&mut self, body: &Json) -> Result<(), String> {
         let response: Response = parse(body)?;
         response.output.as_ref().ok_or("its answer is not a response")?;
@@ -250,7 +251,7 @@ impl Decoder for Reading {
         let mut has_thought = false;
         for item in items {
             let extra = move |id: Option<String>, phase| {
-                sparse(&json!(Extra { id: id.filter(|_| has_thought), phase }))
+                sparse(&json!(Extra { id: if has_thought { id } else { None }, phase }))
             };
             match item {
                 Item::Message { id, phase, content } => {
@@ -281,7 +282,9 @@ impl Decoder for Reading {
                         "type": "reasoning", "id": id, "summary": summary.unwrap_or_default(), "content": content,
                         "encrypted_content": encrypted_content,
                     });
-                    blocks.extend(has_thought.then(|| Block::Thought(present(&item))));
+                    if has_thought {
+                        blocks.push(Block::Thought(present(&item)));
+                    }
                 }
                 Item::Other => {}
             }

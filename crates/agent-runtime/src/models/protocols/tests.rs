@@ -5,7 +5,7 @@ use super::*;
 fn read<D: Decoder + Default>(events: &Json) -> Result<(String, Option<Draft>), String> {
     let mut reading = D::default();
     let told: Result<String, String> =
-        crate::models::items(events).iter().map(|it| reading.event(it)).collect();
+        crate::models::items(events).iter().map(|event| reading.event(event)).collect();
     Ok((told?, reading.finish()))
 }
 
@@ -56,7 +56,7 @@ fn chat_completions_join_pieces_of_reasoning_content_and_calls() {
         call("2", "b", "", Json::Null),
         call("3", "c", "{\"y\":2}", Json::Null),
     ];
-    assert_eq!(blocks_of::<chat_completions::Reading>(&events, 1), expected);
+    assert_eq!(blocks_of::<chat_completions::ResponseDecoder>(&events, 1), expected);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn responses_keep_encrypted_reasoning_with_the_ids_that_follow_it() {
     ]);
     let text = Block::Text { text: "Hi".into(), extra: json!({ "id": "m", "phase": "commentary" }) };
     let expected = [Block::Thought(thought), text, call("c", "a", "{}", Json::Null)];
-    assert_eq!(blocks_of::<responses::Reading>(&events, 1), expected);
+    assert_eq!(blocks_of::<responses::ResponseDecoder>(&events, 1), expected);
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn anthropic_joins_thinking_with_its_signature() {
     ]);
     let thought = Block::Thought(json!({ "type": "thinking", "thinking": "Hm", "signature": "s" }));
     assert_eq!(
-        blocks_of::<anthropic::Reading>(&events, 1),
+        blocks_of::<anthropic::ResponseDecoder>(&events, 1),
         [thought, Block::text("Hi"), call("c", "a", "{}", Json::Null)]
     );
 }
@@ -114,7 +114,7 @@ fn gemini_hides_thoughts_and_keeps_signatures() {
         { "candidates": [{ "finishReason": "STOP" }], "usageMetadata": usage },
     ]);
     assert_eq!(
-        blocks_of::<gemini::Reading>(&events, 1),
+        blocks_of::<gemini::ResponseDecoder>(&events, 1),
         [Block::text("Hi"), call("", "2fa", "{}", json!("s"))]
     );
 }
@@ -135,7 +135,7 @@ fn bedrock_joins_the_pieces_of_each_block() {
     ]);
     let thought = Block::Thought(json!({ "reasoningText": { "text": "Hm", "signature": "s" } }));
     assert_eq!(
-        blocks_of::<bedrock::Reading>(&events, 2),
+        blocks_of::<bedrock::ResponseDecoder>(&events, 2),
         [thought, Block::text("Hi"), call("c", "a", "{}", Json::Null)]
     );
 }
@@ -144,13 +144,15 @@ fn bedrock_joins_the_pieces_of_each_block() {
 fn a_failure_inside_a_stream_is_an_error() {
     let failed = json!({ "status": "failed", "error": { "message": "busy" } });
     let errors = [
-        read::<chat_completions::Reading>(&json!([{ "error": { "message": "busy" } }])),
-        read::<responses::Reading>(&json!([{ "type": "error", "message": "busy" }])),
-        read::<responses::Reading>(&json!([{ "type": "response.failed", "response": failed }])),
-        read::<anthropic::Reading>(&json!([{ "type": "error", "error": { "message": "busy" } }])),
-        read::<chat_completions::Reading>(&json!([{ "choices": [{ "finish_reason": "error" }] }])),
-        read::<gemini::Reading>(&json!([{ "candidates": [{ "finishReason": "MALFORMED_FUNCTION_CALL" }] }])),
-        read::<bedrock::Reading>(&json!([{ "messageStop": { "stopReason": "malformed_tool_use" } }])),
+        read::<chat_completions::ResponseDecoder>(&json!([{ "error": { "message": "busy" } }])),
+        read::<responses::ResponseDecoder>(&json!([{ "type": "error", "message": "busy" }])),
+        read::<responses::ResponseDecoder>(&json!([{ "type": "response.failed", "response": failed }])),
+        read::<anthropic::ResponseDecoder>(&json!([{ "type": "error", "error": { "message": "busy" } }])),
+        read::<chat_completions::ResponseDecoder>(&json!([{ "choices": [{ "finish_reason": "error" }] }])),
+        read::<gemini::ResponseDecoder>(
+            &json!([{ "candidates": [{ "finishReason": "MALFORMED_FUNCTION_CALL" }] }]),
+        ),
+        read::<bedrock::ResponseDecoder>(&json!([{ "messageStop": { "stopReason": "malformed_tool_use" } }])),
     ];
     for (index, error) in errors.into_iter().enumerate() {
         let error = error.expect_err("an error");

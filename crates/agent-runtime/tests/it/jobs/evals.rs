@@ -59,10 +59,13 @@ async fn a_failed_generation_is_an_error_and_not_a_zero() {
         json!({ "scorers": scorers, "pass_rate": 0.5, "scored_item_count": 2 })
     );
     let results = world.get(&format!("/evals/{eval}/runs/{}/results", id_of(&run))).await;
-    let broken =
-        results["data"].as_array().expect("results").iter().find(|it| it["input"][0]["content"] == "broken");
+    let broken = results["data"]
+        .as_array()
+        .expect("results")
+        .iter()
+        .find(|result| result["input"][0]["content"] == "broken");
     let broken = broken.expect("a result");
-    assert!(broken["error"].as_str().is_some_and(|it| it.starts_with("AI_PROVIDER_ERROR")), "{broken}");
+    assert!(broken["error"].as_str().is_some_and(|error| error.starts_with("AI_PROVIDER_ERROR")), "{broken}");
     assert!(broken["generation_id"].is_string());
 
     let again = world.run_eval(&eval, json!({ "wait": true, "baseline_run_id": run["id"] })).await;

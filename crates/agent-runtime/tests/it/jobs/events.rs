@@ -16,13 +16,15 @@ impl World {
     async fn events(&self) -> Vec<String> {
         let page = self.get("/webhook-deliveries?limit=100").await;
         let all = page["data"].as_array().expect("a page").iter().rev();
-        all.filter_map(|it| it["event_type"].as_str().map(str::to_owned)).collect()
+        all.filter_map(|delivery| delivery["event_type"].as_str().map(str::to_owned)).collect()
     }
 
     async fn on_event(&self, pattern: &str, (kind, id): (&str, &str), mut more: Json) -> String {
-        (more["name"], more["type"], more["event_pattern"]) =
-            (json!(records::new_id("t")), json!("event"), json!(pattern));
-        (more["target_type"], more["target_id"]) = (json!(kind), json!(id));
+        more["name"] = json!(records::new_id("t"));
+        more["type"] = json!("event");
+        more["event_pattern"] = json!(pattern);
+        more["target_type"] = json!(kind);
+        more["target_id"] = json!(id);
         self.create("/triggers", more).await
     }
 
@@ -32,7 +34,7 @@ impl World {
         let ended = |page: &Json| {
             page["data"]
                 .as_array()
-                .map_or(0, |all| all.iter().filter(|it| !it["completed_at"].is_null()).count())
+                .map_or(0, |all| all.iter().filter(|firing| !firing["completed_at"].is_null()).count())
         };
         self.until(&path, |page| ended(page) >= count).await["data"].as_array().expect("a page").clone()
     }
@@ -266,7 +268,7 @@ async fn a_flood_is_cut_off_and_counted() {
         world.get("/trigger-firings?status=pending&limit=1").await["total"].as_u64().expect("a count");
     let failed = world.get("/trigger-firings?status=failed").await;
     let failed = failed["data"].as_array().expect("a page");
-    let dropped: u64 = failed.iter().filter_map(|it| it["error"]["meta"]["dropped"].as_u64()).sum();
+    let dropped: u64 = failed.iter().filter_map(|firing| firing["error"]["meta"]["dropped"].as_u64()).sum();
     assert!(failed.len() <= 2 && dropped >= 10, "{failed:?}");
     assert_eq!(queued + dropped, sent as u64);
 }

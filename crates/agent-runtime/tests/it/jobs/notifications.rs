@@ -17,7 +17,7 @@ impl World {
     async fn settled_deliveries(&self, webhook: &Json) -> Vec<Json> {
         let path = format!("/webhook-deliveries?webhook_id={}", id_of(webhook));
         let all = |page: &Json| page["data"].as_array().expect("a list").clone();
-        all(&self.until(&path, |page| all(page).iter().all(|it| it["status"] != "pending")).await)
+        all(&self.until(&path, |page| all(page).iter().all(|delivery| delivery["status"] != "pending")).await)
     }
 }
 
@@ -48,7 +48,7 @@ async fn operations_and_reviews_reach_only_subscribers_who_ask_and_may_see() {
         assert_eq!(world.settled_deliveries(webhook).await.len(), 0);
     }
     let seen = world.provider.requests_to("/hook");
-    let of = |event: &str| seen.iter().find(|it| it.body["event"] == event).expect(event);
+    let of = |event: &str| seen.iter().find(|request| request.body["event"] == event).expect(event);
     let done = of("stacks.operation.succeeded");
     assert_eq!(
         (&done.body["data"]["stacks"], &done.body["data"]["changes"]),
@@ -58,7 +58,7 @@ async fn operations_and_reviews_reach_only_subscribers_who_ask_and_may_see() {
     assert_eq!(done.header("x-soat-signature"), format!("sha256={signature}"));
     assert!(of("stacks.operation.failed").body["data"]["error_code"].is_string());
     assert_eq!(of("stacks.review.submitted").body["resource_id"], review["id"]);
-    assert!(seen.iter().all(|it| !it.text.contains(VALUE)));
+    assert!(seen.iter().all(|request| !request.text.contains(VALUE)));
 }
 
 #[tokio::test]

@@ -9,7 +9,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 fn statuses(run: &Json) -> Vec<String> {
     let executions = run["node_executions"].as_array().expect("executions").iter();
-    executions.map(|it| format!("{} {}", it["node_id"], it["status"]).replace('"', "")).collect()
+    executions
+        .map(|execution| format!("{} {}", execution["node_id"], execution["status"]).replace('"', ""))
+        .collect()
 }
 
 #[tokio::test]
@@ -118,7 +120,10 @@ async fn an_orchestration_that_starts_itself_ends() {
     let nodes = json!([{ "id": "a", "type": "sub_orchestration", "orchestration_id": id }]);
     world.send("PATCH", &format!("/orchestrations/{id}"), json!({ "nodes": nodes })).await.ok();
     let run = world.start_run(&id, Json::Null, true).await;
-    assert!(run["error"]["message"].as_str().is_some_and(|it| it.contains("nested too deeply")), "{run}");
+    assert!(
+        run["error"]["message"].as_str().is_some_and(|message| message.contains("nested too deeply")),
+        "{run}"
+    );
     assert_eq!(world.get("/orchestration-runs").await["total"], 10);
 }
 

@@ -39,7 +39,7 @@ async fn restored() -> (World, Vec<Json>) {
     assert_eq!(calls(&world), [0, 0]);
     let listed = world.get("/automation/paused").await;
     let member = |name: &str| -> Vec<Json> {
-        listed["paused"].as_array().expect("a list").iter().map(|it| it[name].clone()).collect()
+        listed["paused"].as_array().expect("a list").iter().map(|work| work[name].clone()).collect()
     };
     assert_eq!(member("type"), ["trigger", "webhook_delivery", "orchestration_run", "trigger_firing"]);
     (world, member("id"))

@@ -41,7 +41,8 @@ pub(super) fn flow(on_enter: &Json) -> Json {
 impl World {
     /// Creates a task in the state `work`, and returns its path.
     pub(super) async fn working(&self, workflow: &str, mut task: Json) -> String {
-        (task["workflow_id"], task["state"]) = (json!(workflow), json!("work"));
+        task["workflow_id"] = json!(workflow);
+        task["state"] = json!("work");
         format!("/tasks/{}", self.create("/tasks", task).await)
     }
 
@@ -66,7 +67,12 @@ impl World {
     /// The `data` of the deliveries of an event, newest first.
     pub(super) async fn told(&self, event: &str) -> Vec<Json> {
         let page = self.get(&format!("/webhook-deliveries?event_type={event}")).await;
-        page["data"].as_array().expect("a page").iter().map(|it| it["payload"]["data"].clone()).collect()
+        page["data"]
+            .as_array()
+            .expect("a page")
+            .iter()
+            .map(|delivery| delivery["payload"]["data"].clone())
+            .collect()
     }
 
     /// An agent whose tool `pay` needs an approval.
@@ -166,10 +172,12 @@ async fn a_failure_is_retried_and_then_routed() {
         calls.iter().map(|seen| seen.header("idempotency-key")).collect();
     assert_eq!((calls.len(), keys.len()), (3, 3));
     let told = world.told("tasks.automation_retrying").await;
-    let attempts: Json = told.iter().map(|it| json!([it["attempt"], it["max_attempts"]])).collect();
+    let attempts: Json = told.iter().map(|data| json!([data["attempt"], data["max_attempts"]])).collect();
     assert_eq!(attempts, json!([[2, 3], [1, 3]]));
     assert!(
-        world.history(&task, "note").await[1].as_str().is_some_and(|it| it.starts_with("TOOL_HTTP_ERROR"))
+        world.history(&task, "note").await[1]
+            .as_str()
+            .is_some_and(|note| note.starts_with("TOOL_HTTP_ERROR"))
     );
 
     action["on_failure"] = Json::Null;
@@ -281,7 +289,9 @@ async fn a_gated_transition_waits_for_a_decision_and_then_runs_as_its_requester(
     // The approver could call the tool, and the clerk cannot.
     world.take_up_work();
     world.reaches(&task, "failed").await;
-    assert!(world.history(&task, "note").await[5].as_str().is_some_and(|it| it.contains("tools:CallTool")));
+    assert!(
+        world.history(&task, "note").await[5].as_str().is_some_and(|note| note.contains("tools:CallTool"))
+    );
     assert!(world.provider.requests_to("/t").is_empty());
 
     let doomed = format!("/tasks/{}", world.create("/tasks", json!({ "workflow_id": workflow })).await);

@@ -9,8 +9,9 @@ use serde_json::json;
 impl World {
     async fn trigger(&self, kind: &str, (target_type, target_id): (&str, &str), mut more: Json) -> Json {
         more["name"] = json!(formwork_platform::records::new_id("t"));
-        (more["type"], more["target_type"], more["target_id"]) =
-            (json!(kind), json!(target_type), json!(target_id));
+        more["type"] = json!(kind);
+        more["target_type"] = json!(target_type);
+        more["target_id"] = json!(target_id);
         self.post("/triggers", more).await.ok()
     }
 

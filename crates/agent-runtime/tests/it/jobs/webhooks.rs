@@ -153,7 +153,7 @@ async fn an_address_that_is_not_allowed_gets_nothing() {
     world.sell(1).await;
     let delivery = world.settled_delivery(&webhook).await;
     assert!(
-        delivery["response_body"].as_str().is_some_and(|it| it.starts_with("TOOL_EGRESS_BLOCKED")),
+        delivery["response_body"].as_str().is_some_and(|body| body.starts_with("TOOL_EGRESS_BLOCKED")),
         "{delivery}"
     );
     assert!(other.requests().is_empty());
@@ -179,7 +179,7 @@ async fn patterns_activity_and_a_policy_decide_who_is_told_and_the_newest_is_lis
     ] {
         let page = world.get(&format!("/webhook-deliveries?{query}")).await;
         let events: Vec<&Json> =
-            page["data"].as_array().expect("a page").iter().map(|it| &it["event_type"]).collect();
+            page["data"].as_array().expect("a page").iter().map(|delivery| &delivery["event_type"]).collect();
         assert_eq!(json!([events, page["total"]]), json!([expected, 3]), "{query}");
     }
     world.send("DELETE", &format!("/webhooks/{}", id_of(&all)), Json::Null).await.ok();

@@ -43,7 +43,8 @@ impl Execution<'_> {
         let project = &self.run.project;
         let mut caller = self.caller().await?;
         let agent = runtime.get(project, "agent", &self.node.agent_id).await?;
-        if let Some(first) = self.trace_id.filter(|_| caller.lineage.parent_trace_id.is_none())
+        if let Some(first) = self.trace_id
+            && caller.lineage.parent_trace_id.is_none()
             && runtime.find(project, "trace", first).await?.is_some()
         {
             caller.lineage.parent_trace_id = Some(first.to_owned());
@@ -105,7 +106,7 @@ impl Execution<'_> {
     }
 }
 
-/// What an agent is asked: the node's prompt, then a line `key: <JSON>` for each input.
+/// The message for an agent: the node's prompt, then a line `key: <JSON>` for each input.
 fn message(prompt: &str, input: &Json) -> String {
     let inputs = input.as_object().into_iter().flatten();
     let lines: Vec<String> = inputs.map(|(name, value)| format!("{name}: {value}")).collect();

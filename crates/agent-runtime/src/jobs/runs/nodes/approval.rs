@@ -6,7 +6,7 @@ use crate::guardrails::{Approval, EXPIRES_IN, Filing, Proposed, Status, Subject}
 use crate::jobs::derived_id;
 use crate::jobs::limits::DEEPEST;
 use crate::jobs::runs::graph::Decision;
-use crate::jobs::runs::progress::{Outcome, Waits};
+use crate::jobs::runs::progress::{Outcome, WaitKind};
 use crate::{Error, Record, Result, logic};
 use formwork_model::{Json, depth};
 use formwork_platform::work::runs::RUN_OF_APPROVAL;
@@ -44,7 +44,8 @@ impl Execution<'_> {
             };
         }
         let node = self.node;
-        let text = |mapping: &Json| self.value(mapping).map(|it| (!it.is_null()).then(|| logic::text(&it)));
+        let text =
+            |mapping: &Json| self.value(mapping).map(|value| (!value.is_null()).then(|| logic::text(&value)));
         let arguments = logic::members_in_run(&node.arguments, self.state)?;
         let tool_id = Some(node.tool_id.clone());
         let action = node.operation_id.clone();
@@ -107,7 +108,7 @@ impl Execution<'_> {
         }
         let is_of_call = self.node.kind != crate::jobs::runs::spec::Kind::Approval;
         let prompt = if is_of_call { "Approval required for tool call." } else { "Approval required." };
-        let mut action = self.action(Waits::Approval, &self.node.instructions, prompt);
+        let mut action = self.action(WaitKind::Approval, &self.node.instructions, prompt);
         let shown: Shown = first.properties()?;
         action.context = shown.proposed_action.arguments;
         action.approval_id = Some(first.id.clone());

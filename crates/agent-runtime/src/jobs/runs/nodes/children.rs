@@ -2,11 +2,11 @@
 
 use super::execution::Execution;
 use crate::jobs::runs::graph::Decision;
-use crate::jobs::runs::progress::{Outcome, Waits};
-use crate::jobs::runs::record::{Asked, Facts, RUN, Status};
+use crate::jobs::runs::progress::{Outcome, WaitKind};
+use crate::jobs::runs::record::{RUN, RunFacts, RunProperties, Status};
 use crate::jobs::runs::start::{NewRun, START, check_input, start};
-use crate::jobs::worker::{Attended, attend};
-use crate::jobs::{demand, derived_id};
+use crate::jobs::worker::{AwaitedWork, wait_for_work};
+use crate::jobs::{authorise_work, derived_id};
 use crate::{Code, Error, Result};
 use formwork_model::Json;
 use futures_util::future::try_join_all;
@@ -37,23 +37,24 @@ impl Execution<'_> {
         } else {
             let caller = self.caller().await?;
             let orchestration = runtime.get(project, "orchestration", &self.node.orchestration_id).await?;
-            let permit = demand(runtime, &caller, START, &orchestration).await?;
+            let permit = authorise_work(runtime, &caller, START, &orchestration).await?;
             check_input(runtime, &orchestration, &input)?;
-            let properties = json!(Asked { input, ..Asked::default() });
+            let properties = json!(RunProperties { input, ..RunProperties::default() });
             let parent = Some(self.run.id.clone());
             start(runtime, &caller, &orchestration, NewRun { id, properties, parent, permit }).await?
         };
-        let Attended { record: child, goes_on } = attend(runtime, &child, PATIENCE).await?;
-        let (facts, id): (Facts, _) = (child.system_part()?, child.object.id);
+        let AwaitedWork { record: child, goes_on } = wait_for_work(runtime, &child, PATIENCE).await?;
+        let facts: RunFacts = child.system_part()?;
+        let id = child.object.id;
         let problem = match (goes_on, facts.status) {
             (_, Status::Succeeded) => return Ok(ended(facts.refusal, facts.output)),
             (_, Status::Failed) => {
-                format!("failed: {}", facts.error.map(|it| it.message).unwrap_or_default())
+                format!("failed: {}", facts.error.map(|failure| failure.message).unwrap_or_default())
             }
             (_, Status::Cancelled) => "is cancelled".to_owned(),
             (Some(time), _) => return Ok(Outcome::Sleep(time)),
             (None, _) => {
-                let mut action = self.action(Waits::ChildRun, &Json::Null, "A child run waits.");
+                let mut action = self.action(WaitKind::ChildRun, &Json::Null, "A child run waits.");
                 action.orchestration_run_id = Some(id.clone());
                 return Ok(Outcome::Await(action, vec![id]));
             }

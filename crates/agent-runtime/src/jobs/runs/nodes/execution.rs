@@ -1,7 +1,7 @@
-//! What the executions of all types of node have in common.
+//! The context and helpers for executing one node of an orchestration run, whatever its type.
 
 use crate::jobs::lease::{Lease, after};
-use crate::jobs::runs::progress::{RequiredAction, Task, Waits};
+use crate::jobs::runs::progress::{RequiredAction, Task, WaitKind};
 use crate::jobs::runs::spec::{self, Node};
 use crate::jobs::starter;
 use crate::models::Tokens;
@@ -20,7 +20,7 @@ pub(in crate::jobs::runs) struct Execution<'a> {
     pub(in crate::jobs::runs) trace_id: Option<&'a str>,
 }
 
-/// What is stored in the same transaction as a node's result.
+/// The side effects that are stored in the same transaction as a node's result.
 #[derive(Default)]
 pub(in crate::jobs::runs) struct Effects {
     /// The name and the data of an event to emit.
@@ -50,7 +50,7 @@ impl Execution<'_> {
         logic::in_run(mapping, self.state)
     }
 
-    pub(super) fn action(&self, kind: Waits, prompt: &Json, default: &str) -> Box<RequiredAction> {
+    pub(super) fn action(&self, kind: WaitKind, prompt: &Json, default: &str) -> Box<RequiredAction> {
         Box::new(RequiredAction {
             kind,
             node_id: self.node.id.clone(),

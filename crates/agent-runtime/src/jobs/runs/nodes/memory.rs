@@ -51,9 +51,10 @@ impl Execution<'_> {
         let details = Details { tags: tags(&entry.tags), metadata: entry.metadata };
         let caller = self.caller().await?;
         let attribution = Attribution::new(&caller, &self.run.project);
-        let to = (&*self.node.memory_id, source);
+        let memory_id = &*self.node.memory_id;
         let action =
-            knowledge::write_entry(self.runtime, &caller, &attribution, to, &content, details).await?;
+            knowledge::write_entry(self.runtime, &caller, &attribution, memory_id, source, &content, details)
+                .await?;
         Ok(json!({ "action": action }))
     }
 }
@@ -63,7 +64,7 @@ fn tags(given: &Json) -> Option<Vec<String>> {
     Some(match given {
         Json::Array(items) => items.iter().filter_map(Json::as_str).map(str::to_owned).collect(),
         Json::Object(members) => {
-            members.iter().map(|(key, it)| format!("{key}:{}", logic::text(it))).collect()
+            members.iter().map(|(key, value)| format!("{key}:{}", logic::text(value))).collect()
         }
         _ => return None,
     })

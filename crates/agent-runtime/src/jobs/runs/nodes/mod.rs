@@ -1,4 +1,4 @@
-//! What each type of node does.
+//! Executes one node of an orchestration run, according to its type.
 
 mod agent;
 mod approval;
@@ -9,7 +9,7 @@ mod tool;
 
 pub(super) use execution::{Effects, Execution};
 
-use super::progress::{Outcome, Waits};
+use super::progress::{Outcome, WaitKind};
 use super::spec::Kind;
 use crate::{Result, logic};
 use serde_json::json;
@@ -21,8 +21,8 @@ impl Execution<'_> {
         Ok(match node.kind {
             Kind::Transform => Outcome::Done(json!({ "result": self.value(&node.expression)? })),
             Kind::Condition => Outcome::Done(json!({ "label": logic::text(&self.value(&node.expression)?) })),
-            Kind::Human => awaiting(Waits::HumanInput, "Human input required."),
-            Kind::Webhook => awaiting(Waits::WebhookReceive, "Waiting for webhook callback."),
+            Kind::Human => awaiting(WaitKind::HumanInput, "Human input required."),
+            Kind::Webhook => awaiting(WaitKind::WebhookReceive, "Waiting for webhook callback."),
             Kind::Delay if self.task.sleeps == 0 => Outcome::Sleep(self.after("duration", &node.duration)?),
             Kind::Delay => Outcome::Done(json!({ "waited": node.duration })),
             Kind::Agent => Box::pin(self.agent(effects)).await?,

@@ -32,7 +32,7 @@ impl Execution<'_> {
         }
         let destination = filed.system_part::<guardrails::approvals::Waiting>()?.destination;
         let tool = Tool::load(self.runtime, &self.run.project, &self.node.tool_id).await?;
-        tool.demand_destination(self.runtime, &self.run.project, destination.as_deref()).await?;
+        tool.ensure_same_destination(self.runtime, &self.run.project, destination.as_deref()).await?;
         self.call(Some(approval.arguments()), effects).await
     }
 
@@ -41,7 +41,7 @@ impl Execution<'_> {
         let runtime = self.runtime;
         let caller = self.caller().await?;
         let is_approved = approved.is_some();
-        let tool = permitted_tool(runtime, &caller, (&self.run.project, &self.node.tool_id)).await?;
+        let tool = permitted_tool(runtime, &caller, &self.run.project, &self.node.tool_id).await?;
         let call = self.invocation(approved.unwrap_or_else(|| self.task.input.clone()), self.key());
         let judged = if is_approved {
             Box::pin(guardrails::call_approved(runtime, &caller, &tool, call)).await?
@@ -59,12 +59,12 @@ impl Execution<'_> {
                 return self.file(held.filing(self.subject(), runtime.now()), effects).await;
             }
         };
-        self.demand_no_held_agent().await?;
+        self.ensure_no_pending_agent_approval().await?;
         Ok(if is_approved { Outcome::Decided(Decision::Approved, artifact) } else { Outcome::Done(artifact) })
     }
 
     /// A built-in tool returns from an agent whose own call is still held. The run must not take that for done.
-    async fn demand_no_held_agent(&self) -> Result<()> {
+    async fn ensure_no_pending_agent_approval(&self) -> Result<()> {
         let approvals = self.approvals_of_agents().await?;
         let Some((_, agent, _)) = approvals.iter().find(|(.., status)| *status == Status::Pending) else {
             return Ok(());
@@ -87,10 +87,11 @@ impl Execution<'_> {
         // Each poll asks anew, so a server must not take it for a repetition of the one before.
         let call = self.invocation(self.task.input.clone(), format!("{}:{attempts}", self.key()));
         let response =
-            call_tool(self.runtime, &self.caller().await?, (&self.run.project, &node.tool_id), call).await?;
-        self.demand_no_held_agent().await?;
+            call_tool(self.runtime, &self.caller().await?, &self.run.project, &node.tool_id, call).await?;
+        self.ensure_no_pending_agent_approval().await?;
         let mut data = self.state.clone();
-        (data["response"], data["attempt"]) = (response, json!(attempts));
+        data["response"] = response;
+        data["attempt"] = json!(attempts);
         let is_met = logic::holds_in_run(&node.exit_condition, &data)?;
         if !is_met && attempts < node.max_iterations.unwrap_or(10).min(MOST_POLLS) {
             return Ok(Outcome::Sleep(self.after("interval", &node.interval)?));

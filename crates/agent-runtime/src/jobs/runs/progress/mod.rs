@@ -7,7 +7,7 @@
 mod tests;
 mod types;
 
-pub(super) use types::{Next, Outcome, RequiredAction, Task, Waits};
+pub(super) use types::{Next, Outcome, RequiredAction, Task, WaitKind};
 
 use super::graph::{Decision, Graph};
 use super::spec::{Kind, Node};
@@ -155,15 +155,15 @@ impl Progress {
     }
 
     /// Fails unless a node waits for input. An approval cannot be given that way.
-    pub(super) fn demand_answerable(&self, node: &str) -> Result<()> {
+    pub(super) fn ensure_awaits_input(&self, node: &str) -> Result<()> {
         let message = if let Some(action) = self.actions().find(|action| action.node_id == node) {
             match (action.kind, action.subject()) {
-                (Waits::HumanInput | Waits::WebhookReceive, _) => return Ok(()),
-                (Waits::Approval, id) => format!(
+                (WaitKind::HumanInput | WaitKind::WebhookReceive, _) => return Ok(()),
+                (WaitKind::Approval, id) => format!(
                     "Node '{node}' waits for an approval. Run `formwork approve-approval --approval-id {id}` or \
                      `reject-approval`."
                 ),
-                (Waits::ChildRun, id) => format!("Node '{node}' waits for run '{id}'. Answer that run."),
+                (WaitKind::ChildRun, id) => format!("Node '{node}' waits for run '{id}'. Answer that run."),
             }
         } else {
             let waiting: Vec<&str> = self.actions().map(|action| &*action.node_id).collect();
@@ -250,8 +250,10 @@ impl Progress {
                 execution.completed_at = Some(iso(now));
                 open.step = Step::Settled;
                 let may_repeat = error.transient && open.approvals.is_empty();
-                if let Some(pause) = node.pause_after(open.attempt).filter(|_| may_repeat) {
-                    open.attempt = open.attempt + 1;
+                if let Some(pause) = node.pause_after(open.attempt)
+                    && may_repeat
+                {
+                    open.attempt += 1;
                     open.execution = None;
                     open.sleeps = 0;
                     open.step = Step::Due(after(now, pause));
@@ -261,7 +263,10 @@ impl Progress {
     }
 
     fn task(&self, open: &Open) -> Option<Task> {
-        let execution = self.node_executions.get(open.execution.filter(|_| open.step == Step::Running)?)?;
+        if open.step != Step::Running {
+            return None;
+        }
+        let execution = self.node_executions.get(open.execution?)?;
         let Open { node, attempt, sleeps, approvals, was_interrupted, .. } = open.clone();
         Some(Task { node, attempt, sleeps, input: execution.input.clone(), approvals, was_interrupted })
     }
@@ -303,7 +308,10 @@ impl Progress {
         for index in 0..self.open_nodes.len() {
             let open = &mut self.open_nodes[index];
             let is_due = matches!(open.step, Step::Due(time) if time <= now);
-            let Some(node) = graph.node(&open.node).filter(|_| is_due) else { continue };
+            if !is_due {
+                continue;
+            }
+            let Some(node) = graph.node(&open.node) else { continue };
             began = true;
             open.step = Step::Running;
             if open.execution.is_some() {
@@ -333,8 +341,8 @@ impl Progress {
             if self.node_executions[at].status == Status::Completed
                 && let Err(error) = self.apply(graph, node, self.node_executions[at].output.clone())
             {
-                (self.node_executions[at].status, self.node_executions[at].error) =
-                    (Status::Failed, error.to_json());
+                self.node_executions[at].status = Status::Failed;
+                self.node_executions[at].error = error.to_json();
             }
             if self.node_executions[at].status == Status::Failed && failure.is_none() {
                 let mut error = self.node_executions[at].error.clone();
@@ -347,7 +355,8 @@ impl Progress {
         }
         for open in &settled {
             let decision = self.decisions.get(&open.node).copied();
-            self.refusal = self.refusal.or(decision.filter(|it| graph.ends_branch(&open.node, *it)));
+            self.refusal =
+                self.refusal.or(decision.filter(|decision| graph.ends_branch(&open.node, *decision)));
             for successor in graph.successors(&open.node, &self.state["nodes"], &self.decisions) {
                 self.activate(successor);
             }

@@ -97,7 +97,7 @@ fn other_branches_go_on_while_a_node_waits_for_input() {
     };
     let (executed, next) = drive(&mut progress, &graph, NOW, execute);
     assert_eq!((executed.len(), next), (3, Next::Rest { action: Some(action), wake: None }));
-    assert!(progress.demand_answerable("ask").is_ok() && progress.demand_answerable("a").is_err());
+    assert!(progress.ensure_awaits_input("ask").is_ok() && progress.ensure_awaits_input("a").is_err());
     progress.settle(&graph.nodes[0], Ok(Outcome::Done(json!({ "ok": true }))), NOW);
     assert_eq!(
         progress.next(&graph, NOW),

@@ -1,4 +1,4 @@
-//! What a run's state machine hands out and takes back.
+//! The types that an orchestration run's state machine exchanges with its driver.
 
 use crate::jobs::runs::graph::Decision;
 use formwork_model::{Json, Timestamp};
@@ -20,18 +20,18 @@ pub(in crate::jobs::runs) struct Task {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(in crate::jobs::runs) enum Waits {
+pub(in crate::jobs::runs) enum WaitKind {
     HumanInput,
     WebhookReceive,
     Approval,
     ChildRun,
 }
 
-/// What a node waits for.
+/// The input, approval or child run that a node waits for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::jobs::runs) struct RequiredAction {
     #[serde(rename = "type")]
-    pub(crate) kind: Waits,
+    pub(crate) kind: WaitKind,
     pub(crate) node_id: String,
     pub(crate) prompt: Json,
     pub(crate) context: Json,
@@ -51,7 +51,7 @@ impl RequiredAction {
     }
 }
 
-/// What came of executing a node.
+/// The result of executing a node. Its artifact is the value that later nodes can read.
 #[derive(Debug)]
 pub(in crate::jobs::runs) enum Outcome {
     Done(Json),
@@ -63,7 +63,7 @@ pub(in crate::jobs::runs) enum Outcome {
     Await(Box<RequiredAction>, Vec<String>),
 }
 
-/// What a run does next.
+/// The next step of a run.
 #[derive(Debug, PartialEq)]
 pub(in crate::jobs::runs) enum Next {
     Execute(Vec<Task>),
