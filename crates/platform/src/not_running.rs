@@ -58,7 +58,9 @@ pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Finding
         }
         "trigger" => {
             let pattern = properties.member("event_pattern").and_then(Node::text);
-            if let Some(name) = pattern.filter(|it| it.starts_with("stacks.") || it.starts_with("audit.")) {
+            if let Some(name) =
+                pattern.filter(|pattern| pattern.starts_with("stacks.") || pattern.starts_with("audit."))
+            {
                 let then = "only a webhook can receive these events";
                 warn(Path::of(["event_pattern"]), &format!("triggers on `{name}`"), then);
             }

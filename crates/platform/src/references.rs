@@ -182,7 +182,7 @@ pub(crate) fn resolve(
 ) -> Result<Option<StoredObject>, DomainError> {
     let type_name = reference.kind.type_name();
     let is_global = PlatformCatalog::shared().entry(type_name).is_some_and(|entry| entry.is_global());
-    let home = project.filter(|_| !is_global);
+    let home = if is_global { None } else { project };
     let found = tx.get(&reference.to)?;
     Ok(found.filter(|object| object.type_name == type_name && object.project.as_ref() == home))
 }

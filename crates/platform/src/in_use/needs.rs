@@ -71,8 +71,9 @@ impl<'c> Needs<'c> {
         };
         if let Some(object) = pinned.as_ref().map(|id| tx.get(id)).transpose()?.flatten() {
             let found = version.map(|version| find_version(tx, &object, version)).transpose()?.flatten();
-            let properties =
-                found.as_ref().map_or(&object.doc["properties"], |it| &it.doc["properties"][PROPERTIES]);
+            let properties = found
+                .as_ref()
+                .map_or(&object.doc["properties"], |stored| &stored.doc["properties"][PROPERTIES]);
             let left = system.open_nodes.map(|open| nodes_left(properties, &open));
             open.extend(references(tx, &object, left.as_ref().unwrap_or(properties))?);
         }
@@ -92,7 +93,8 @@ impl<'c> Needs<'c> {
             Occupied(known) => known.into_mut(),
             Vacant(unknown) => {
                 let object = tx.get(unknown.key())?;
-                let found = object.map(|it| references(tx, &it, &it.doc["properties"])).transpose()?;
+                let found =
+                    object.map(|object| references(tx, &object, &object.doc["properties"])).transpose()?;
                 unknown.insert(found.unwrap_or_default())
             }
         })
@@ -106,9 +108,13 @@ fn references(
     properties: &Json,
 ) -> Result<Vec<String>, DomainError> {
     let Some(entry) = PlatformCatalog::shared().entry(&object.type_name) else { return Ok(Vec::new()) };
-    let found = entry.references(properties).into_iter().filter(|it| can_be_needed(it.kind.type_name()));
+    let found = entry
+        .references(properties)
+        .into_iter()
+        .filter(|reference| can_be_needed(reference.kind.type_name()));
     let mut ids: Vec<String> = found.map(|reference| reference.to).collect();
-    if let Some(project) = object.project.as_ref().filter(|_| entry.inherits_model(properties))
+    if let Some(project) = object.project.as_ref()
+        && entry.inherits_model(properties)
         && let Some(project) = tx.get(project.as_str())?
     {
         ids.extend(ProjectSettings::of(&project)?.default_model_route_id);
@@ -119,8 +125,8 @@ fn references(
 /// An orchestration with only the nodes that are open or come after one that is.
 fn nodes_left(orchestration: &Json, open: &[OpenNode]) -> Json {
     let all = |name: &str| orchestration[name].as_array().into_iter().flatten();
-    let (mut left, mut next): (BTreeSet<&str>, Vec<&str>) =
-        (BTreeSet::new(), open.iter().map(|open| open.node.as_str()).collect());
+    let mut left: BTreeSet<&str> = BTreeSet::new();
+    let mut next: Vec<&str> = open.iter().map(|open| open.node.as_str()).collect();
     while let Some(id) = next.pop() {
         if left.insert(id) {
             next.extend(

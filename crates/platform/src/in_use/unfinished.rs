@@ -76,7 +76,8 @@ pub(super) fn all(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<Vec<Stor
     let is_indexed = tx.get(INDEXED)?.is_some();
     let mut all = Vec::new();
     for (type_name, member, is_unfinished) in MARKED {
-        all.extend(select(tx, within(type_name, mark(member).filter(|_| is_indexed)), is_unfinished)?);
+        let link = if is_indexed { mark(member) } else { None };
+        all.extend(select(tx, within(type_name, link), is_unfinished)?);
     }
     all.extend(select(tx, within("approval", mark(PAUSED)), |_| true)?);
     for kind in [Kind::EvalRun, Kind::Firing] {

@@ -38,10 +38,12 @@ fn parsed(text: &str) -> Option<f64> {
         Some("0b" | "0B") => 2,
         _ if text.is_empty() => return Some(0.0),
         // Rust also reads `inf` and `nan`.
-        _ => return text.parse().ok().filter(|it: &f64| it.is_finite() || text.ends_with("Infinity")),
+        _ => {
+            return text.parse().ok().filter(|number: &f64| number.is_finite() || text.ends_with("Infinity"));
+        }
     };
     let add = |sum: f64, digit: char| Some(sum * f64::from(radix) + f64::from(digit.to_digit(radix)?));
-    text[2..].chars().try_fold(0.0, add).filter(|_| text.len() > 2)
+    if text.len() > 2 { text[2..].chars().try_fold(0.0, add) } else { None }
 }
 
 /// The result of a calculation, as an integer if it is whole.

@@ -281,7 +281,8 @@ impl<'l> Evaluation<'l> {
         'l: 'a,
     {
         let given = one_or_more(arguments);
-        let values = given.iter().map(|it| self.value(it, scope)).collect::<Result<Vec<_>, _>>()?;
+        let values =
+            given.iter().map(|argument| self.value(argument, scope)).collect::<Result<Vec<_>, _>>()?;
         // These also take a list that is their only argument.
         let unwraps = match operator {
             "+" | "-" | "cat" | "val" | "var" | "throw" => given.len() == 1 && !given[0].is_array(),
@@ -334,7 +335,9 @@ fn calculate(operator: &str, values: &[&Json]) -> Result<Json, Fault> {
             let pick = if operator == "max" { f64::max } else { f64::min };
             calculated(numbers.and_then(|all| all.into_iter().reduce(pick)).ok_or(Fault::InvalidArguments)?)?
         }
-        ("cat", _) => values.iter().filter(|it| !it.is_null()).map(|it| text(it)).collect::<String>().into(),
+        ("cat", _) => {
+            values.iter().filter(|value| !value.is_null()).map(|value| text(value)).collect::<String>().into()
+        }
         ("merge", _) => values.iter().flat_map(|value| one_or_more(value)).cloned().collect(),
         ("in", [Json::String(part), Json::String(whole), ..]) => whole.contains(part.as_str()).into(),
         ("in", [item, Json::Array(all), ..]) => all.iter().any(|other| is_same(item, other)).into(),

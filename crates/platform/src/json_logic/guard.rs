@@ -147,7 +147,8 @@ impl<'l> Reads<'l> {
                 }
                 if PER_ELEMENT.contains(&operator) {
                     let arguments = arguments.items().into_iter().enumerate();
-                    pending.extend(arguments.map(|(index, it)| (it, is_of_element || index == 1)));
+                    pending
+                        .extend(arguments.map(|(index, argument)| (argument, is_of_element || index == 1)));
                 } else {
                     pending.push((arguments, is_of_element));
                 }

@@ -227,7 +227,10 @@ mod tests {
         let found = |value: Json| {
             let mut findings = Findings::default();
             check_mapping(Node::Plain(&value), &Path::of(["m"]), &mut findings);
-            findings.into_diagnostics().map(|it| format!("{:?} {}", it.severity, it.path)).collect::<Vec<_>>()
+            findings
+                .into_diagnostics()
+                .map(|diagnostic| format!("{:?} {}", diagnostic.severity, diagnostic.path))
+                .collect::<Vec<_>>()
         };
         let right = json!({
             "data": { "title": { "var": "a" } },

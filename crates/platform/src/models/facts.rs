@@ -28,7 +28,9 @@ impl ModelFacts {
     /// The first number of at most two digits after a word, with the one that follows it.
     fn version_after(&self, word: &str) -> Option<Version> {
         let (_, rest) = self.0.split_once(word)?;
-        let numbers = rest.split(['-', '.', '@', ':']).map(|it| it.parse().ok().filter(|_| it.len() <= 2));
+        let numbers = rest
+            .split(['-', '.', '@', ':'])
+            .map(|part| if part.len() <= 2 { part.parse().ok() } else { None });
         let mut numbers = numbers.take(3).skip_while(Option::is_none);
         Some((numbers.next()??, numbers.next().flatten().unwrap_or(0)))
     }

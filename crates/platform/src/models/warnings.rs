@@ -40,15 +40,22 @@ pub(crate) fn check_config(provider: Node<'_>, findings: &mut Findings) {
 pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
     let mut found = Vec::new();
     for stack in &desired.stacks {
-        let of_type =
-            |name: &'static str| stack.resources.iter().filter(move |it| it.type_name.as_str() == name);
+        let of_type = |name: &'static str| {
+            stack.resources.iter().filter(move |resource| resource.type_name.as_str() == name)
+        };
         let by_label = |name: &'static str| {
-            Declared(of_type(name).map(|it| (it.label.as_str(), Node::of(&it.properties))).collect())
+            Declared(
+                of_type(name)
+                    .map(|resource| (resource.label.as_str(), Node::of(&resource.properties)))
+                    .collect(),
+            )
         };
         let providers = by_label("ai_provider");
         let routes = by_label("model_route");
         let mut warn = |path: Path, problem: Option<String>| {
-            found.extend(problem.map(|it| Diagnostic::warning(DiagnosticCode::InvalidValue, path, it)));
+            found.extend(
+                problem.map(|message| Diagnostic::warning(DiagnosticCode::InvalidValue, path, message)),
+            );
         };
         for agent in of_type("agent") {
             let properties = Node::of(&agent.properties);
@@ -65,7 +72,7 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
             let properties = Node::of(&provider.properties);
             let temperature = properties.member("config").and_then(|config| config.member("temperature"));
             let path = provider.properties_path.key("config").key("temperature");
-            warn(path, temperature.and_then(|it| problem(it, None, Some(properties))));
+            warn(path, temperature.and_then(|value| problem(value, None, Some(properties))));
         }
     }
     found
@@ -90,8 +97,9 @@ fn problem<'a>(temperature: Node<'_>, model: Option<Node<'a>>, provider: Option<
     let effort = text(&["config", "reasoning_effort"]).or_else(|| text(&["config", "reasoning", "effort"]));
     let thinking = text(&["config", "thinking", "type"])
         .or_else(|| text(&["config", "additionalModelRequestFields", "thinking", "type"]));
-    let is_high = temperature.json().and_then(Json::as_f64).is_some_and(|it| it > 1.0);
-    if !facts.takes_sampling(effort) || (facts.is_claude() && thinking.is_some_and(|it| it != "disabled")) {
+    let is_high = temperature.json().and_then(Json::as_f64).is_some_and(|value| value > 1.0);
+    if !facts.takes_sampling(effort) || (facts.is_claude() && thinking.is_some_and(|kind| kind != "disabled"))
+    {
         Some(format!("The model `{model}` takes no `temperature`, so it is left out of requests. Remove it"))
     } else if is_high && (facts.is_claude() || text(&["provider"]) == Some("bedrock")) {
         Some(format!("The model `{model}` takes a `temperature` of 1 at most, so 1 is sent"))

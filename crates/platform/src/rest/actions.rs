@@ -34,7 +34,8 @@ impl Platform {
             let key = self.key.clone();
             let id = id.to_owned();
             let projects = projects.map(<[_]>::to_vec);
-            let (Caller { actor, kind: actor_kind }, operation) = (caller.clone(), action.operation);
+            let Caller { actor, kind: actor_kind } = caller.clone();
+            let operation = action.operation;
             let job_entry = Arc::clone(&entry);
             let companion = self.companion.clone();
             let job: DomainJob = Box::new(move |tx| {

@@ -38,9 +38,11 @@ pub(crate) fn of_update(entry: &TypeEntry, body: Json) -> Result<(Json, Vec<Stri
     let mut cleared = Vec::new();
     members.retain(|name, value| {
         let property = entry.stored_schema().property(name);
-        let resets =
-            value.is_null() && property.is_some_and(|it| !it.nullable && !it.hint.required_on_create);
-        cleared.extend(resets.then(|| name.clone()));
+        let resets = value.is_null()
+            && property.is_some_and(|schema| !schema.nullable && !schema.hint.required_on_create);
+        if resets {
+            cleared.push(name.clone());
+        }
         !resets
     });
     let body = Json::Object(members);

@@ -117,12 +117,14 @@ fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
         _ => return invalid("`role` must be `user` or `assistant`".to_owned()),
     }
     if let Some(actor) = text("actor_id")
-        && !tx.get(actor)?.is_some_and(|it| it.type_name == "actor" && it.project == act.object.project)
+        && !tx
+            .get(actor)?
+            .is_some_and(|stored| stored.type_name == "actor" && stored.project == act.object.project)
     {
         return Err(Refusal::new(WireCode::ActorNotFound, format!("Actor not found: {actor}")).into());
     }
     if let (Some(position), Some(project)) =
-        (act.body.get("position").filter(|it| !it.is_null()), &act.object.project)
+        (act.body.get("position").filter(|value| !value.is_null()), &act.object.project)
     {
         let count = message::said(tx, project, id)?;
         if Node::Plain(position).integer() != i64::try_from(count).ok() {

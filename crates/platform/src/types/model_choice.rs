@@ -35,7 +35,8 @@ pub(super) fn admit(
         return Ok(());
     }
     // Whether the provider is there at all is for the references to say.
-    let has_default = tx.get(provider)?.is_none_or(|it| it.doc["properties"]["default_model"].is_string());
+    let has_default =
+        tx.get(provider)?.is_none_or(|stored| stored.doc["properties"]["default_model"].is_string());
     if has_default {
         return Ok(());
     }

@@ -113,7 +113,10 @@ impl PlatformType for ProjectPrice {
 /// A moment as RFC 3339 writes it, with any offset; or a date, which begins at midnight UTC.
 fn moment(text: &str) -> Option<Timestamp> {
     let moment = text.parse::<jiff::Timestamp>().ok().or_else(|| {
-        let date = text.parse::<jiff::civil::Date>().ok().filter(|_| text.len() == "2025-01-01".len())?;
+        if text.len() != "2025-01-01".len() {
+            return None;
+        }
+        let date = text.parse::<jiff::civil::Date>().ok()?;
         jiff::tz::Offset::UTC.to_timestamp(date.at(0, 0, 0, 0)).ok()
     })?;
     Some(Timestamp(moment.as_millisecond()))

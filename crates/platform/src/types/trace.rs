@@ -69,7 +69,7 @@ impl PlatformType for Trace {
 
     /// A trace that was reported has no count of its own. Its file is no record: the download routes serve the steps.
     fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
-        let id = members.get("id").and_then(Json::as_str).filter(|_| properties["steps"].is_array());
+        let id = if properties["steps"].is_array() { members.get("id").and_then(Json::as_str) } else { None };
         members.insert("file_id".to_owned(), id.map(|id| format!("file_{id}")).into());
         if members.get("step_count").is_none_or(Json::is_null) {
             members

@@ -131,7 +131,8 @@ pub(crate) fn changed(
         if !after.doc["system"][PURGED].is_null() {
             announce(tx, key, (after, &format!("{}s.content_purged", after.type_name)), || data(after))?;
         }
-    } else if let Some(family) = family(after).filter(|_| before.doc["properties"] != after.doc["properties"])
+    } else if let Some(family) = family(after)
+        && before.doc["properties"] != after.doc["properties"]
     {
         announce(tx, key, (after, &format!("{family}.updated")), || data(after))?;
     }
@@ -145,7 +146,9 @@ fn waits_for_client(
 ) -> Result<(), DomainError> {
     let properties = &generation.doc["properties"];
     let session = generation.doc["system"]["session_id"].as_str();
-    let session = session.filter(|_| properties["status"] == "requires_action");
+    if properties["status"] != "requires_action" {
+        return Ok(());
+    }
     let Some(session) = session.map(|id| tx.get(id)).transpose()?.flatten() else { return Ok(()) };
     announce(tx, key, (&session, "sessions.generation.requires_action"), || {
         Ok(

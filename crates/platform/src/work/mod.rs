@@ -52,12 +52,12 @@ pub(crate) fn schedule(
     properties: &Json,
     system: &mut Map<String, Json>,
 ) -> Result<(), DomainError> {
-    let cron = properties["cron"].as_str().filter(|_| properties["active"] != false);
+    let cron = if properties["active"] == false { None } else { properties["cron"].as_str() };
     let now = tx.now()?;
     let next = cron.and_then(|text| Cron::parse(text).ok()).and_then(|cron| cron.next_after(now));
     system.insert(NEXT_FIRE_AT.to_owned(), json!(next.map(iso)));
-    match next.filter(|_| !lacks_mark(system)) {
-        Some(due) => queue::put(tx, Kind::Schedule, id, due),
-        None => queue::remove(tx, id),
+    match next {
+        Some(due) if !lacks_mark(system) => queue::put(tx, Kind::Schedule, id, due),
+        _ => queue::remove(tx, id),
     }
 }

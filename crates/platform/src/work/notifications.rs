@@ -22,7 +22,7 @@ pub(crate) const BODY: &str = "body";
 pub(crate) fn note_subscriber(scene: &mut Scene<'_>) {
     // An absent property and a null one are the same.
     let differs =
-        |before: &Json| ["url", "events", "policy_id"].iter().any(|it| before[it] != scene.after[it]);
+        |before: &Json| ["url", "events", "policy_id"].iter().any(|name| before[name] != scene.after[name]);
     if scene.before.is_none_or(differs) {
         scene.system.insert(SUBSCRIBER.to_owned(), scene.actor.as_str().into());
     }

@@ -39,7 +39,9 @@ pub fn withdraw_approvals(
         limit: usize::MAX,
         offset: 0,
     };
-    for approval in tx.list(&query)?.items.iter().filter(|it| it.doc["properties"]["status"] == "pending") {
+    for approval in
+        tx.list(&query)?.items.iter().filter(|approval| approval.doc["properties"]["status"] == "pending")
+    {
         let expired = rewrite(tx, key, approval, |document| {
             document.properties["status"] = json!("expired");
             document.properties["resolution_reason"] = json!(format!("Run '{}' has ended.", run.id));

@@ -52,7 +52,8 @@ pub(super) fn is_silent(object: &StoredObject) -> bool {
 
 /// Whether an object has formerly inert settings that wait for an operator.
 pub(crate) fn is_dormant(object: &StoredObject) -> bool {
-    let was_inert = PlatformCatalog::shared().entry(&object.type_name).and_then(|it| it.kind().was_inert());
+    let was_inert =
+        PlatformCatalog::shared().entry(&object.type_name).and_then(|entry| entry.kind().was_inert());
     object.doc["system"].get(ACTS_FROM).is_none()
         && was_inert.is_some_and(|was_inert| was_inert(&object.doc["properties"]))
 }

@@ -88,7 +88,15 @@ async fn a_task_moves_by_its_transitions_and_its_history_says_who_moved_it() {
     let history: Vec<_> = page
         .items
         .iter()
-        .map(|it| [&it["transition"], &it["from_state"], &it["to_state"], &it["comment"], &it["moved_by"]])
+        .map(|entry| {
+            [
+                &entry["transition"],
+                &entry["from_state"],
+                &entry["to_state"],
+                &entry["comment"],
+                &entry["moved_by"],
+            ]
+        })
         .collect();
     let text = |text: &str| json!(text);
     let send = text("send");

@@ -38,7 +38,9 @@ pub(super) fn check(binding: Node<'_>, tool: Node<'_>, at: &Path, findings: &mut
     }
     check_known(binding, &["tool", "tool_id"], at, findings);
     let mut own = Findings::default();
-    if let Some(entry) = PlatformCatalog::shared().entry("tool").filter(|_| tool.json().is_some()) {
+    if let Some(entry) = PlatformCatalog::shared().entry("tool")
+        && tool.json().is_some()
+    {
         check_bag(entry, tool, Completeness::Whole, &mut own);
     }
     Tool.check(tool, &mut own);
@@ -57,5 +59,7 @@ pub(super) fn references(agent: &Json, found: &mut Vec<Reference>) {
     for tool in tools(Node::Plain(agent)).filter_map(|(_, tool)| tool.json()) {
         Tool.references(tool, &mut own);
     }
-    found.extend(own.into_iter().map(|it| Reference { field: format!("{BINDINGS}.tool"), ..it }));
+    found.extend(
+        own.into_iter().map(|reference| Reference { field: format!("{BINDINGS}.tool"), ..reference }),
+    );
 }

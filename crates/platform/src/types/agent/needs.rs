@@ -77,7 +77,9 @@ fn demands(agent: &Json, tool: &StoredObject) -> bool {
             None => items("tool_bindings").count() == 1,
         };
         match choice["tool_name"].as_str().map(fitted) {
-            Some(forced) if has_actions => forced.strip_prefix(&name).is_some_and(|it| it.starts_with('_')),
+            Some(forced) if has_actions => {
+                forced.strip_prefix(&name).is_some_and(|rest| rest.starts_with('_'))
+            }
             Some(forced) => forced == name,
             None => choice == "required" && is_alone,
         }

@@ -65,7 +65,9 @@ static EXTRAS: [Extra; 6] = [
         name: "content_type",
         kind: "string",
         nullable: false,
-        value: |system| Ingestion::within(system).map_or(json!(CONTENT_TYPE), |it| json!(it.content_type)),
+        value: |system| {
+            Ingestion::within(system).map_or(json!(CONTENT_TYPE), |ingestion| json!(ingestion.content_type))
+        },
     },
     Extra { name: "size", kind: "integer", nullable: false, value: |system| of_system(system, "size") },
     Extra { name: "status", kind: "string", nullable: false, value: |system| json!(state(system).status) },
@@ -209,7 +211,7 @@ fn follow_edit(tx: &mut dyn DomainTx, scene: &mut Scene<'_>, state: Ingestion) -
     if scene.changes(CONTENT) {
         state.ended(None).put(tx, scene.id, scene.system)?;
     }
-    let id = scene.system.get(FILE_ID).and_then(Json::as_str).filter(|_| scene.changes("path"));
+    let id = if scene.changes("path") { scene.system.get(FILE_ID).and_then(Json::as_str) } else { None };
     let Some(stored) = id.map(|id| tx.get(id)).transpose()?.flatten() else { return Ok(()) };
     rewrite(tx, scene.key, &stored, |file| ingested::place(file, text_of(scene.after, "path"))).map(drop)
 }

@@ -236,7 +236,8 @@ pub(crate) fn end_reply(
     generation: &StoredObject,
 ) -> Result<(), DomainError> {
     let session = generation.doc["system"]["session_id"].as_str().map(|id| tx.get(id)).transpose()?.flatten();
-    let Some(session) = session.filter(|it| it.doc["system"]["generation_id"] == generation.id) else {
+    let Some(session) = session.filter(|session| session.doc["system"]["generation_id"] == generation.id)
+    else {
         return Ok(());
     };
     rewrite(tx, key, &session, |session| drop(session.system.shift_remove(GENERATING_AT))).map(drop)

@@ -78,11 +78,19 @@ pub(super) fn enter(
     let mut standing = Standing {
         state: state.to_owned(),
         status: if is_open { Status::Open } else { Status::Closed },
-        open_in: task.doc["properties"]["workflow_id"].as_str().filter(|_| is_open).map(str::to_owned),
+        open_in: if is_open {
+            task.doc["properties"]["workflow_id"].as_str().map(str::to_owned)
+        } else {
+            None
+        },
         entered_state_at: Some(iso(now)),
         visits: left.visits + 1,
         automation_chain_depth: if by.is_machine { left.automation_chain_depth + 1 } else { 0 },
-        stalls_at: machine.stalled_after(state).filter(|_| is_open && machine.acts).map(|it| now.plus(it)),
+        stalls_at: if is_open && machine.acts {
+            machine.stalled_after(state).map(|millis| now.plus(millis))
+        } else {
+            None
+        },
         caller: by.caller.clone().unwrap_or(left.caller),
         tool_context: if is_open { context.unwrap_or(left.tool_context) } else { Json::Null },
         workflow_version: left.workflow_version,
@@ -135,7 +143,8 @@ fn begin(standing: &mut Standing, machine: &Machine, now: Timestamp) {
 
 /// Whether a task is in a state whose action an earlier version, or the pause after it, did not run.
 pub fn is_held(task: &StoredObject) -> bool {
-    Standing::of(task).is_ok_and(|it| it.automation_status.is_none() && !it.automation_error.is_null())
+    Standing::of(task)
+        .is_ok_and(|standing| standing.automation_status.is_none() && !standing.automation_error.is_null())
 }
 
 /// Starts the action of a task that [`is_held`], as this caller.
@@ -206,7 +215,8 @@ pub(crate) fn abandon(
 
 /// Expires an approval, if it is pending.
 fn withdraw(tx: &mut dyn DomainTx, key: &InstanceKey, id: &str, why: &str) -> Result<(), DomainError> {
-    let Some(pending) = tx.get(id)?.filter(|it| it.doc["properties"]["status"] == "pending") else {
+    let Some(pending) = tx.get(id)?.filter(|approval| approval.doc["properties"]["status"] == "pending")
+    else {
         return Ok(());
     };
     let approval = rewrite(tx, key, &pending, |document| {

@@ -53,8 +53,11 @@ pub(crate) fn unknown_reads(guard: Node<'_>) -> Vec<String> {
 }
 
 fn unknown_read(path: &str) -> Option<String> {
+    if path.is_empty() {
+        return None;
+    }
     let mut segments = path.split('.');
-    let root = segments.next().filter(|_| !path.is_empty())?;
+    let root = segments.next()?;
     let Some((_, members)) = ROOTS.iter().find(|(known, _)| *known == root) else {
         let roots = ROOTS.map(|(root, _)| root).join(", ");
         return Some(format!("reads '{path}', but a guard can only read: {roots}"));

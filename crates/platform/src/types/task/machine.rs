@@ -158,11 +158,11 @@ impl Machine {
         let action = Path::of([PROPERTIES, "states"]).index(index).key("on_enter");
         let input = action.key("dispatch").key("input_mapping");
         let paths: Vec<_> =
-            self.secrets.iter().filter(|it| action.contains(it) || it.contains(&action)).collect();
+            self.secrets.iter().filter(|path| action.contains(path) || path.contains(&action)).collect();
         let whole = Secret::new(json!({ PROPERTIES: self.properties.expose() }));
         let values = Secret::new(paths.iter().filter_map(|path| path.get(whole.expose())).cloned().collect());
         (!paths.is_empty())
-            .then(|| ActionSecrets { values, are_input: paths.iter().all(|it| input.contains(it)) })
+            .then(|| ActionSecrets { values, are_input: paths.iter().all(|path| input.contains(path)) })
     }
 
     /// Whether entering a state is meant to start work.
@@ -193,7 +193,7 @@ impl Machine {
 
     /// Whether every way to a state has a guard or needs an approval. A way begins in the initial state, or in one that nothing leads to.
     pub(super) fn is_guarded(&self, state: &str) -> bool {
-        let names = |list| self.list(list).filter_map(|it| it["name"].as_str());
+        let names = |list| self.list(list).filter_map(|item| item["name"].as_str());
         let ways: Vec<_> = names("transitions").filter_map(|name| self.transition(name)).collect();
         let initial = self.initial().ok();
         let is_entry = |name: &&str| initial == Some(*name) || ways.iter().all(|way| way.to != *name);

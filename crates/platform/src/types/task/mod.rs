@@ -165,7 +165,7 @@ impl PlatformType for Task {
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
         let dispatch = queued::of(system, "active_dispatch");
         let gate = queued::of(system, "gate");
-        let run = dispatch["id"].as_str().filter(|_| dispatch["status"] == "running");
+        let run = if dispatch["status"] == "running" { dispatch["id"].as_str() } else { None };
         let awaited = run.into_iter().chain(gate["approval_id"].as_str());
         let awaited = awaited.map(|to| Link { field: AWAITS.to_owned(), to: to.to_owned() });
         queued::links(system, &[OPEN_IN]).into_iter().chain(awaited).collect()

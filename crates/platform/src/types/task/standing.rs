@@ -159,7 +159,7 @@ impl Standing {
     pub fn awaited_run(&self) -> Option<&str> {
         let dispatch = self.active_dispatch.as_ref()?;
         let waits = dispatch.kind == Work::OrchestrationRun && dispatch.status == Automation::Running;
-        dispatch.id.as_deref().filter(|_| waits)
+        if waits { dispatch.id.as_deref() } else { None }
     }
 
     /// The tool context of the task with this id: an object, or null. `None` if it cannot be decrypted.

@@ -152,8 +152,9 @@ pub fn transition(
     if way.requires_approval && request.by.kind != Some(Principal::Approval) {
         return Ok(Moved::NeedsApproval(way.to.to_owned()));
     }
-    let verdict =
-        way.guard.map(|it| json_logic::holds(it, &guard_context::of(id, &properties, &standing, request)));
+    let verdict = way
+        .guard
+        .map(|guard| json_logic::holds(guard, &guard_context::of(id, &properties, &standing, request)));
     let problem = match verdict {
         None | Some(Ok(true)) => None,
         Some(Ok(false)) => Some("does not hold".to_owned()),
@@ -203,7 +204,8 @@ pub fn hold(
     request: Move,
     approval_id: String,
 ) -> Result<StoredObject, DomainError> {
-    let (standing, Move { transition, payload, by, .. }) = (Standing::of(task)?, request);
+    let standing = Standing::of(task)?;
+    let Move { transition, payload, by, .. } = request;
     let context = by.tool_context.map(|context| sealed(key, &task.id, &context));
     let gate = Gate {
         approval_id,
