@@ -200,7 +200,7 @@ impl IgnoredChanges {
             let before = at(properties, &own);
             let there = other.and_then(|other| at(live, &other));
             let was_there = before.is_some();
-            let value = merge.value((&mut own, place), before, there);
+            let value = merge.value(&mut own, place, before, there);
             if was_there || value.is_some() {
                 edits.push((own, value));
             }
