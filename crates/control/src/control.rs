@@ -234,13 +234,8 @@ impl Control {
         let operations = Arc::new(Operations::new(services, &authoriser));
         let state =
             Arc::new(State::new(services, &authoriser, &formation_names, &stacks, &planner, pipeline));
-        let reviews = Reviews::new(
-            services,
-            &authoriser,
-            (&formae, &state),
-            (&formations, &formation_records),
-            pipeline,
-        );
+        let reviews =
+            Reviews::new(services, &authoriser, &formae, &state, &formations, &formation_records, pipeline);
         let reviews = Arc::new(reviews);
         Self {
             authentication: Authentication::new(services),

@@ -37,7 +37,7 @@ pub(super) async fn record(
         return Ok(());
     }
     let rows = reader.rows(&stack.id).await?;
-    let Some((write, new)) = known.updated((project, &rows), &seen, now) else { return Ok(()) };
+    let Some((write, new)) = known.updated(project, &rows, &seen, now) else { return Ok(()) };
     let mut deliveries = Vec::new();
     if !new.is_empty() {
         let (resource_type, resource_id, request) = if is_forma_stack(&stack.id) {

@@ -416,7 +416,7 @@ impl Syncer {
         let mut found = self
             .pipeline
             .observer
-            .drift_of_rows(sync.p, sync.project, (rows, group.targets), &observed, Share::Spare)
+            .drift_of_rows(sync.p, sync.project, rows, group.targets, &observed, Share::Spare)
             .await?;
         let is_held = self.reader.lease(&stack.id).await?.is_some();
         let mut writes = Vec::new();

@@ -53,7 +53,7 @@ impl HostChecker {
     ///
     /// # Errors
     /// `FORBIDDEN`, after auditing it.
-    pub(crate) async fn demand_host(
+    pub(crate) async fn check_host_access(
         &self,
         p: &Principal,
         desired: &Desired,
@@ -85,7 +85,7 @@ impl HostChecker {
     ///
     /// # Errors
     /// `FORBIDDEN`, after auditing it.
-    pub(super) async fn demand_host_for_questions(
+    pub(super) async fn check_host_for_questions(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -94,7 +94,7 @@ impl HostChecker {
     ) -> Result<(), ControlError> {
         let Some(host) = &self.host else { return Ok(()) };
         let asked = questions.iter().map(|question| (&question.type_name, &question.target.name));
-        self.demand_host_for_modules(p, project, asked.collect()).await?;
+        self.check_host_for_modules(p, project, asked.collect()).await?;
         let mut seen = BTreeSet::new();
         let refused = questions.iter().find_map(|question| {
             let label = question.target.name.as_str();
@@ -115,7 +115,7 @@ impl HostChecker {
     ///
     /// # Errors
     /// `FORBIDDEN`, after auditing it.
-    pub(super) async fn demand_host_for_modules(
+    pub(super) async fn check_host_for_modules(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -136,7 +136,7 @@ impl HostChecker {
     ///
     /// # Errors
     /// `FORBIDDEN`, after auditing it.
-    pub(crate) async fn demand_host_to_import(
+    pub(crate) async fn check_host_to_import(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -164,7 +164,7 @@ impl HostChecker {
     ///
     /// # Errors
     /// `FORBIDDEN`, after auditing it.
-    pub(super) async fn demand_host_to_start(
+    pub(super) async fn check_host_to_start(
         &self,
         p: &Principal,
         plan: &Plan,
@@ -173,7 +173,7 @@ impl HostChecker {
         let Some(host) = &self.host else { return Ok(UncheckedTargets::default()) };
         let project = &plan.project;
         let effects = plan.steps.iter().filter(|step| step.action.has_effect());
-        self.demand_host_for_modules(
+        self.check_host_for_modules(
             p,
             project,
             effects.map(|step| (&step.type_name, &step.target.name)).collect(),
@@ -206,7 +206,7 @@ impl HostChecker {
     ///
     /// # Errors
     /// `FORBIDDEN`, after auditing it.
-    pub(super) async fn demand_host_to_validate(
+    pub(super) async fn check_host_to_validate(
         &self,
         p: &Principal,
         resource: &ResourceDesired,

@@ -26,7 +26,7 @@ impl LockChecker {
     ///
     /// # Errors
     /// `OPERATION_IN_PROGRESS`.
-    pub(crate) async fn demand_idle(&self, p: &Principal, stack: &StackId) -> Result<(), ControlError> {
+    pub(crate) async fn ensure_idle(&self, p: &Principal, stack: &StackId) -> Result<(), ControlError> {
         match self.reader.lease(stack).await? {
             Some(holder) => Err(self.held(p, &holder).await),
             None => Ok(()),
@@ -37,7 +37,7 @@ impl LockChecker {
     ///
     /// # Errors
     /// `OPERATION_IN_PROGRESS`.
-    pub(crate) async fn demand_unlocked(
+    pub(crate) async fn ensure_unlocked(
         &self,
         p: &Principal,
         plan: &Plan,

@@ -74,7 +74,7 @@ pub use refresh::{KnownChange, Refresh, RefreshReport};
 pub use describe::details::{ChangeDetails, InnerChange, PropertyChange, ShownAction};
 pub use describe::drift::{DriftChange, DriftFound, ResourceDrift};
 pub(crate) use effects::{
-    Clearance, Effect, Effects, HIDDEN_RESOURCE, Keeper, Purpose, each_ref, forgotten_guest,
+    Clearance, Effect, Effects, HIDDEN_RESOURCE, Purpose, TargetOwner, each_ref, forgotten_guest,
     forgotten_keeper, forgotten_reach, stored_reach,
 };
 pub(crate) use guards::modules::{ModuleDecisions, check_declared_protection, prevents_destroy};

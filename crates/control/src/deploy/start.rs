@@ -71,7 +71,7 @@ impl Starter {
         let mut assessment = assessment.enforce(Intent::Run)?;
         let shown = ShownPlan::take(&prepared, &mut assessment, Intent::Run);
         if request.options.dry_run {
-            assessment.demand_none_foreseen()?;
+            assessment.check_no_failure_foreseen()?;
             return Ok(Started { operation: None, shown });
         }
         let facts = assessment.facts;
@@ -182,7 +182,7 @@ impl Starter {
             }
             // Another operation started between our read of a record and our write.
             BeginError::Store(StoreError::Object(error @ DomainError::VersionConflict { .. })) => {
-                match self.locks.demand_idle(clearance, &operation.stack).await {
+                match self.locks.ensure_idle(clearance, &operation.stack).await {
                     Ok(()) => (operation.on_conflict)(error),
                     Err(held) => held,
                 }

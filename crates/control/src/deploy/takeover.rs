@@ -1,4 +1,5 @@
-//! Recognises the objects that already existed when their create ran, and that it *took over*. Going back to an earlier state must not delete them.
+//! Recognises the objects that already existed when their create ran, and that it *took over*.
+//! Going back to an earlier state must not delete them.
 
 use crate::catalog::TypeCatalog;
 use formwork_core_model::{Catalog as _, Json, Object, Path, Planned, Row, RowId, TypeName};

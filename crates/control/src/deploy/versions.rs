@@ -97,7 +97,7 @@ impl VersionKeeper {
     ///
     /// # Errors
     /// `VALIDATION_FAILED`.
-    pub(crate) fn demand_installed<'t>(
+    pub(crate) fn check_installed<'t>(
         &self,
         types: impl Iterator<Item = &'t TypeName>,
     ) -> Result<(), ControlError> {
@@ -118,8 +118,8 @@ impl VersionKeeper {
     /// `VALIDATION_FAILED`.
     pub(crate) async fn check_declared(&self, desired: &Desired) -> Result<(), ControlError> {
         for stack in &desired.stacks {
-            self.demand_not_older(&stack.id, &stack.key.name).await?;
-            self.demand_installed(stack.resources.iter().map(|resource| &resource.type_name))?;
+            self.check_not_older(&stack.id, &stack.key.name).await?;
+            self.check_installed(stack.resources.iter().map(|resource| &resource.type_name))?;
         }
         Ok(())
     }
@@ -138,7 +138,7 @@ impl VersionKeeper {
                 prepared.plan.steps.iter().filter(|step| step.stack == stack.id).collect();
             let part = StackPart { stack, steps, rows: &prepared.rows, used };
             if VersionChoice::current().has_adopted(&stack.id) {
-                self.demand_not_older(&stack.id, &stack.key.name).await?;
+                self.check_not_older(&stack.id, &stack.key.name).await?;
             }
             self.check_arrivals(&part, &prepared.plan).await?;
             // Editing the state is the way out for a stack whose provider cannot be had.
@@ -150,7 +150,7 @@ impl VersionKeeper {
     }
 
     /// Fails if a newer version than the request's has written a stack.
-    async fn demand_not_older(&self, stack: &StackId, name: &str) -> Result<(), ControlError> {
+    async fn check_not_older(&self, stack: &StackId, name: &str) -> Result<(), ControlError> {
         let stored = self.versions().of(stack).await?;
         for provider in self.versions().providers() {
             let version = provider.chosen_version();

@@ -65,8 +65,14 @@ impl FormaPlanner {
                 } else {
                     // The id names another object than the managed one. Read it below, to see whether it still exists.
                     let probe = RowId::from(format!("import/{}", probes.len()));
-                    let name = (&resource.type_name, &resource.label);
-                    probes.push(stand_in(probe.clone(), &stack.id, name, &object.target.name, id.clone()));
+                    probes.push(stand_in(
+                        probe.clone(),
+                        &stack.id,
+                        &resource.type_name,
+                        &resource.label,
+                        &object.target.name,
+                        id.clone(),
+                    ));
                     doubtful.push((probe, &mut resource.import));
                 }
             }

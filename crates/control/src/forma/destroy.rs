@@ -373,7 +373,7 @@ impl Formae {
             stored().filter(|row| referred.contains(&row.id) && !is_target_stack(&row.stack)).cloned(),
         );
         let going: Vec<&Row> = stored().filter(|row| to_delete.contains(&row.id)).collect();
-        self.pipeline.observer.declared_credentials(p, (&declared, &rows), &going, places).await
+        self.pipeline.observer.declared_credentials(p, &declared, &rows, &going, places).await
     }
 
     /// Authorises a destroy of the rows in `going`, which are in `stacks` or are targets.

@@ -25,7 +25,7 @@ impl FormaPlanner {
         prepared: &PreparedPlan,
     ) -> Result<(), ControlError> {
         let planned: BTreeMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
-        self.pipeline.locks.demand_unlocked(p, &prepared.plan, &prepared.rows).await?;
+        self.pipeline.locks.ensure_unlocked(p, &prepared.plan, &prepared.rows).await?;
         for stack in prepared.plan.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             let rows = self.reader.rows(&stack.id).await?;
             if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {

@@ -8,7 +8,7 @@ use super::settings::SettingChange;
 use super::stacks::StackDoc;
 use super::{FormaPlanner, FormaStacks};
 use crate::access::actors::{EXPIRER, RECONCILER};
-use crate::deploy::{Clearance, Effect, Effects, Keeper, Pipeline, Purpose};
+use crate::deploy::{Clearance, Effect, Effects, Pipeline, Purpose, TargetOwner};
 use crate::query::Query;
 use crate::{ControlError, Principal, Role};
 use formwork_core_model::{Json, Mode, ProjectId, Row, StackId, is_target_stack, same};
@@ -23,7 +23,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Author {
     #[serde(flatten)]
-    pub(super) keeper: Keeper,
+    pub(super) keeper: TargetOwner,
     /// Whether there were stacks that they could not destroy. The policy then cascades only as far as they may.
     is_limited: bool,
 }
@@ -158,7 +158,7 @@ impl FormaStacks {
         project: &ProjectId,
         records: &mut [ObjectWrite],
     ) -> Result<(), ControlError> {
-        let author = Author { keeper: Keeper::of(p), is_limited: !p.may_destroy_all() };
+        let author = Author { keeper: TargetOwner::of(p), is_limited: !p.may_destroy_all() };
         let mut edits = PolicyEdits::default();
         for write in &mut *records {
             let (ObjectWrite::Insert(NewObject { id, doc, .. })

@@ -55,7 +55,8 @@ impl FormaPlanner {
         let more: Vec<&Expr> = forma.all_outputs().map(|output| output.value).chain(&settings).collect();
         shown_variables(
             forma.properties.iter().map(variable).collect(),
-            (&desired(forma, &request), catalog),
+            &desired(forma, &request),
+            catalog,
             &more,
         )
     }

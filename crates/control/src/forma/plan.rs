@@ -15,7 +15,7 @@ use super::targets::{TargetReplacements, mark, still_replaced};
 use super::{FormaPlanner, Formae, adoption, safeguards, selection};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{PLAN, stack_request};
-use crate::deploy::observe::relocation::Relocations;
+use crate::deploy::observe::relocation::{RelocationReads, Relocations};
 use crate::deploy::{
     AssessRequest, AssessedPlan, Clearance, Consultation, Consulted, Intent, PreparedPlan, Purpose,
     ShownPlan, each_ref,
@@ -463,7 +463,7 @@ impl FormaPlanner {
         let to_see = consultation.take_deferred(wanted, rows);
         let observer = &self.pipeline.observer;
         let reading =
-            observer.observe_as_declared(p, (desired, relocations), (to_see, rows), &consultation.fresh);
+            observer.observe_as_declared(p, desired, relocations, to_see, rows, &consultation.fresh);
         observed.extend(reading.await?);
         Ok(())
     }
@@ -500,10 +500,10 @@ impl FormaPlanner {
         p.audit_secrets().await?;
         input.relocations.may_connect &= p.may_connect();
         input.consultation.opinions.restricted = !p.may_connect();
-        let reads = (&mut input.observed, &input.consultation.fresh);
+        let reads = RelocationReads { observed: &mut input.observed, fresh: &input.consultation.fresh };
         self.pipeline
             .observer
-            .relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, reads)
+            .relocate(p, &mut input.desired, &rows, &known, &mut input.relocations, reads)
             .await?;
         let desired = &input.desired;
         let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|row_move| &row_move.row).collect();
@@ -533,7 +533,7 @@ impl FormaPlanner {
         let seen = self
             .pipeline
             .observer
-            .observe_as_declared(p, (desired, &input.relocations), (to_see, &rows), fresh)
+            .observe_as_declared(p, desired, &input.relocations, to_see, &rows, fresh)
             .await?;
         input.observed.extend(seen);
         input.rows = rows;

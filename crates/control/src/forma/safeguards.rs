@@ -209,13 +209,7 @@ impl FormaPlanner {
         let imports = self
             .pipeline
             .importer
-            .imports(
-                p,
-                &mut input.desired,
-                &input.rows,
-                (instances, Imports::new()),
-                &input.consultation.fresh,
-            )
+            .imports(p, &mut input.desired, &input.rows, instances, Imports::new(), &input.consultation.fresh)
             .await;
         input.rows.truncate(stored);
         input.imports = imports?;

@@ -81,7 +81,7 @@ impl State {
             if stack.record.is_none() {
                 self.check_no_formation(p, &project, &format!("{}/", stack.label)).await?;
             }
-            self.pipeline.locks.demand_idle(p, &stack.id).await?;
+            self.pipeline.locks.ensure_idle(p, &stack.id).await?;
         }
         let origin = Origin::of(&request.options);
         let warnings = origin.check(Mode::Reconcile, &NamedStack::docs(&known), None)?;

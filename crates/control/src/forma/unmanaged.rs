@@ -82,7 +82,7 @@ impl FormaPlanner {
         input.imports = self
             .pipeline
             .importer
-            .imports(p, desired, &input.rows, (&Instances::new(), known), &input.consultation.fresh)
+            .imports(p, desired, &input.rows, &Instances::new(), known, &input.consultation.fresh)
             .await?;
         // An object that was deleted since discovery cannot be adopted, so it is created.
         for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {

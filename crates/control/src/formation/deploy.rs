@@ -168,7 +168,7 @@ impl Formations {
             .with_formation_permit(permit, id.as_str());
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
         let environment = claim(&existing.doc, &request.options)?;
-        self.pipeline.locks.demand_idle(p, &existing.id).await?;
+        self.pipeline.locks.ensure_idle(p, &existing.id).await?;
         self.pipeline.versions.adopt_to_apply([id.clone()].into()).await?;
         let wanted = TemplateRequest {
             template: request.template,

@@ -42,7 +42,7 @@ impl Formations {
                 .await?;
             let p = self.clear(p, &existing.project, Purpose::Destroy, Some(id)).await?;
             let p = &p.with_formation_permit(permit, id.as_str());
-            self.pipeline.locks.demand_idle(p, &existing.id).await?;
+            self.pipeline.locks.ensure_idle(p, &existing.id).await?;
             let mut prepared = self.prepare_deletion(&existing, options).await?;
             let operation = OperationId::from(ids::mint("form_op"));
             let doc = FormationDoc {

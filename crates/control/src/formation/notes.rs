@@ -26,10 +26,8 @@ pub(super) fn notes(
     }
     let values = resolved.iter().filter_map(Json::as_object).flatten();
     let variables = values.map(|(name, value)| (name.clone(), (value != NO_ECHO).then(|| value.clone())));
-    let mut notes = Notes {
-        variables: shown_variables(variables.collect(), (desired, catalog), &[]),
-        ..Notes::default()
-    };
+    let mut notes =
+        Notes { variables: shown_variables(variables.collect(), desired, catalog, &[]), ..Notes::default() };
     notes.resolved_parameters = resolved;
     let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
     let paths: HashMap<_, _> = resources

@@ -559,7 +559,7 @@ impl Formations {
         let imports = self
             .pipeline
             .importer
-            .imports(p, &mut desired, &rows, (&BTreeMap::new(), BTreeMap::new()), &consultation.fresh)
+            .imports(p, &mut desired, &rows, &BTreeMap::new(), BTreeMap::new(), &consultation.fresh)
             .await?;
         let kind = if plan_input.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
         // The secrets that an earlier template keeps depend on the observations, so each read decides about them again.
@@ -596,12 +596,8 @@ impl Formations {
                 Consulted::NeedsReads(wanted) => consultation.take_deferred(&wanted, &rows),
             };
             let observer = &self.pipeline.observer;
-            let reading = observer.observe_as_declared(
-                p,
-                (&desired, &relocations),
-                (to_see, &rows),
-                &consultation.fresh,
-            );
+            let reading =
+                observer.observe_as_declared(p, &desired, &relocations, to_see, &rows, &consultation.fresh);
             observed.extend(Box::pin(reading).await?);
             if let Some(lowered) = &lowered {
                 desired.clone_from(lowered);

@@ -257,7 +257,7 @@ impl Formations {
         request: &ApplyInputs,
     ) -> Result<FormationRecord, ControlError> {
         let existing = self.formation_records.get(p, stack).await?;
-        self.pipeline.locks.demand_idle(p, &existing.id).await?;
+        self.pipeline.locks.ensure_idle(p, &existing.id).await?;
         if let Some(base) = request.base
             && base != self.template_digest(&existing)?
         {

@@ -4,7 +4,7 @@
 use super::plan::{FormationPlanInput, ObservePolicy};
 use super::{Formations, Templates};
 use crate::ControlError;
-use crate::deploy::observe::relocation::Relocations;
+use crate::deploy::observe::relocation::{RelocationReads, Relocations};
 use crate::deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
 use crate::target_config::{TargetConfig, misconfigured};
 use formwork_core_model::{
@@ -95,7 +95,7 @@ impl Formations {
     ) -> Result<(Relocations, BTreeMap<RowId, Observation>), ControlError> {
         let p = plan_input.principal;
         let mut observed = BTreeMap::new();
-        self.pipeline.host.demand_host(p, desired, (rows, &[]), p.may_connect()).await?;
+        self.pipeline.host.check_host_access(p, desired, rows, &[], p.may_connect()).await?;
         if plan_input.existing.is_none() || plan_input.observe != ObservePolicy::Live {
             return Ok((Relocations::default(), observed));
         }
@@ -105,7 +105,14 @@ impl Formations {
         let fresh = &consultation.fresh;
         self.pipeline
             .observer
-            .relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, (&mut observed, fresh))
+            .relocate(
+                p,
+                desired,
+                rows,
+                &KnownStacks::new(),
+                &mut relocations,
+                RelocationReads { observed: &mut observed, fresh },
+            )
             .await?;
         let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).collect();
         let unseen =
@@ -113,7 +120,7 @@ impl Formations {
         observed.extend(
             self.pipeline
                 .observer
-                .observe_as_declared(p, (desired, &relocations), (unseen, rows), &consultation.fresh)
+                .observe_as_declared(p, desired, &relocations, unseen, rows, &consultation.fresh)
                 .await?,
         );
         Ok((relocations, observed))

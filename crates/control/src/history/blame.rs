@@ -232,7 +232,7 @@ impl History {
         Ok(self
             .pipeline
             .observer
-            .drift_of_rows(p, project, (rows, &all), &observed, share)
+            .drift_of_rows(p, project, rows, &all, &observed, share)
             .await?
             .remove(&row.id))
     }

@@ -153,7 +153,7 @@ impl DriftReports {
             let record = self.formation_records.get(p, id).await?;
             let effect = Effect::Formation(Some(id.clone()));
             let p = &self.pipeline.authoriser.clear(p, &record.project, Purpose::Plan, effect.into()).await?;
-            self.pipeline.locks.demand_idle(p, &record.id).await?;
+            self.pipeline.locks.ensure_idle(p, &record.id).await?;
             let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
             Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
         })
@@ -221,7 +221,7 @@ impl DriftReports {
             rows.push(row);
         }
         let mut drift =
-            self.pipeline.observer.drift_of_rows(p, project, (&rows, &all), &observed, Share::Whole).await?;
+            self.pipeline.observer.drift_of_rows(p, project, &rows, &all, &observed, Share::Whole).await?;
         // Formwork's own changes are not drift. A concurrent sync does not raise revisions, so it passes.
         if !self.idle_rows(p, id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed during the drift check. Try again.");
@@ -237,7 +237,7 @@ impl DriftReports {
     }
 
     async fn idle_rows(&self, p: &Principal, stack: &StackId) -> Result<Vec<Row>, ControlError> {
-        self.pipeline.locks.demand_idle(p, stack).await?;
+        self.pipeline.locks.ensure_idle(p, stack).await?;
         Ok(progress::during(Phase::LoadingState, self.reader.rows(stack)).await?)
     }
 

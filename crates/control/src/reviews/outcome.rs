@@ -55,7 +55,7 @@ impl Reviews {
 
     /// Fails unless a review may be applied. The error for an applied one says if its changes were not all made.
     pub(super) async fn check_applicable(&self, record: &ReviewRecord) -> Result<(), ControlError> {
-        let Err(mut error) = record.demand_approved() else { return Ok(()) };
+        let Err(mut error) = record.check_approved() else { return Ok(()) };
         let Some(outcome) = self.outcome(&record.doc).await? else { return Err(error) };
         if let Some(meta) = &mut error.meta {
             meta["outcome"] = outcome.as_str().into();

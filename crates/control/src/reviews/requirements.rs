@@ -246,7 +246,7 @@ impl Reviews {
         let permit = self.authoriser.permit(p, &stack_request(action, &record.project, stack), stack).await?;
         let mut required = Requirements::load(&*self.reader, &record.project).await?;
         self.pipeline.approvals.tally(&mut record, &required).await?;
-        record.demand_approved()?;
+        record.check_approved()?;
         if required.stacks.remove(stack) != Some(from) {
             let message = "The requirement has changed since it was submitted. Submit it again.";
             return Err(ControlError::new(WireCode::PlanOutdated, message));

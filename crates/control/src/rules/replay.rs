@@ -99,7 +99,7 @@ impl Rules {
                             // A rule can quote any value in its message.
                             self.secrets.conceal_plan(&mut scan, &record, &mut plan).await?;
                             let (changes, diagnostics) =
-                                self.pipeline.rules.replay_rule((name, &*rule), &known, &plan).await;
+                                self.pipeline.rules.replay_rule(name, &*rule, &known, &plan).await;
                             replay.add(&record, changes, diagnostics);
                         }
                         None => replay.skipped += 1,

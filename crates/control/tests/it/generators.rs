@@ -286,7 +286,7 @@ async fn a_scheduled_rotation_waits_for_approval_in_a_review() {
     check(&world, &mut RotationTimers::default()).await;
     assert_eq!(password(&world), first);
 
-    let open = reviews.list(&world.admin, None, ReviewFilter::default(), (9, 0)).await.unwrap().items;
+    let open = reviews.list(&world.admin, None, ReviewFilter::default(), 9, 0).await.unwrap().items;
     let [review] = open.as_slice() else { panic!("{open:?}") };
     assert!(error.message.contains(&review.id) && review.command == "rotate");
     reviews.approve(&world.approver().await, &review.id, None, None).await.unwrap();

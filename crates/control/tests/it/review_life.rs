@@ -63,7 +63,7 @@ async fn read(world: &World, review: &Review) -> Review {
 }
 
 async fn count(world: &World, filter: ReviewFilter<'_>) -> usize {
-    world.control.reviews().list(&world.admin, None, filter, (1, 0)).await.unwrap().total
+    world.control.reviews().list(&world.admin, None, filter, 1, 0).await.unwrap().total
 }
 
 const PENDING: ReviewFilter<'_> =
@@ -316,7 +316,7 @@ async fn a_review_shows_the_outcome_of_its_operation() {
         }
         world.control.operations().wait(&operation).await.unwrap();
         assert_eq!(read(&world, &review).await.outcome, Some(outcome));
-        let listed = world.control.reviews().list(&world.admin, None, ReviewFilter::default(), (1, 0)).await;
+        let listed = world.control.reviews().list(&world.admin, None, ReviewFilter::default(), 1, 0).await;
         assert_eq!(listed.unwrap().items[0].outcome, Some(outcome));
         assert_eq!(apply(&world, &review).await.unwrap_err().meta.unwrap()["outcome"], outcome.as_str());
     }
@@ -377,7 +377,7 @@ async fn a_misspelt_project_is_not_taken_for_an_empty_one() {
     let errors = [
         control.formae().destroy(lost, &destruction).await.err(),
         control.sync().synchronize(lost, &Synchronize::default()).await.err(),
-        control.reviews().list(lost, None, PENDING, (1, 0)).await.err(),
+        control.reviews().list(lost, None, PENDING, 1, 0).await.err(),
         control.reviews().requirements(lost, None).await.err(),
         control.rules().list(lost, None).await.err(),
     ];

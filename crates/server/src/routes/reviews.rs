@@ -216,7 +216,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         source: query.text_or_empty(SOURCE.name),
     };
     let found =
-        app.control.reviews().list(&principal, project.as_ref(), filter, (slice.limit, slice.offset)).await?;
+        app.control.reviews().list(&principal, project.as_ref(), filter, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |review| view(&app, review))
 }
 

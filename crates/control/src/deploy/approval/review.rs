@@ -220,7 +220,7 @@ impl ReviewRecord {
     }
 
     /// Fails unless it may be applied.
-    pub(crate) fn demand_approved(&self) -> Result<(), ControlError> {
+    pub(crate) fn check_approved(&self) -> Result<(), ControlError> {
         if self.doc.status == ReviewStatus::Approved { Ok(()) } else { Err(self.wrong_status()) }
     }
 

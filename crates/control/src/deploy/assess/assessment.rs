@@ -176,7 +176,7 @@ impl Assessment {
     }
 
     /// Fails with the first failure that the engine is foreseen to run into.
-    pub(in crate::deploy) fn demand_none_foreseen(self) -> Result<(), ControlError> {
+    pub(in crate::deploy) fn check_no_failure_foreseen(self) -> Result<(), ControlError> {
         let first = self.refusals.into_iter().find(|refusal| refusal.kind == RefusalKind::Foreseen);
         first.map_or(Ok(()), |refusal| Err(refusal.error))
     }

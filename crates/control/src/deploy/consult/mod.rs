@@ -58,9 +58,7 @@ impl Consultant {
                 return Ok(Consulted::Done(Box::new(result)));
             }
             drop(result);
-            self.host
-                .demand_host_for_questions(p, &request.desired.project, &questions, request.rows)
-                .await?;
+            self.host.check_host_for_questions(p, &request.desired.project, &questions, request.rows).await?;
             let asked = AskRequest {
                 project: &request.desired.project,
                 actor: &p.actor,

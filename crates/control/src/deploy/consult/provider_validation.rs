@@ -25,12 +25,12 @@ impl Consultant {
         desired: &Desired,
     ) -> Result<Diagnostics, ControlError> {
         let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-        self.versions.demand_installed(resources.clone().map(|resource| &resource.type_name))?;
+        self.versions.check_installed(resources.clone().map(|resource| &resource.type_name))?;
         let asked: Vec<_> = resources
             .filter_map(|resource| Some((resource, self.catalog.provider_of(&namespace_of(resource)?)?)))
             .collect();
         for (resource, plugin) in &asked {
-            self.host.demand_host_to_validate(p, resource, plugin.namespace()).await?;
+            self.host.check_host_to_validate(p, resource, plugin.namespace()).await?;
         }
         let slot = self.handler_limits.enter(&p.owner)?;
         let mut answers: Vec<BoxFuture<'_, Result<Vec<Diagnostic>, ControlError>>> = Vec::new();

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 /// The credential that last configured a target or a named policy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Keeper {
+pub(crate) struct TargetOwner {
     pub(crate) actor: ActorId,
     /// The user or service account that it acted for, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -24,12 +24,12 @@ pub(crate) struct Keeper {
 }
 
 /// A target's owner is stored as a record of its own.
-impl Record for Keeper {
+impl Record for TargetOwner {
     const TYPE: &'static str = "target_keeper";
     const REMEDY: &'static str = "have an admin change or destroy its target";
 }
 
-impl Keeper {
+impl TargetOwner {
     pub(crate) fn of(p: &Principal) -> Self {
         let actor = p.actor.clone();
         let owner = Some(p.owner.clone());

@@ -1,7 +1,7 @@
 //! The effects of a request: everything that it reads, connects to, changes or schedules.
 
 use super::address::TargetAddress;
-use super::keeper::Keeper;
+use super::keeper::TargetOwner;
 use formwork_core_model::{
     Expr, ExprLeaf, Part, Plan, Ref, RefTarget, Row, StackId, StoredLeaf, TARGET_STACK,
 };
@@ -46,7 +46,7 @@ pub(crate) enum Effect {
         users: BTreeSet<String>,
         /// The credential that last changed it, if that is known.
         #[serde(default)]
-        keeper: Option<Keeper>,
+        keeper: Option<TargetOwner>,
         /// Whether it will destroy its stacks.
         destroys: bool,
     },
@@ -108,7 +108,7 @@ impl Effects {
     /// Adds the references in a value that is only shown, such as an output.
     pub(crate) fn add_shown(&mut self, stack: &str, value: &Expr) {
         value.for_each_leaf(&mut |_, leaf| {
-            each_ref(leaf, &mut |reference| self.add_reference(stack, reference, || false))
+            each_ref(leaf, &mut |reference| self.add_reference(stack, reference, || false));
         });
     }
 

@@ -18,7 +18,7 @@ mod targets;
 mod visibility;
 
 pub(crate) use guests::forgotten_guest;
-pub(crate) use keeper::Keeper;
+pub(crate) use keeper::TargetOwner;
 pub(crate) use list::{Effect, Effects, each_ref};
 pub(crate) use reach::{forgotten_reach, stored_reach};
 pub(crate) use rules::Purpose;
@@ -189,7 +189,7 @@ impl Clearance {
         if connects && !self.may_connect() {
             // So far the declared targets have passed as ones that nothing connects to.
             let stored: Vec<Row> = rows.iter().filter(|row| !is_stand_in(row)).cloned().collect();
-            self.authoriser.host.demand_host(self, desired, &stored, &[], true).await?;
+            self.authoriser.host.check_host_access(self, desired, &stored, &[], true).await?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@
 //! the rest, and a statement that denies that action always wins.
 
 use super::address::TargetAddress;
-use super::keeper::Keeper;
+use super::keeper::TargetOwner;
 use super::list::Effect;
 use super::targets::{SharedTarget, TargetUsage};
 use crate::Principal;
@@ -319,7 +319,7 @@ impl<'a> EffectChecker<'a> {
         self,
         label: &str,
         users: &BTreeSet<String>,
-        keeper: Option<&Keeper>,
+        keeper: Option<&TargetOwner>,
         destroys: bool,
     ) -> Option<MissingPermission> {
         let actions = self.purpose.actions();

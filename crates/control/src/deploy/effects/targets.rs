@@ -3,7 +3,7 @@
 
 use super::address::TargetAddress;
 use super::guests::guests;
-use super::keeper::Keeper;
+use super::keeper::TargetOwner;
 use crate::deploy::EffectAuthoriser;
 use crate::deploy::locate::scopes::is_target_named;
 use crate::{ControlError, Principal};
@@ -33,7 +33,7 @@ pub(super) struct TargetUsage {
 pub(super) struct SharedTarget {
     pub(super) address: TargetAddress,
     /// The credential that last configured it. Only looked up if no stack uses it.
-    pub(super) keeper: Option<Keeper>,
+    pub(super) keeper: Option<TargetOwner>,
 }
 
 impl EffectAuthoriser {
@@ -85,8 +85,12 @@ impl EffectAuthoriser {
     }
 
     /// The credential that last configured a target. For a target without an owner record, the history decides.
-    async fn target_owner(&self, project: &ProjectId, label: &str) -> Result<Option<Keeper>, ControlError> {
-        if let Some(record) = Keeper::load(&*self.reader, &owner_record_id(project, label)).await? {
+    async fn target_owner(
+        &self,
+        project: &ProjectId,
+        label: &str,
+    ) -> Result<Option<TargetOwner>, ControlError> {
+        if let Some(record) = TargetOwner::load(&*self.reader, &owner_record_id(project, label)).await? {
             return Ok(Some(record.doc.checked(&self.authenticator, self.clock.now()).await?));
         }
         let stack = target_stack(project);
@@ -99,7 +103,7 @@ impl EffectAuthoriser {
         for operation in latest.into_iter().rev() {
             let Some(plan) = self.reader.plan_outline(&operation.id).await? else { continue };
             if plan.steps.iter().any(|step| configures(step) && step.label.as_str() == label) {
-                return Ok(Some(Keeper::of_actor(operation.actor)));
+                return Ok(Some(TargetOwner::of_actor(operation.actor)));
             }
         }
         Ok(None)
@@ -111,7 +115,7 @@ impl EffectAuthoriser {
 pub(in crate::deploy) fn target_owner_writes(plan: &Plan, p: &Principal) -> Vec<ObjectWrite> {
     let record = |step: &Step| {
         // Nothing is kept of an earlier record: it describes another credential.
-        let object = Keeper::of(p)
+        let object = TargetOwner::of(p)
             .new_object(&owner_record_id(&plan.project, step.label.as_str()), Some(&plan.project));
         [forgotten_keeper(&plan.project, step.label.as_str()), ObjectWrite::Insert(object)]
     };

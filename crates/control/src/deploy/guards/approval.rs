@@ -128,7 +128,7 @@ async fn approved_review(
     let found = ReviewRecord::load(&*context.assessor.reader, id).await?;
     let mut record = found.ok_or_else(|| ControlError::not_found("Review", id))?;
     context.assessor.approvals.tally(&mut record, required).await?;
-    record.demand_approved()?;
+    record.check_approved()?;
     if record.project != context.plan.project || record.doc.plan_hash != context.prepared.hash {
         let message = "The approval does not cover this plan, which has changed. Submit it again.";
         return Err(ControlError::new(WireCode::PlanOutdated, message));

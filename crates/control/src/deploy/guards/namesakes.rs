@@ -47,7 +47,7 @@ pub(super) async fn check(
     // A new target is asked where it leads only if that decides something.
     let is_open = namesakes.iter().any(|namesake| !namesake.is_certain);
     if is_open && !declared.endpoints.is_empty() && clearance.may_connect() {
-        assessor.host.demand_host_to_start(clearance, plan, &prepared.rows).await?;
+        assessor.host.check_host_to_start(clearance, plan, &prepared.rows).await?;
         declared.may_connect = true;
         namesakes = search.find_namesakes(&declared).await?;
     }

@@ -31,7 +31,7 @@ pub(super) async fn check(
     }
     let mut places = prepared.known_places.clone();
     context.assessor.locator.complete_places(plan, &prepared.rows, options.take_over, &mut places).await?;
-    demand_none_redirected(&places)?;
+    check_none_redirected(&places)?;
     if !options.take_over {
         reject(unverified_forgets(&places, plan, &prepared.rows))?;
     }
@@ -42,7 +42,7 @@ pub(super) async fn check(
 }
 
 /// Rejects the targets that lead elsewhere without permission.
-pub(in crate::deploy) fn demand_none_redirected(places: &Places) -> Result<(), ControlError> {
+pub(in crate::deploy) fn check_none_redirected(places: &Places) -> Result<(), ControlError> {
     let mut found = Vec::new();
     for (name, finding) in &places.found {
         let PlaceFinding::Redirected { recorded, now, may_readdress } = finding else { continue };

@@ -39,7 +39,8 @@ pub(super) async fn check(context: &GuardContext<'_>, _: &mut Assessment) -> Res
         .with_diagnostics(found))
 }
 
-/// Whether a step deletes an object that this plan replaces. An unconditional cleanup is of an object that an earlier operation replaced.
+/// Whether a step deletes an object that this plan replaces.
+/// An unconditional cleanup is of an object that an earlier operation replaced.
 fn deletes_replaced(step: &Step) -> bool {
     let deletes = match step.action {
         Action::Delete { replacing } => replacing,

@@ -43,7 +43,7 @@ pub(crate) fn leaves<L: Leaf>(value: &Tree<L>) -> Vec<Path> {
     fn of_plain(value: &Json, path: Path, found: &mut Vec<Path>) {
         match value.as_object().filter(|members| !members.is_empty() && path.segments().len() < DEPTH) {
             Some(members) => {
-                members.iter().for_each(|(key, member)| of_plain(member, path.key(key.as_str()), found))
+                members.iter().for_each(|(key, member)| of_plain(member, path.key(key.as_str()), found));
             }
             None => found.push(path),
         }

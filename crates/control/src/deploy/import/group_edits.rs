@@ -34,15 +34,13 @@ impl Importer {
     ///
     /// # Errors
     /// `FORBIDDEN`.
-    pub(crate) async fn demand_groups(
+    pub(crate) async fn check_may_use_groups(
         &self,
         context: EditContext<'_>,
         target: &TargetName,
     ) -> Result<(), ControlError> {
         let type_name = borrowing_type();
-        self.host
-            .demand_host_for_modules(context.clearance, context.project, vec![(&type_name, target)])
-            .await
+        self.host.check_host_for_modules(context.clearance, context.project, vec![(&type_name, target)]).await
     }
 
     /// Asks for an edit. `group` is a [stand-in](stand_in) with the type, the id and the target to ask with; an edit that

@@ -53,7 +53,7 @@ impl Importer {
         targets: &[Row],
     ) -> Result<ImportAnswers, ControlError> {
         let types = asked.iter().filter_map(|(row, _)| Some((&row.type_name, row.target()?)));
-        self.host.demand_host_for_modules(p, project, types.collect()).await?;
+        self.host.check_host_for_modules(p, project, types.collect()).await?;
         let (rows, questions): (Vec<_>, _) =
             asked.into_iter().map(|(row, question)| (row.clone(), (row.id, question))).unzip();
         let request = self.locator.observing(p, project, rows, targets, Share::Whole);

@@ -65,7 +65,7 @@ impl Importer {
         p.cover_imports(desired, rows).await?;
         let mut targets = self.matching_shared_targets(p, desired).await?;
         targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
-        self.host.demand_host_to_import(p, &desired.project, &targets, &[]).await?;
+        self.host.check_host_to_import(p, &desired.project, &targets, &[]).await?;
         // Some plugins import objects themselves. The objects of the others are read like managed ones, further down.
         let inputs = ImportInputs { rows, targets: &targets, instances, known: &known };
         let mut answers = self.call_imports(p, desired, inputs, fresh).await?;

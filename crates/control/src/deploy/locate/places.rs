@@ -131,7 +131,7 @@ impl Locator {
     ///
     /// # Errors
     /// `VALIDATION_FAILED` for a target that leads elsewhere.
-    pub(in crate::deploy) async fn demand_places(
+    pub(in crate::deploy) async fn check_places(
         &self,
         p: &Principal,
         desired: &Desired,
@@ -158,7 +158,7 @@ impl Locator {
         let found = try_join_all(checks).await?;
         state.places.found.extend(found.into_iter().flatten());
         state.places.reconfigured = reconfigured;
-        crate::deploy::guards::place::demand_none_redirected(&state.places)
+        crate::deploy::guards::place::check_none_redirected(&state.places)
     }
 
     /// Checks a target of a request that is being planned; `None` if it needs no check.

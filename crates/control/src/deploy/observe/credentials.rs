@@ -62,7 +62,7 @@ impl Observer {
                     .iter()
                     .any(has_failed)
             {
-                self.host.demand_host(p, desired, rows, &[], true).await?;
+                self.host.check_host_access(p, desired, rows, &[], true).await?;
                 let endpoint = Endpoint { row: target.clone(), secrets };
                 let record = ScopeRecord::of(&*self.reader, target).await?;
                 let finding = self.locator.find(&desired.project, target, &record, Some(&endpoint)).await?;

@@ -31,13 +31,13 @@ impl Observer {
         target: &str,
         place: LookupPlace,
     ) -> Result<Option<Failure>, ControlError> {
-        self.host.demand_host(p, desired, rows, &[], true).await?;
+        self.host.check_host_access(p, desired, rows, &[], true).await?;
         if place == LookupPlace::Replaced {
             return Ok(None);
         }
         let take_over = place == LookupPlace::TakenOver;
         let mut state = Relocations { may_connect: true, take_over, ..Relocations::default() };
-        self.locator.demand_places(p, desired, rows, &mut state).await?;
+        self.locator.check_places(p, desired, rows, &mut state).await?;
         match state.places.found.remove(target) {
             Some(PlaceFinding::Unverified(failure)) => Ok(Some(failure)),
             Some(PlaceFinding::Arrived(arrival))

@@ -2,7 +2,7 @@
 //! object, so the result is "could not be read", and never "deleted" or "unchanged".
 
 use crate::ControlError;
-use crate::deploy::guards::place::demand_none_redirected;
+use crate::deploy::guards::place::check_none_redirected;
 use crate::deploy::locate::places::{PlaceFinding, Places};
 use crate::deploy::{Clearance, Importer, Locator, Observer};
 use formwork_core_model::{Failure, Observation, ProjectId, Row, RowId};
@@ -124,7 +124,7 @@ impl Importer {
                 places.found.insert(name.to_owned(), self.locator.find_recorded(project, target).await?);
             }
         }
-        demand_none_redirected(&places)?;
+        check_none_redirected(&places)?;
         self.import(p, project, asked, targets).await
     }
 }

@@ -92,7 +92,7 @@ impl Observer {
         reads: RelocationReads<'_>,
     ) -> Result<(), ControlError> {
         let RelocationReads { observed, fresh } = reads;
-        self.host.demand_host(principal, desired, rows, &state.moves, state.may_connect).await?;
+        self.host.check_host_access(principal, desired, rows, &state.moves, state.may_connect).await?;
         let mut in_place = Vec::new();
         let mut is_open = state.may_matter(desired, rows);
         // Each round's results can change the possible moves, so repeat until none is unchecked.
@@ -112,7 +112,7 @@ impl Observer {
                 incomplete: false,
             });
             // A move can give a reference in a target another value.
-            self.host.demand_host(principal, desired, rows, &state.moves, state.may_connect).await?;
+            self.host.check_host_access(principal, desired, rows, &state.moves, state.may_connect).await?;
             let endpoints = Endpoints {
                 desired,
                 rows,
@@ -149,7 +149,7 @@ impl Observer {
                 }
             }
         }
-        self.locator.demand_places(principal, desired, rows, state).await
+        self.locator.check_places(principal, desired, rows, state).await
     }
 }
 

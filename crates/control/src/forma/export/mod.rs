@@ -96,7 +96,7 @@ impl State {
             ));
         };
         crate::selection::check_stack_environment(p, &record.doc)?;
-        self.pipeline.locks.demand_idle(p, &stack.id).await?;
+        self.pipeline.locks.ensure_idle(p, &stack.id).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(Row::is_live);
         let objects = rows.iter().flat_map(|row| row.current.iter().chain(&row.deposed));

@@ -145,7 +145,7 @@ impl FormaPlanner {
         };
         p.audit_lookup().await?;
         let checked =
-            self.pipeline.observer.check_lookup_target(p, (&input.desired, &input.rows), &target, place);
+            self.pipeline.observer.check_lookup_target(p, &input.desired, &input.rows, &target, place);
         if let Some(failure) = checked.await? {
             let why = format!("it is not known where the target `{target}` leads: {}", failure.message);
             return Err(failed(&asked, &why, "make the target reachable, and try again"));

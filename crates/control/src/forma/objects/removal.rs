@@ -31,7 +31,7 @@ impl State {
         let context = EditContext { clearance, project: &project, targets: &[] };
         for (listed, addresses) in by_group.into_values() {
             let (stack, row) = listed;
-            self.pipeline.locks.demand_idle(clearance, &row.stack).await?;
+            self.pipeline.locks.ensure_idle(clearance, &row.stack).await?;
             let group = settled_object(listed)?;
             let edit = Edit::Remove(addresses);
             let question = EditQuestion { edit: &edit, row: Some(row), parcel: None };

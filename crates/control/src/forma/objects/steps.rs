@@ -66,7 +66,7 @@ impl<'a> EditedRow<'a> {
 
 /// A stand-in for a stored group, for an edit that needs no target.
 pub(super) fn without_target((_, row): &Listed, group: &Object) -> Row {
-    stand_in(row.id.clone(), &row.stack, (&row.type_name, &row.label), &"".into(), group.native_id.clone())
+    stand_in(row.id.clone(), &row.stack, &row.type_name, &row.label, &"".into(), group.native_id.clone())
 }
 
 /// A group's object and private bytes after an edit. `origin` has the last response of the group that moved objects come

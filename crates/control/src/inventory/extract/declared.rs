@@ -33,7 +33,8 @@ impl Extractor {
             let row = stand_in(
                 id(position),
                 &stack,
-                (&resource.type_name, &resource.label),
+                &resource.type_name,
+                &resource.label,
                 &resource.target,
                 native_id.clone(),
             );

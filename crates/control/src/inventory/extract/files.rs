@@ -34,8 +34,14 @@ impl Extractor {
             let Some(native_id) = &file.native_id else { continue };
             if lacks_content(file) && !closed.contains(file.target.as_str()) {
                 effects.add_use(file.target.as_str());
-                let name = (&file.type_name, &file.label);
-                probes.push(stand_in(id(position), &stack, name, &file.target, native_id.clone()));
+                probes.push(stand_in(
+                    id(position),
+                    &stack,
+                    &file.type_name,
+                    &file.label,
+                    &file.target,
+                    native_id.clone(),
+                ));
             }
         }
         p.cover(effects).await?;

@@ -88,9 +88,7 @@ impl Extractor {
             };
             options.validate()?;
             self.pipeline.versions.adopt_to_apply([stack_id(&project, &request.stack)].into()).await?;
-            self.pipeline
-                .versions
-                .demand_installed(request.objects.iter().map(|object| &object.type_name))?;
+            self.pipeline.versions.check_installed(request.objects.iter().map(|object| &object.type_name))?;
             self.check_importable(&project, &request).await?;
             let imported = self.import_all(p, &project, &request).await?;
             self.check_unmanaged(p, &project, &request, &imported).await?;
@@ -165,13 +163,13 @@ impl Extractor {
         }
         p.cover(self.pipeline.authoriser.new_target_effects(&targets[stored..])).await?;
         let uses: Vec<_> = request.objects.iter().map(|object| (&object.target, &object.type_name)).collect();
-        self.pipeline.host.demand_host_to_import(p, project, &targets, &uses).await?;
+        self.pipeline.host.check_host_to_import(p, project, &targets, &uses).await?;
         let stack = stack_id(project, &request.stack);
         let id = |position: usize| RowId::from(position.to_string());
         let asked = request.objects.iter().enumerate().map(|(position, object)| {
             let source = ImportSource::TerraformState(Secret::new(object.instance.expose().clone()));
             let row =
-                stand_in(id(position), &stack, (&object.type_name, &object.label), &object.target, "".into());
+                stand_in(id(position), &stack, &object.type_name, &object.label, &object.target, "".into());
             (row, ImportQuestion { source, wants_declaration: true, secret_paths: Vec::new() })
         });
         let mut answers =

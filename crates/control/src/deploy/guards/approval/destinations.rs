@@ -123,7 +123,7 @@ impl<'a> Destinations<'a> {
         if !self.needs_scopes() || !clearance.may_connect() {
             return Ok((place, None));
         }
-        assessor.host.demand_host_to_start(clearance, plan, &prepared.rows).await?;
+        assessor.host.check_host_to_start(clearance, plan, &prepared.rows).await?;
         Ok((place, self.planned_endpoint(step, stored)))
     }
 

@@ -41,7 +41,7 @@ impl ObjectMove<'_> {
             self.deliver(&Edit::Put(to.address.to_string()), row, &candidates, taken).await?;
 
         let label = Label::from(to.label.as_str());
-        let new = stand_in("".into(), &"".into(), (&borrowing_type(), &label), &target, self.seed()).current;
+        let new = stand_in("".into(), &"".into(), &borrowing_type(), &label, &target, self.seed()).current;
         let new = new.map(|group| Object { deletion_policy: self.policy_of_new_call(taken), ..group });
         let group = existing.or(new.as_ref()).unwrap_or(self.object);
         let outcome = edited_group(group, &answer, self.address.is_some().then_some(&self.object.echo))?;

@@ -39,7 +39,7 @@ impl ObjectMove<'_> {
         }
         let candidates = self.resource_targets(&type_name, &neighbours, taken).await?;
         let (target, answer) = self.deliver(&Edit::Convert, None, &candidates, taken).await?;
-        let resource = stand_in("moved".into(), &stack, (&type_name, &label), &target, "".into());
+        let resource = stand_in("moved".into(), &stack, &type_name, &label, &target, "".into());
         let converted =
             self.state.pipeline.importer.read_converted(self.context, &resource, &answer.parcel).await?;
         let mut converted = answered(&self.subject, converted)?;

@@ -93,7 +93,7 @@ impl State {
 
         let effects = Effects::on_stacks([source.0.clone()]);
         let clearance = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, effects).await?;
-        self.pipeline.locks.demand_idle(clearance, &source.1.stack).await?;
+        self.pipeline.locks.ensure_idle(clearance, &source.1.stack).await?;
         self.pipeline.versions.follow([source.1.stack.clone()].into()).await?;
         let moving = ObjectMove {
             state: self,
@@ -107,9 +107,9 @@ impl State {
         let taken = moving.take().await?;
         let Some(to) = moving.destination(text, &names, &taken)? else { return Ok(None) };
         clearance.cover(Effects::on_stacks([to.stack().to_owned()])).await?;
-        self.pipeline.importer.demand_groups(moving.context, &moving.object.target.name).await?;
+        self.pipeline.importer.check_may_use_groups(moving.context, &moving.object.target.name).await?;
         let new_stack = stack_id(project, to.stack());
-        self.pipeline.locks.demand_idle(clearance, &new_stack).await?;
+        self.pipeline.locks.ensure_idle(clearance, &new_stack).await?;
         // The plugin rejects objects that a newer provider has written than the one of their new stack.
         self.pipeline.versions.follow([new_stack].into()).await?;
         let mut prepared = moving.plan(&to, &taken).await?;
@@ -199,8 +199,7 @@ impl ObjectMove<'_> {
         let own = &self.source.1;
         let type_name = if self.address.is_some() { own.type_name.clone() } else { borrowing_type() };
         let holder = question.row.unwrap_or(own);
-        let group =
-            stand_in(holder.id.clone(), &holder.stack, (&type_name, &holder.label), target, id.clone());
+        let group = stand_in(holder.id.clone(), &holder.stack, &type_name, &holder.label, target, id.clone());
         self.state.pipeline.importer.edit_group(self.context, group, question).await
     }
 
