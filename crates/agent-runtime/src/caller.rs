@@ -51,7 +51,7 @@ pub struct StoredCaller {
     pub actor: ActorId,
     /// The project that the work is confined to.
     pub project: ProjectId,
-    /// What caused the work.
+    /// The origin of the work.
     #[serde(default)]
     pub lineage: Lineage,
 }
@@ -61,7 +61,7 @@ pub struct StoredCaller {
 pub struct Caller {
     /// Their permissions when they were last read.
     pub principal: Principal,
-    /// What caused the work.
+    /// The origin of the work.
     pub lineage: Lineage,
     /// The values that tools are sent. They may be credentials: store them only with [`Runtime::seal`].
     pub tool_context: BTreeMap<String, String>,

@@ -130,7 +130,7 @@ impl Tx<'_> {
         properties: Json,
         actor: &ActorId,
     ) -> Result<Record> {
-        written(records::create(self.raw, self.key, (type_name, id), project, properties, actor)?)
+        written(records::create(self.raw, self.key, type_name, id, project, properties, actor)?)
     }
 
     /// Changes the named properties with all rules of the type. `VERSION_CONFLICT` if the record is stale.

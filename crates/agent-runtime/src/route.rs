@@ -119,7 +119,7 @@ impl Route {
 
 /// A request, as a handler gets it.
 pub struct Call {
-    /// What the server read: `body`, `query`, `headers`, `raw`.
+    /// The parsed request: `body`, `query`, `headers`, `raw`.
     pub request: formwork_server::Call,
 }
 

@@ -37,7 +37,7 @@ struct Values {
     starts_with_star: bool,
 }
 
-/// What a field may hold.
+/// The range of values of a field.
 struct Field {
     least: u8,
     most: u8,

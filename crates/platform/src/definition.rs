@@ -4,7 +4,7 @@
 use crate::{
     CallerKind, Findings, Node, PlatformCatalog, Reference, Refusal, RestRoute, project, references,
     rest::Filter,
-    scene::Scene,
+    scene::WriteContext,
     signing,
     versions::{LABEL, Versions},
 };
@@ -266,7 +266,7 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
     ///
     /// # Errors
     /// A refusal, or a fault of the store.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         let _ = (tx, scene);
         Ok(())
     }

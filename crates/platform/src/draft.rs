@@ -8,7 +8,7 @@ use crate::{
     document::{Document, Opened, cannot_be_opened, effective},
     redaction::{redacted, without_secrets},
     references,
-    scene::{Revealed, Scene},
+    scene::{Revealed, WriteContext},
     signing,
     versions::{LABEL, Written},
     work::{self, lifecycle},
@@ -29,7 +29,7 @@ pub(crate) const CHANGED_BY: &str = "changed_by";
 
 /// The input of a write, and the paths of its secrets.
 #[derive(Clone)]
-pub(crate) struct Given {
+pub(crate) struct WriteInput {
     pub(crate) properties: Secret<Json>,
     pub(crate) secret_paths: Vec<Path>,
     /// Where the stored secret is to be kept; its value is not in the properties.
@@ -67,7 +67,7 @@ pub(crate) fn create(
     key: &InstanceKey,
     id: &str,
     home: Option<&ProjectId>,
-    given: &Given,
+    given: &WriteInput,
 ) -> Result<Created, DomainError> {
     let Created { object, revealed } = insert(tx, entry, key, id, home, given)?;
     Ok(Created { object: lifecycle::created(tx, key, object, &given.actor)?, revealed })
@@ -80,7 +80,7 @@ pub(crate) fn insert(
     key: &InstanceKey,
     id: &str,
     home: Option<&ProjectId>,
-    given: &Given,
+    given: &WriteInput,
 ) -> Result<Created, DomainError> {
     check_given(entry, given, Completeness::Whole)?;
     let properties = completed(tx, entry, home, given.properties.expose().clone())?;
@@ -114,7 +114,7 @@ pub(crate) fn update(
     entry: &TypeEntry,
     key: &InstanceKey,
     object: StoredObject,
-    given: &Given,
+    given: &WriteInput,
 ) -> Result<StoredObject, DomainError> {
     update_without(tx, entry, key, object, given, &[])
 }
@@ -125,7 +125,7 @@ pub(crate) fn update_without(
     entry: &TypeEntry,
     key: &InstanceKey,
     object: StoredObject,
-    given: &Given,
+    given: &WriteInput,
     removed: &[String],
 ) -> Result<StoredObject, DomainError> {
     let home = object.project.clone();
@@ -162,7 +162,7 @@ pub(crate) fn update_without(
 
 /// Checks what came in, by itself. Of a whole bag that is not right, all is told that the type has to
 /// say of it; of a part, the rules hold only once it is merged in.
-fn check_given(entry: &TypeEntry, given: &Given, completeness: Completeness) -> Result<(), Refusal> {
+fn check_given(entry: &TypeEntry, given: &WriteInput, completeness: Completeness) -> Result<(), Refusal> {
     let properties = given.properties.expose();
     let node = Node::Plain(properties);
     let mut findings = Findings::default();
@@ -176,7 +176,7 @@ fn check_given(entry: &TypeEntry, given: &Given, completeness: Completeness) -> 
 }
 
 /// Rejects a mask that is sent back as a value. Storing it would overwrite the secret.
-fn refuse_masks(entry: &TypeEntry, stored: &Document, given: &Given) -> Result<(), Refusal> {
+fn refuse_masks(entry: &TypeEntry, stored: &Document, given: &WriteInput) -> Result<(), Refusal> {
     let masked = |path: &&Path| path.get(given.properties.expose()) == Some(&mask());
     let unsealed = stored.unsealed(entry);
     let Some(path) = stored.sealed.iter().chain(&unsealed).find(masked) else { return Ok(()) };
@@ -186,7 +186,7 @@ fn refuse_masks(entry: &TypeEntry, stored: &Document, given: &Given) -> Result<(
     findings.refuse()
 }
 
-fn names(given: &Given, property: &str) -> bool {
+fn names(given: &WriteInput, property: &str) -> bool {
     given.properties.expose().get(property).is_some()
 }
 
@@ -197,7 +197,7 @@ fn merged(
     home: Option<&ProjectId>,
     stored: &Document,
     before: &Opened,
-    given: &Given,
+    given: &WriteInput,
     removed: &[String],
 ) -> Result<(Secret<Json>, BTreeSet<Path>), DomainError> {
     let mut members = carried_over(entry, before.properties.expose(), given);
@@ -228,7 +228,12 @@ fn merged(
 
 /// The properties without the label of the version before: it named that one, not what this write
 /// makes.
-fn unlabelled(entry: &TypeEntry, properties: Secret<Json>, before: &Json, given: &Given) -> Secret<Json> {
+fn unlabelled(
+    entry: &TypeEntry,
+    properties: Secret<Json>,
+    before: &Json,
+    given: &WriteInput,
+) -> Secret<Json> {
     let after = properties.expose();
     if names(given, LABEL) || after.get(LABEL).is_none() {
         return properties;
@@ -246,7 +251,7 @@ fn unlabelled(entry: &TypeEntry, properties: Secret<Json>, before: &Json, given:
 
 /// The stored properties that the write leaves as they are. One that replaces everything need not
 /// restate what can't change.
-fn carried_over(entry: &TypeEntry, before: &Json, given: &Given) -> Map<String, Json> {
+fn carried_over(entry: &TypeEntry, before: &Json, given: &WriteInput) -> Map<String, Json> {
     let whole = given.completeness == Completeness::Whole;
     let is_fixed =
         |name: &str| entry.stored_schema().property(name).is_some_and(|property| property.hint.create_only);
@@ -373,7 +378,7 @@ impl<'a> Draft<'a> {
     fn validate(
         &self,
         tx: &mut dyn DomainTx,
-        given: &Given,
+        given: &WriteInput,
         before: Option<&Opened>,
     ) -> Result<(), DomainError> {
         self.validate_unredacted(tx, given, before)
@@ -383,7 +388,7 @@ impl<'a> Draft<'a> {
     fn validate_unredacted(
         &self,
         tx: &mut dyn DomainTx,
-        given: &Given,
+        given: &WriteInput,
         before: Option<&Opened>,
     ) -> Result<(), DomainError> {
         let mut findings = Findings::default();
@@ -467,7 +472,7 @@ impl<'a> Draft<'a> {
             };
             versions.add(tx, &written, system)?;
         }
-        let mut scene = Scene {
+        let mut scene = WriteContext {
             key: self.key,
             id: self.id,
             project,

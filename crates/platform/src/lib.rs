@@ -60,7 +60,7 @@ pub use rest::{
 pub use tags::tags_body;
 pub use types::ingested;
 pub use types::{
-    ApiKeyRecord, append_message, builtin_actions, credential_lifetime, demand_open_session, glob_matches,
+    ApiKeyRecord, append_message, builtin_actions, credential_lifetime, ensure_session_open, glob_matches,
 };
 
 pub(crate) use bag::{Completeness, check_bag};
@@ -136,8 +136,8 @@ impl Platform {
         PlatformCatalog::shared().entry(name.as_str()).is_some_and(|entry| entry.is_global())
     }
 
-    /// What is wrong with properties that a type could have, as far as they say it themselves: what
-    /// they refer to is not looked up. What is missing counts too, but for the names in `optional`.
+    /// Checks properties against a type's static rules; references are not looked up. Missing required properties are
+    /// reported too, except those in `optional`.
     pub fn check(type_name: &TypeName, properties: &Json, optional: &[&str]) -> Diagnostics {
         let mut found = Diagnostics::default();
         let Some(entry) = PlatformCatalog::shared().entry(type_name.as_str()) else { return found };

@@ -24,9 +24,8 @@ pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Finding
                 warn(Path::of(["prompt_caching"]), "`prompt_caching`", then);
             }
         }
-        "tool" => {
-            let is_builtin = properties.member("type").and_then(Node::text) == Some("builtin");
-            for (at, action) in items("actions").filter(|_| is_builtin) {
+        "tool" if properties.member("type").and_then(Node::text) == Some("builtin") => {
+            for (at, action) in items("actions") {
                 if let Some(name) = action.text().filter(|name| crate::types::is_absent_action(name)) {
                     warn(
                         at,

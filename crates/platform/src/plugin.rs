@@ -3,7 +3,7 @@
 use crate::{
     Completeness, Platform, Refusal, TypeEntry,
     deletion::{self, blocked},
-    draft::{self, Given},
+    draft::{self, WriteInput},
     failure::Failed,
     ids::new_id,
     view::View,
@@ -23,7 +23,7 @@ const NAMESPACE: &str = "platform";
 /// The most ids that one page of a list holds.
 const MOST_LISTED: usize = 500;
 
-/// What an RFC 6902 patch removes, as pointers without the first slash: that of a whole property is its name.
+/// The pointers that an RFC 6902 patch removes, without the first slash: that of a whole property is its name.
 fn removed(patch: &Json) -> Vec<String> {
     let removals = patch.as_array().into_iter().flatten().filter(|operation| operation["op"] == "remove");
     removals.filter_map(|operation| Some(operation["path"].as_str()?.strip_prefix('/')?.to_owned())).collect()
@@ -49,7 +49,7 @@ impl ResourcePlugin for Platform {
         let Some(entry) = Self::declarable(&request.resource_type) else {
             return Ok(unknown_type(operation, &request.resource_type));
         };
-        let given = Given {
+        let given = WriteInput {
             properties: request.properties,
             secret_paths: request.secret_paths,
             kept_paths: Vec::new(),
@@ -100,7 +100,7 @@ impl ResourcePlugin for Platform {
         };
         // Only declared properties are set. The others are unchanged, unless a forma removes them.
         let removed = removed(request.patch_document.expose());
-        let given = Given {
+        let given = WriteInput {
             properties: request.desired_properties,
             secret_paths: request.secret_paths,
             kept_paths: request.kept_paths,

@@ -33,7 +33,7 @@ const MOST_RUNS: i64 = 1_000_000;
 /// The most guardrails: all are looked up with each change, and shown with each project.
 const MOST_GUARDRAILS: usize = 100;
 
-/// What is set of a project. What is not set has the default.
+/// The settings of a project. Those that are not set have their defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ProjectSettings {
@@ -191,7 +191,7 @@ impl ProjectChange {
     }
 }
 
-/// What a field must be, if its value is something else.
+/// The expected form of a field, if its value has another.
 fn problem(name: &str, value: &Json) -> Option<String> {
     let node = Node::Plain(value);
     let within = |most: i64| {

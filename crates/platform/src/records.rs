@@ -4,7 +4,7 @@
 use crate::{
     Completeness, PlatformCatalog, TypeEntry, deletion,
     document::Document,
-    draft::{self, Given},
+    draft::{self, WriteInput},
     view::representation,
 };
 use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
@@ -46,8 +46,8 @@ pub(crate) fn entry(type_name: &str) -> Result<&'static TypeEntry, DomainError> 
     found.ok_or_else(|| DomainError::Fault(format!("`{type_name}` is not a type of the platform").into()))
 }
 
-fn given(properties: Json, completeness: Completeness, actor: &ActorId) -> Given {
-    Given {
+fn given(properties: Json, completeness: Completeness, actor: &ActorId) -> WriteInput {
+    WriteInput {
         properties: Secret::new(properties),
         secret_paths: Vec::new(),
         kept_paths: Vec::new(),
@@ -86,7 +86,8 @@ pub fn signing_secret(key: &InstanceKey, object: &StoredObject) -> Option<Secret
 pub fn create(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
-    (type_name, id): (&str, Option<&str>),
+    type_name: &str,
+    id: Option<&str>,
     project: &ProjectId,
     properties: Json,
     actor: &ActorId,

@@ -4,7 +4,7 @@ use crate::{PlatformCatalog, Refusal};
 use formwork_core_model::{Json, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 
-/// What an id refers to.
+/// The type of object that an id refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RefKind {
     Secret,

@@ -4,7 +4,7 @@
 
 use crate::{
     Completeness, DependentRule, Platform, PlatformCatalog, TypeEntry, deletion,
-    draft::{self, Given},
+    draft::{self, WriteInput},
     failure::Failed,
     ids::new_id,
     view::View,
@@ -164,9 +164,9 @@ impl Rehearsal<'_> {
         Err(RehearsalError::Refused(Objection { referrers, ..objection }))
     }
 
-    fn given(&self, write: RehearsedWrite, completeness: Completeness) -> Given {
+    fn given(&self, write: RehearsedWrite, completeness: Completeness) -> WriteInput {
         let RehearsedWrite { properties, secret_paths, kept_paths, .. } = write;
-        Given { properties, secret_paths, kept_paths, completeness, actor: self.actor.clone() }
+        WriteInput { properties, secret_paths, kept_paths, completeness, actor: self.actor.clone() }
     }
 
     fn own_object(&mut self, entry: &TypeEntry, id: &str) -> Result<Option<StoredObject>, DomainError> {

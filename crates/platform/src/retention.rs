@@ -49,12 +49,13 @@ impl Platform {
 
     async fn purge_project(&self, project: &ProjectId, before: Timestamp) -> Result<usize, PlatformError> {
         let mut purged = 0;
-        for reported in REPORTED {
+        for (type_name, content) in REPORTED {
             loop {
                 let key = self.key.clone();
                 let project = project.clone();
-                let job: DomainJob =
-                    Box::new(move |tx| Ok(json!(purge_before(tx, &key, reported, &project, before)?)));
+                let job: DomainJob = Box::new(move |tx| {
+                    Ok(json!(purge_before(tx, &key, type_name, content, &project, before)?))
+                });
                 let answer = self.store.domain(None, None, job).await;
                 let answer = answer.map_err(|failure| Failed::of(failure, None))?;
                 let count = answer.as_u64().and_then(|count| usize::try_from(count).ok()).unwrap_or(0);

@@ -1,4 +1,4 @@
-//! What a type sees while one of its objects is about to be written.
+//! The context that a type's `accompany` hook gets just before one of its objects is written.
 
 use formwork_core_model::{ActorId, InstanceKey, Json, Path, ProjectId};
 use formwork_secret::Secret;
@@ -6,27 +6,27 @@ use serde_json::Map;
 use std::collections::BTreeSet;
 
 /// An object that is about to be written, with its secrets in the clear.
-pub(crate) struct Scene<'a> {
+pub(crate) struct WriteContext<'a> {
     pub(crate) key: &'a InstanceKey,
     pub(crate) id: &'a str,
     pub(crate) project: &'a ProjectId,
     /// Who writes it.
     pub(crate) actor: &'a ActorId,
-    /// What it was; `None` on create.
+    /// The earlier properties; `None` on create.
     pub(crate) before: Option<&'a Json>,
     pub(crate) after: &'a Json,
     /// Where secrets stand in `after`.
     pub(crate) secrets: &'a BTreeSet<Path>,
-    /// What the type keeps for itself, to be changed.
+    /// The system part: the type's own bookkeeping, which it may change.
     pub(crate) system: &'a mut Map<String, Json>,
-    /// What whoever makes it is told once.
+    /// The secrets that are returned once, to the creator.
     pub(crate) revealed: &'a mut Revealed,
 }
 
-/// What is answered once, to whoever makes an object over REST. It is stored nowhere in the clear.
+/// Secrets that are returned once, when an object is created over REST. They are stored nowhere in the clear.
 pub(crate) type Revealed = Vec<(&'static str, Secret<String>)>;
 
-impl Scene<'_> {
+impl WriteContext<'_> {
     /// Whether the property is, or holds, a secret.
     pub(crate) fn is_secret(&self, property: &str) -> bool {
         let path = Path::of([property]);

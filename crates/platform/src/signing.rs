@@ -1,19 +1,19 @@
 //! Signing secrets. They are generated, encrypted at rest, returned to the caller who creates or rotates one, and
 //! otherwise readable only through a route with its own permission. They cannot be outputs of a formation.
 
-use crate::{Act, Refusal, document::Document, rewrite::rewrite, scene::Scene, view::representation};
+use crate::{Act, Refusal, document::Document, rewrite::rewrite, scene::WriteContext, view::representation};
 use formwork_core_model::{Json, WireCode};
 use formwork_secret::{Secret, hex, random_bytes};
 use formwork_store_core::{DomainError, DomainTx};
 use serde_json::json;
 
-/// What answers call it, and the credential that no formation may output.
+/// Its name in responses, and the credential that no formation may output.
 pub(crate) const SECRET: &str = "secret";
 /// Where the system part holds it, sealed.
 pub(crate) const SEALED: &str = "signing_secret";
 
 /// Gives a new object its secret.
-pub(crate) fn mint(scene: &mut Scene<'_>) {
+pub(crate) fn mint(scene: &mut WriteContext<'_>) {
     let secret = generate();
     scene.system.insert(SEALED.to_owned(), Document::seal_text(scene.key, scene.id, SEALED, &secret));
     scene.reveal(SECRET, secret);
@@ -59,6 +59,6 @@ fn shut(act: &Act<'_>) -> Refusal {
 }
 
 /// Whether an object with these properties is to have a secret that it does not have yet.
-pub(crate) fn lacks(scene: &Scene<'_>, signs: fn(&Json) -> bool) -> bool {
+pub(crate) fn lacks(scene: &WriteContext<'_>, signs: fn(&Json) -> bool) -> bool {
     signs(scene.after) && !scene.system.contains_key(SEALED)
 }

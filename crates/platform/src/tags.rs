@@ -4,7 +4,7 @@
 use crate::{
     Act, ActionBody, ActionMethod, Completeness, Findings, Node, Refusal, RestAction,
     document::Document,
-    draft::{self, Given},
+    draft::{self, WriteInput},
 };
 use formwork_core_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_secret::Secret;
@@ -97,7 +97,7 @@ pub(crate) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         _ => return Ok(Json::Object(stored)),
     };
     let tags: Map<_, _> = tags.into_iter().filter(|(_, value)| !value.is_null()).collect();
-    let given = Given {
+    let given = WriteInput {
         properties: Secret::new(json!({ TAGS: tags })),
         secret_paths: Vec::new(),
         kept_paths: Vec::new(),

@@ -7,7 +7,7 @@ use crate::{
     Act, Completeness, Definition, DependentRule, Dependents, Extra, PlatformCatalog, PlatformType,
     RestAction, RestParent, RestRoute, TypeEntry,
     document::Document,
-    draft::{self, Given},
+    draft::{self, WriteInput},
     ids::new_id,
     types::GUARDRAIL_DOCUMENT,
     view::representation,
@@ -247,7 +247,7 @@ pub fn restore_version(
 ) -> Result<StoredObject, DomainError> {
     let record = Document::of(version)?.open_whole(key, &version.id)?;
     let properties = record.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
-    let given = Given {
+    let given = WriteInput {
         properties: Secret::new(properties),
         secret_paths: record
             .secrets
@@ -261,13 +261,13 @@ pub fn restore_version(
     draft::update(tx, entry_of(&object)?, key, object, &given)
 }
 
-/// What has just been written to an object.
+/// A write to an object, from which a version is recorded.
 pub(crate) struct Written<'a> {
     pub(crate) key: &'a InstanceKey,
     pub(crate) id: &'a str,
     pub(crate) project: &'a ProjectId,
     pub(crate) actor: &'a ActorId,
-    /// What it was; `None` on create.
+    /// The earlier properties; `None` on create.
     pub(crate) before: Option<&'a Json>,
     pub(crate) properties: &'a Secret<Json>,
     /// Where secrets stand in the properties; they stay sealed in the record too.

@@ -1,4 +1,4 @@
-//! What is shown of an object: to the engine, and over REST.
+//! How an object is shown: to the engine, and over REST.
 
 use crate::{Refusal, TypeEntry, document::Document, versions::VERSION};
 use formwork_core_model::{Digest, InstanceKey, Json, NativeId, Path, Timestamp, TypeRules, WireCode};

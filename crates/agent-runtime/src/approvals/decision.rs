@@ -4,7 +4,7 @@
 use super::dispatch;
 use crate::generation::{self, Decided, FollowUp};
 use crate::guardrails::approvals::{APPROVAL, Resolution, Waiting};
-use crate::guardrails::{Approval, Status, Subject};
+use crate::guardrails::{Approval, ApprovalSubject, Status};
 use crate::tools::{Tool, check_arguments};
 use crate::{Code, Error, Permit, Record, Result, Runtime, Tx, conversations};
 use serde::Deserialize;
@@ -13,7 +13,7 @@ pub(super) fn expired(approval: &Record) -> Error {
     Error::new(Code::ApprovalExpired, format!("Approval '{}' has expired. Ask for it again.", approval.id))
 }
 
-pub(super) fn demand_pending(approval: &Record) -> Result<()> {
+pub(super) fn ensure_pending(approval: &Record) -> Result<()> {
     match approval.properties::<Approval>()?.status {
         Status::Pending => Ok(()),
         Status::Expired => Err(expired(approval)),
@@ -49,7 +49,7 @@ impl Decision {
     /// refusal stands even if the agent cannot be told of it.
     pub(super) async fn store(self, runtime: &Runtime) -> Result<Record> {
         let approval: Approval = self.approval.properties()?;
-        if let Subject::ToolCall { agent_id, .. } = &approval.subject
+        if let ApprovalSubject::ToolCall { agent_id, .. } = &approval.subject
             && let Some(decided) = self.for_agent(runtime, &approval, agent_id).await?
         {
             match Box::pin(self.clone().follow_up(runtime, decided)).await {
@@ -79,7 +79,9 @@ impl Decision {
         }
         let Some(edited) = &self.resolution.edited_arguments else { return Ok(()) };
         // Of an inline tool and of an action, only the agent's state has the schema.
-        if matches!(subject, Subject::ToolCall { .. }) && (tool.is_none() || proposed.action.is_some()) {
+        if matches!(subject, ApprovalSubject::ToolCall { .. })
+            && (tool.is_none() || proposed.action.is_some())
+        {
             let held = self.sealed(runtime)?.held;
             return check_arguments(&held.call.tool_name, &held.parameters, edited);
         }
@@ -135,7 +137,7 @@ impl Decision {
 
     fn write(self, tx: &mut Tx<'_>) -> Result<Record> {
         let approval = tx.get(&self.approval.project, APPROVAL, &self.approval.id)?;
-        demand_pending(&approval)?;
+        ensure_pending(&approval)?;
         self.permit.map_or(Ok(()), |permit| tx.audit(permit))?;
         let approval = self.resolution.write(tx, &approval)?;
         dispatch::decided(tx, &approval)?;

@@ -1,6 +1,6 @@
 //! Passes the decision on an approval to the orchestration run or workflow task that waits for it.
 
-use crate::guardrails::{Approval, Subject};
+use crate::guardrails::{Approval, ApprovalSubject};
 use crate::{Record, Result, Tx};
 
 /// Passes a decision on, in the transaction that stores it. Every approval, rejection and expiry comes here once, and an
@@ -8,22 +8,22 @@ use crate::{Record, Result, Tx};
 pub(super) fn decided(tx: &mut Tx<'_>, record: &Record) -> Result<()> {
     let approval: Approval = record.properties()?;
     match &approval.subject {
-        Subject::ToolCall { orchestration_run_id: None, .. } => Ok(()),
-        Subject::ToolCall { orchestration_run_id: Some(run), .. }
-        | Subject::Node { orchestration_run_id: run, .. } => crate::jobs::wake_run(
+        ApprovalSubject::ToolCall { orchestration_run_id: None, .. } => Ok(()),
+        ApprovalSubject::ToolCall { orchestration_run_id: Some(run), .. }
+        | ApprovalSubject::Node { orchestration_run_id: run, .. } => crate::jobs::wake_run(
             tx,
             &record.project,
             run,
             approval.status == crate::guardrails::Status::Approved,
         ),
-        Subject::TaskTransition { .. } => crate::jobs::tasks::decided(tx, &record.id, &approval),
+        ApprovalSubject::TaskTransition { .. } => crate::jobs::tasks::decided(tx, &record.id, &approval),
     }
 }
 
 /// After a decision is stored: continues the run that waits for it, so that this needs no agent process.
 pub(super) async fn afterwards(runtime: &crate::Runtime, record: &Record) -> Result<()> {
-    if let Subject::ToolCall { orchestration_run_id: Some(run), .. }
-    | Subject::Node { orchestration_run_id: run, .. } = record.properties::<Approval>()?.subject
+    if let ApprovalSubject::ToolCall { orchestration_run_id: Some(run), .. }
+    | ApprovalSubject::Node { orchestration_run_id: run, .. } = record.properties::<Approval>()?.subject
     {
         crate::jobs::continue_run(runtime, record.project.clone(), run).await;
     }

@@ -95,7 +95,7 @@ async fn prepare_decision(runtime: &Runtime, call: &Call, status: Status) -> Res
     if call.is_from_tool() {
         return Err(Error::wire(WireCode::Forbidden, "A tool cannot decide on an approval."));
     }
-    decision::demand_pending(&approval)?;
+    decision::ensure_pending(&approval)?;
     if is_due(&approval, runtime.now()) {
         return Err(decision::expired(&expire(runtime, approval).await?));
     }

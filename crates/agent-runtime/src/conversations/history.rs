@@ -1,8 +1,8 @@
 //! A conversation's stored messages as a model's turns.
 
-use crate::generation::{self, FollowUp, Origin, Role, Said, SessionState};
+use crate::generation::{self, FollowUp, MessageMetadata, Origin, Role, SessionState};
 use crate::guardrails::approvals::APPROVAL;
-use crate::guardrails::{Approval, Status, Subject};
+use crate::guardrails::{Approval, ApprovalSubject, Status};
 use crate::models::Message;
 use crate::{Caller, Code, Error, Record, Result, Runtime};
 use formwork_model::ProjectId;
@@ -120,7 +120,7 @@ async fn turns(
     let mut names = HashMap::new();
     let mut messages = Vec::new();
     for message in page.items.into_iter().filter_map(Record::of) {
-        messages.push((message.system_part::<Said>()?, message));
+        messages.push((message.system_part::<MessageMetadata>()?, message));
     }
     let mut replied = HashSet::new();
     for (said, _) in messages.iter_mut().rev() {
@@ -186,8 +186,7 @@ async fn update_pending_result(
     let Some(approval) = runtime.find(project, APPROVAL, &approval_id).await? else { return Ok(()) };
     let Approval { subject, status, resolution_reason, follow_up_generation_id, .. } =
         approval.properties()?;
-    let is_own =
-        matches!(&subject, Subject::ToolCall { generation_id, .. } if generation_id.as_deref() == generation);
+    let is_own = matches!(&subject, ApprovalSubject::ToolCall { generation_id, .. } if generation_id.as_deref() == generation);
     if !is_own || status == Status::Pending {
         return Ok(());
     }

@@ -8,7 +8,7 @@ use crate::whole::Whole;
 use crate::{Caller, Code, Error, Record, Result, Runtime};
 use formwork_http::Method;
 use formwork_model::{Json, Secret, WireCode};
-use formwork_platform::demand_open_session;
+use formwork_platform::ensure_session_open;
 use formwork_secret::Wipe;
 use formwork_server::Shutdown;
 use serde::Deserialize;
@@ -89,7 +89,7 @@ async fn reply(
     request: Request,
     delivery: Delivery,
 ) -> Result<Reply> {
-    demand_open_session(session, runtime.now())?;
+    ensure_session_open(session, runtime.now())?;
     let opened = Session::of(runtime, session)?;
     let agent = runtime.get(&session.project, "agent", &opened.expose().agent_id).await?;
     let (caller, actor) = in_session(runtime, caller, session, opened.expose()).await?;
@@ -158,7 +158,7 @@ async fn submit(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let caller = call.caller()?;
     let session = runtime.named(&caller, "session", call.id(0)).await?;
     let permit = runtime.authorise(&caller, SUBMIT, &session).await?;
-    demand_open_session(&session, runtime.now())?;
+    ensure_session_open(&session, runtime.now())?;
     let Submitted { generation_id: id, tool_outputs } = call.body()?;
     let is_expected = session.system_part::<SessionState>()?.generation_id.as_ref() == Some(&id);
     // The generation after an approval is the session's too, although no request of the session started it.

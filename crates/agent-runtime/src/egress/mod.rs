@@ -107,7 +107,7 @@ impl Outbound {
 }
 
 /// A whole answer, whatever its status.
-pub struct Answer {
+pub struct HttpResponse {
     /// The status.
     pub status: StatusCode,
     /// The headers.
@@ -153,12 +153,12 @@ impl Arriving {
     }
 
     /// Reads the rest.
-    pub async fn whole(mut self) -> Result<Answer> {
+    pub async fn whole(mut self) -> Result<HttpResponse> {
         let mut body = Vec::new();
         while let Some(piece) = self.next().await? {
             body.extend_from_slice(&piece);
         }
-        Ok(Answer { status: self.status, headers: self.headers, body: body.into() })
+        Ok(HttpResponse { status: self.status, headers: self.headers, body: body.into() })
     }
 }
 
@@ -180,7 +180,7 @@ impl Egress {
     /// # Errors
     /// [`Code::ToolEgressBlocked`]; [`Code::UpstreamTimeout`] and [`Code::UpstreamUnreachable`], which are transient;
     /// an answer that is too large.
-    pub async fn send(&self, request: Outbound) -> Result<Answer> {
+    pub async fn send(&self, request: Outbound) -> Result<HttpResponse> {
         self.open(request).await?.whole().await
     }
 

@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 
 /// How far a generation's approvals and their follow-up generations are.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Afterwards {
+pub enum ApprovalProgress {
     /// A follow-up generation is running. Nothing announces its end, so ask again soon.
     Running,
     /// These approvals wait for a person. A follow-up can ask for new ones.
@@ -112,7 +112,11 @@ pub(super) async fn of_callees(
 
 /// Follows [`Outcome::approvals`] through their follow-up generations. A refusal or a failure counts only once nothing
 /// else runs or waits. A failed call, and a follow-up that failed or waits for a client, are errors that are not transient.
-pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[String]) -> Result<Afterwards> {
+pub async fn after_approvals(
+    runtime: &Runtime,
+    project: &ProjectId,
+    ids: &[String],
+) -> Result<ApprovalProgress> {
     use super::store::Status::{Completed, Failed, InProgress, RequiresAction};
     let mut open: VecDeque<String> = ids.iter().cloned().collect();
     let mut undecided = Vec::new();
@@ -127,7 +131,8 @@ pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[Stri
             Status::Pending => undecided.push(approval_id),
             Status::Approved => {}
             Status::Rejected | Status::Expired => {
-                refused.get_or_insert(Afterwards::Refused { approval_id, approval: Box::new(approval) });
+                refused
+                    .get_or_insert(ApprovalProgress::Refused { approval_id, approval: Box::new(approval) });
             }
         }
         let Some(id) = follow_up else { continue };
@@ -136,9 +141,9 @@ pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[Stri
         let EndState { approval_ids, unfulfilled, .. } = record.system_part()?;
         open.extend(approval_ids);
         let error = match (generation.status, unfulfilled) {
-            (InProgress, _) => return Ok(Afterwards::Running),
+            (InProgress, _) => return Ok(ApprovalProgress::Running),
             (_, Some(Unfulfilled::Blocked(told))) => {
-                refused.get_or_insert(Afterwards::Blocked(told));
+                refused.get_or_insert(ApprovalProgress::Blocked(told));
                 continue;
             }
             (_, Some(Unfulfilled::Failed(code))) if generation.error.is_none() => Error {
@@ -172,9 +177,9 @@ pub async fn after_approvals(runtime: &Runtime, project: &ProjectId, ids: &[Stri
         return Err(error);
     }
     match (refused, last) {
-        _ if !undecided.is_empty() => Ok(Afterwards::Undecided(undecided)),
+        _ if !undecided.is_empty() => Ok(ApprovalProgress::Undecided(undecided)),
         (Some(refused), _) => Ok(refused),
-        (None, Some(record)) => Ok(Afterwards::Done(Box::new(outcome(runtime, &record)?))),
+        (None, Some(record)) => Ok(ApprovalProgress::Done(Box::new(outcome(runtime, &record)?))),
         (None, None) => Err(Error::internal("an approved call has no follow-up generation")),
     }
 }

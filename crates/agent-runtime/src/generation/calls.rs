@@ -4,9 +4,9 @@
 use super::Progress;
 use super::afterwards::{Unfulfilled, interrupted};
 use super::run::Run;
-use super::state::{Held, Returned, Step};
+use super::state::{CallResult, Held, Step};
 use crate::guardrails::approvals::expiry;
-use crate::guardrails::{self, Decision, Gate, Verdict};
+use crate::guardrails::{self, Decision, Gate, GuardrailVerdict};
 use crate::models::{ToolCall, ToolSpec, as_text};
 use crate::tools::{Kind, Offer, Scope, Tool};
 use crate::{Code, Error, Result, egress, knowledge};
@@ -27,10 +27,10 @@ enum CallDisposition {
     /// The client must run it.
     Client,
     /// A guardrail stopped it.
-    Stopped(Verdict),
+    Stopped(GuardrailVerdict),
     /// A person must approve it. `destination` is its tool's [`Tool::destination`].
     Held {
-        verdict: Verdict,
+        verdict: GuardrailVerdict,
         destination: Option<String>,
         approval_id: String,
     },
@@ -45,10 +45,10 @@ fn truncate_result(result: Json) -> Json {
         .into()
 }
 
-fn returned(result: Result<Json>) -> Returned {
+fn returned(result: Result<Json>) -> CallResult {
     result.map_or_else(
-        |error| Returned::Error(error.to_json()),
-        |result| Returned::Result(truncate_result(result)),
+        |error| CallResult::Error(error.to_json()),
+        |result| CallResult::Result(truncate_result(result)),
     )
 }
 
@@ -188,7 +188,7 @@ impl Run {
             step.calls[index].1 = Some(result);
         }
         for (_, result) in &mut step.calls {
-            result.get_or_insert_with(|| Returned::interrupted(&error.code));
+            result.get_or_insert_with(|| CallResult::interrupted(&error.code));
         }
         let approved = if self.state.steps[0].approved { self.state.follows.as_ref() } else { None };
         let Some(error) = approved.map(|held| interrupted(&held.approval_id)) else { return error };
@@ -303,7 +303,7 @@ impl Run {
         &mut self,
         call: &ToolCall,
         offer: Option<&Offer>,
-        verdict: Verdict,
+        verdict: GuardrailVerdict,
         destination: Option<String>,
         approval_id: String,
     ) -> Result<Json> {

@@ -14,7 +14,7 @@ mod tree;
 mod types;
 mod unfinished;
 
-pub use afterwards::{Afterwards, after_approvals};
+pub use afterwards::{ApprovalProgress, after_approvals};
 pub(crate) use agent::context_size;
 pub(crate) use messages::Role;
 pub use messages::read_messages;
@@ -23,7 +23,7 @@ pub(crate) use state::FollowUp;
 pub(crate) use store::Origin;
 pub use store::fail_abandoned;
 pub use thread::Added;
-pub(crate) use thread::{Said, SessionState};
+pub(crate) use thread::{MessageMetadata, SessionState};
 pub use types::{Outcome, Progress, Request};
 pub(crate) use unfinished::add_calls_of_replaced;
 

@@ -2,7 +2,7 @@
 
 use super::afterwards::{self, EndState, Output, Unfulfilled};
 use super::agent::Agent;
-use super::state::{Returned, State, Step};
+use super::state::{CallResult, State, Step};
 use super::store::{self, Closing, GENERATION, Status, Steps};
 use super::{Added, Outcome, Progress, answer, thread};
 use crate::knowledge::{self, Turn};
@@ -40,7 +40,7 @@ pub(super) struct Run {
     /// The model calls that have no usage event yet.
     pub(super) unsaved: Vec<ModelUse>,
     /// The results of the running step's calls that have ended, by their index.
-    pub(super) finished: std::sync::Mutex<Vec<(usize, Returned)>>,
+    pub(super) finished: std::sync::Mutex<Vec<(usize, CallResult)>>,
     pub(super) unfulfilled: Option<Unfulfilled>,
     pub(super) warnings: Vec<String>,
     pub(super) _place: OwnedSemaphorePermit,

@@ -2,7 +2,7 @@
 //! follow-up is the generation that starts once a person has decided on a held tool call.
 
 use crate::Runtime;
-use crate::guardrails::{Filing, Proposed, Subject};
+use crate::guardrails::{ApprovalSubject, Filing, Proposed};
 use crate::models::{Finish, Message, Reasoning, Tokens, ToolCall};
 use crate::usage::Attribution;
 use formwork_model::{Json, Timestamp};
@@ -27,12 +27,12 @@ pub(crate) struct Settings {
 /// The result or error of a tool call.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Returned {
+pub(super) enum CallResult {
     Result(Json),
     Error(Json),
 }
 
-impl Returned {
+impl CallResult {
     /// The result of a call that was running when its generation ended with this code.
     pub(super) fn interrupted(code: &str) -> Self {
         Self::Error(
@@ -59,7 +59,7 @@ pub(super) struct Step {
     /// Empty for a call that was made without the model.
     pub(super) model: String,
     pub(super) tokens: Tokens,
-    pub(super) calls: Vec<(ToolCall, Option<Returned>)>,
+    pub(super) calls: Vec<(ToolCall, Option<CallResult>)>,
     /// Whether a person has approved its call.
     pub(super) approved: bool,
 }
@@ -88,8 +88,8 @@ impl Step {
     fn shown(&self, index: usize) -> Json {
         let results = self.calls.iter().filter_map(|(call, returned)| {
             let (result, error) = match returned.as_ref()? {
-                Returned::Result(result) => (Some(result), None),
-                Returned::Error(error) => (None, Some(error)),
+                CallResult::Result(result) => (Some(result), None),
+                CallResult::Error(error) => (None, Some(error)),
             };
             Some(json!({ "tool_call_id": call.id, "tool_name": call.tool_name, "result": result, "error": error }))
         });
@@ -144,7 +144,7 @@ impl FollowUp {
     pub(super) fn filing(&self, runtime: &Runtime) -> Filing {
         let held = &self.held;
         let attribution = &self.settings.attribution;
-        let subject = Subject::ToolCall {
+        let subject = ApprovalSubject::ToolCall {
             agent_id: attribution.agent_id.clone().unwrap_or_default(),
             generation_id: attribution.generation_id.clone(),
             session_id: attribution.session_id.clone(),

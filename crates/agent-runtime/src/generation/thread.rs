@@ -27,7 +27,7 @@ pub(crate) struct SessionState {
 /// The system part of a message.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Said {
+pub(crate) struct MessageMetadata {
     pub(crate) role: Role,
     pub(crate) actor_id: Option<String>,
     pub(crate) agent_id: Option<String>,
@@ -64,7 +64,7 @@ pub(super) struct Reply {
     conversation_id: Option<String>,
     /// A follow-up is added even if the session has gone on, since its call has had its effect.
     is_follow_up: bool,
-    said: Said,
+    said: MessageMetadata,
     /// `None` adds no message.
     content: Option<String>,
 }
@@ -99,7 +99,7 @@ impl Reply {
             conversation_id: state.settings.conversation_id.clone(),
             is_follow_up,
             content: content.or((failed && !steps.is_empty()).then(String::new)),
-            said: Said {
+            said: MessageMetadata {
                 role: Role::Assistant,
                 actor_id: None,
                 agent_id: attribution.agent_id.clone(),

@@ -22,7 +22,7 @@ pub struct Request {
     pub output_schema: Option<Json>,
     /// Lists that add to the agent's `knowledge_config`; may be null.
     pub knowledge_config: Json,
-    /// What guardrails read as `context`; may be null.
+    /// The value that guardrails read as `context`; may be null.
     pub guardrail_context: Json,
     /// Kept on the generation; may be null.
     pub metadata: Json,
@@ -83,7 +83,7 @@ pub struct Outcome {
     pub finish_reason: String,
     /// Why the loop ended: `end_turn`, `max_steps`, `stop_condition` or `pending_approval`.
     pub stop_reason: String,
-    /// What the model and the tools added to the conversation.
+    /// The messages that the model and the tools added to the conversation.
     pub response_messages: Vec<Message>,
     /// The calls that the client must answer. If there are any, the status is `requires_action`.
     pub pending: Vec<ToolCall>,

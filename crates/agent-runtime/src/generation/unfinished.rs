@@ -2,7 +2,7 @@
 //! session or conversation gets them even if the process dies, or a new reply replaces it while it waits for a client.
 
 use super::run::Run;
-use super::state::Returned;
+use super::state::CallResult;
 use super::store::GENERATION;
 use super::thread::{Added, Reply};
 use crate::{Code, Record, Result, Runtime, Tx};
@@ -53,7 +53,7 @@ impl Run {
             step.calls[index].1 = Some(result);
         }
         for (_, result) in &mut step.calls {
-            result.get_or_insert_with(|| Returned::interrupted(Code::GenerationInterrupted.as_str()));
+            result.get_or_insert_with(|| CallResult::interrupted(Code::GenerationInterrupted.as_str()));
         }
         let reply = Reply::new(&state, None, true)?;
         let sealed = self.runtime.seal(&state.generation_id, &json!(reply));

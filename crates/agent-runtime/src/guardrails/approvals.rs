@@ -13,10 +13,10 @@ pub const APPROVAL: &str = "approval";
 /// After how many seconds an approval expires, unless its guardrail or node says otherwise.
 pub const EXPIRES_IN: u64 = 24 * 3600;
 
-/// What waits for an approval.
+/// The tool call, node or transition that waits for an approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "origin", rename_all = "snake_case")]
-pub enum Subject {
+pub enum ApprovalSubject {
     /// An agent's own call. The decision starts a follow-up generation.
     ToolCall {
         /// The agent.
@@ -89,9 +89,9 @@ impl Status {
 /// The properties of an approval: `record.properties::<Approval>()`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct Approval {
-    /// What waits for it.
+    /// The work that waits for it.
     #[serde(flatten)]
-    pub subject: Subject,
+    pub subject: ApprovalSubject,
     /// The decision.
     pub status: Status,
     /// The call, if it is about one.
@@ -120,9 +120,9 @@ pub struct Filing {
     /// Its id. Filing an id that exists changes nothing, so work that is repeated after a crash can derive one.
     #[serde(skip)]
     pub id: String,
-    /// What waits for it.
+    /// The work that waits for it.
     #[serde(flatten)]
-    pub subject: Subject,
+    pub subject: ApprovalSubject,
     /// The call, if it is about one.
     pub proposed_action: Option<Proposed>,
     /// The guardrail that asks for it.
@@ -133,12 +133,12 @@ pub struct Filing {
     pub reasoning: Option<String>,
     /// Facts for the approver: an object.
     pub evidence: Option<Json>,
-    /// What it is expected to cause.
+    /// Its expected effect.
     pub predicted_impact: Option<String>,
     /// When it expires.
     #[serde(skip)]
     pub expires_at: Timestamp,
-    /// What a follow-up generation starts from, encrypted for `id`.
+    /// The state that a follow-up generation starts from, encrypted for `id`.
     #[serde(skip)]
     pub sealed: Option<String>,
     /// A digest of where the call would go. The call is refused if that changes.
@@ -148,7 +148,7 @@ pub struct Filing {
 
 impl Filing {
     /// An approval with a new id and no details, which expires `expires_in` seconds after `now`.
-    pub fn new(subject: Subject, now: Timestamp, expires_in: u64) -> Self {
+    pub fn new(subject: ApprovalSubject, now: Timestamp, expires_in: u64) -> Self {
         Self {
             id: new_id("apr"),
             subject,

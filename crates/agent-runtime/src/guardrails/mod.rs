@@ -7,7 +7,7 @@ mod dry_run;
 mod outside;
 mod spent;
 
-pub use approvals::{Approval, EXPIRES_IN, Filing, Proposed, Status, Subject, withdraw};
+pub use approvals::{Approval, ApprovalSubject, EXPIRES_IN, Filing, Proposed, Status, withdraw};
 pub use outside::{HeldCall, Judged, call_approved, try_call};
 
 pub(crate) use decide::Decision;
@@ -27,7 +27,7 @@ const CONTEXT_TIME: Duration = Duration::from_secs(5);
 
 /// The strictest decision on a call, and whose it is.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Verdict {
+pub(crate) struct GuardrailVerdict {
     pub(crate) decision: Decision,
     pub(crate) guardrail_id: String,
     /// The guardrail's version, unless it is gone.
@@ -37,7 +37,7 @@ pub(crate) struct Verdict {
     pub(crate) expires_in: u64,
 }
 
-impl Verdict {
+impl GuardrailVerdict {
     /// The guardrail and its version, as `ID@N`.
     pub(crate) fn policy_version(&self) -> Option<String> {
         self.version.map(|version| format!("{}@{version}", self.guardrail_id))
@@ -104,7 +104,7 @@ pub(crate) async fn judge(
     action: Option<&str>,
     arguments: &Arguments,
     approval_id: Option<&str>,
-) -> Result<Verdict> {
+) -> Result<GuardrailVerdict> {
     let own = tool.map_or(&[][..], |tool| &tool.definition().guardrail_ids);
     let mut ids: Vec<&str> = scope.gate.ids.iter().chain(own).map(String::as_str).collect();
     ids.sort_unstable();
@@ -112,7 +112,7 @@ pub(crate) async fn judge(
     let in_run = scope.caller.lineage.orchestration_run_id.is_some();
     let is_counted = scope.pipelines == 0 && (scope.gate.is_of_agent() || in_run);
     if ids.is_empty() && !is_counted {
-        return Ok(Verdict::default());
+        return Ok(GuardrailVerdict::default());
     }
     let now = scope.runtime.now();
     let counts = counts::add(scope, now, is_counted.into()).await?;
@@ -186,19 +186,19 @@ struct CallFacts<'q> {
 }
 
 impl CallFacts<'_> {
-    async fn strictest(&self, scope: &Scope<'_>, ids: &[&str]) -> Result<Verdict> {
-        let mut strictest = Verdict::default();
+    async fn strictest(&self, scope: &Scope<'_>, ids: &[&str]) -> Result<GuardrailVerdict> {
+        let mut strictest = GuardrailVerdict::default();
         for id in ids {
             let verdict = if let Some(guardrail) = scope.runtime.find(scope.project, "guardrail", id).await? {
                 self.ask(scope, &guardrail).await?.0
             } else {
                 let ruling =
                     Ruling { reason: "the guardrail no longer exists".to_owned(), ..Ruling::default() };
-                Verdict {
+                GuardrailVerdict {
                     decision: Decision::Blocked,
                     guardrail_id: (*id).to_owned(),
                     ruling,
-                    ..Verdict::default()
+                    ..GuardrailVerdict::default()
                 }
             };
             let is_met = scope.approved && verdict.decision == Decision::Approval;
@@ -210,7 +210,7 @@ impl CallFacts<'_> {
     }
 
     /// One guardrail's verdict, and the values of the variables that it names.
-    async fn ask(&self, scope: &Scope<'_>, record: &Record) -> Result<(Verdict, Arguments)> {
+    async fn ask(&self, scope: &Scope<'_>, record: &Record) -> Result<(GuardrailVerdict, Arguments)> {
         let opened = open(scope.runtime, record)?;
         let guardrail = opened.expose();
         let variables = guardrail.variables();
@@ -233,7 +233,7 @@ impl CallFacts<'_> {
         let expires_in = guardrail.expires_in.map_or(EXPIRES_IN, |seconds| seconds.0);
         let version = record.system("version").as_u64();
         Ok((
-            Verdict { decision, guardrail_id: record.id.clone(), version, ruling, expires_in },
+            GuardrailVerdict { decision, guardrail_id: record.id.clone(), version, ruling, expires_in },
             read.collect(),
         ))
     }

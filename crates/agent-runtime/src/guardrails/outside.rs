@@ -1,6 +1,6 @@
 //! Tool calls outside an agent's loop, for work that can follow a guardrail's decision or wait for an approval.
 
-use super::approvals::{Filing, Proposed, Subject};
+use super::approvals::{ApprovalSubject, Filing, Proposed};
 use super::{Decision, Gate, judge};
 use crate::tools::{Invocation, Scope, Tool};
 use crate::{Caller, Record, Result, Runtime};
@@ -40,7 +40,7 @@ pub struct HeldCall {
 
 impl HeldCall {
     /// The approval to file for it.
-    pub fn filing(self, subject: Subject, now: Timestamp) -> Filing {
+    pub fn filing(self, subject: ApprovalSubject, now: Timestamp) -> Filing {
         Filing {
             proposed_action: Some(self.proposed),
             guardrail_id: Some(self.guardrail_id),

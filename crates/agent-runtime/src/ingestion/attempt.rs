@@ -112,7 +112,7 @@ pub(crate) fn finish(tx: &mut Tx<'_>, document: &Record, outcome: Result<(Pages,
         let total_pages = Some(pages.count());
         let skipped_pages = pages.skipped();
         let state = Ingestion { total_pages, skipped_pages, ..before.clone().ended(None) };
-        Ok(ingested::finish(tx.raw, tx.key, document, (pages.joined(), chunking.properties()), &state)?)
+        Ok(ingested::finish(tx.raw, tx.key, document, pages.joined(), &chunking.properties(), &state)?)
     });
     let (object, names) = match written {
         Ok(object) if before.total_pages.is_none() => {

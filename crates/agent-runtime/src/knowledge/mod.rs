@@ -82,7 +82,7 @@ pub async fn search(
 /// The text of the user message that goes before a generation's own, if anything is found for `query`. `config` is the
 /// agent's `knowledge_config` and `more` the request's; either may be null.
 ///
-/// What the agent names is part of the agent, like its instructions, so only an explicit `Deny` hides it from a
+/// The agent's own sources are part of it, like its instructions, so only an explicit `Deny` hides them from a
 /// caller. What the request adds, the caller must be allowed to read.
 pub async fn context(
     runtime: &Runtime,

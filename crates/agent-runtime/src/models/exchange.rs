@@ -1,7 +1,7 @@
 //! Sends one request and reads its answer: whole, as server-sent events, or as AWS's event stream.
 
 use super::protocols::{Decoder, Draft, error_message};
-use crate::egress::{self, Answer, Arriving, Events, Outbound};
+use crate::egress::{self, Arriving, Events, HttpResponse, Outbound};
 use crate::{Code, Error, Result, Runtime};
 use aws_smithy_eventstream::frame::{DecodedFrame, MessageFrameDecoder};
 use aws_smithy_eventstream::smithy::parse_response_headers;
@@ -24,7 +24,7 @@ impl Exchange<'_> {
     pub(super) async fn run(mut self, runtime: &Runtime, request: Outbound) -> Result<Draft> {
         let arriving = runtime.egress.open(request).await?;
         if !arriving.status.is_success() {
-            let Answer { status, headers, body } = arriving.whole().await?;
+            let HttpResponse { status, headers, body } = arriving.whole().await?;
             let error = self.refusal(status.as_u16(), &body);
             let wait = headers.get("retry-after").and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
             return Err(wait

@@ -62,7 +62,7 @@ impl<'a> Request<'a> {
         let style = Style {
             origin: if conceded.contains(&Concession::Reasoning) { None } else { Some(origin.as_str()) },
             ids: match api {
-                _ if facts.demands_short_ids() => Ids::Short,
+                _ if facts.requires_short_ids() => Ids::Short,
                 Api::ChatCompletions if !facts.is_claude() => Ids::Free,
                 _ => Ids::Plain,
             },

@@ -6,10 +6,10 @@ use formwork_core_model::Json;
 use serde_json::json;
 use std::borrow::Cow;
 
-/// What one operation costs, and one value that is copied. A byte of a string costs 1.
-const STEP: usize = 32;
-/// What a value costs that is only compared.
-const GLANCE: usize = 4;
+/// The cost of one operation, and of copying one value. A byte of a string costs 1.
+const STEP_COST: usize = 32;
+/// The cost of a value that is only compared.
+const COMPARISON_COST: usize = 4;
 /// How deep a copied value may be nested. `reduce` could otherwise nest one as deep as its list is long.
 const DEEPEST: usize = 128;
 
@@ -75,7 +75,7 @@ impl<'l> Evaluation<'l> {
     }
 
     fn copy(&mut self, value: &Json) -> Result<Json, Fault> {
-        self.weigh(value, STEP, 0).map(|()| value.clone())
+        self.weigh(value, STEP_COST, 0).map(|()| value.clone())
     }
 
     /// The value of an expression, as a value of its own.
@@ -112,7 +112,7 @@ impl<'l> Evaluation<'l> {
     where
         'l: 'a,
     {
-        self.spend(STEP)?;
+        self.spend(STEP_COST)?;
         match logic {
             Json::Array(items) => {
                 items.iter().map(|item| self.whole(item, scope)).collect::<Result<Json, _>>().map(Cow::Owned)
@@ -148,7 +148,9 @@ impl<'l> Evaluation<'l> {
                 let mut last = owned(());
                 for argument in list(arguments)? {
                     last = self.value(argument, scope)?;
-                    if if operator == "??" { !last.is_null() } else { is_true(&last) == (operator == "or") } {
+                    let is_decisive =
+                        if operator == "??" { !last.is_null() } else { is_true(&last) == (operator == "or") };
+                    if is_decisive {
                         break;
                     }
                 }
@@ -190,7 +192,7 @@ impl<'l> Evaluation<'l> {
         for argument in &arguments[1..] {
             let other = self.value(argument, scope)?;
             if !one.is_null() && !other.is_null() {
-                self.weigh(&one, GLANCE, 0).and_then(|()| self.weigh(&other, GLANCE, 0))?;
+                self.weigh(&one, COMPARISON_COST, 0).and_then(|()| self.weigh(&other, COMPARISON_COST, 0))?;
             } else if let Some(text) = one.as_str().or(other.as_str()) {
                 self.spend(text.len())?;
             }
@@ -295,7 +297,7 @@ impl<'l> Evaluation<'l> {
         };
         // `get` reads only a part of its first argument.
         for value in values.iter().skip(usize::from(operator == "get")) {
-            self.weigh(value, if operator == "in" { GLANCE } else { STEP }, 0)?;
+            self.weigh(value, if operator == "in" { COMPARISON_COST } else { STEP_COST }, 0)?;
         }
         let argument = |index: usize| values.get(index).copied().unwrap_or(&Json::Null);
         let path = |value: &Json| if value.is_null() { String::new() } else { text(value) };

@@ -123,7 +123,7 @@ fn leads_to_inexact(value: &Json, path: &mut String, is_read: &mut dyn FnMut(&st
     }
 }
 
-/// What an expression reads of its data.
+/// The parts of its data that an expression reads.
 enum Reads<'l> {
     Anything,
     Paths(Vec<&'l str>),

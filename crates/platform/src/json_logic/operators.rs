@@ -82,7 +82,7 @@ pub(super) fn operator(name: &str) -> Option<&'static Operator> {
 }
 
 impl Operator {
-    /// What is wrong with how many arguments it is given: the end of a sentence about it.
+    /// The problem with the number of arguments, if any: the end of a sentence about it.
     pub(super) fn problem(&self, arguments: Node<'_>) -> Option<String> {
         if arguments.is_expression() || (self.spread && arguments.is_object()) {
             return None;

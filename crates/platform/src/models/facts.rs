@@ -1,4 +1,5 @@
-//! What a model accepts, by its name. The source is the model catalogues of `@ai-sdk/anthropic` and `@ai-sdk/openai` 4.0.
+//! The features that a model accepts, by its name. They come from the model catalogues of
+//! `@ai-sdk/anthropic` and `@ai-sdk/openai` 4.0.
 
 /// A model's major and minor version.
 type Version = (u32, u32);
@@ -15,7 +16,7 @@ pub enum Thinking<'a> {
     Level(&'a str),
 }
 
-/// What a model accepts. One that is not known here accepts everything.
+/// The features that a model accepts. One that is not known here accepts everything.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ModelFacts(String);
 
@@ -82,7 +83,7 @@ impl ModelFacts {
     }
 
     /// Whether each of its turns with calls must have a thought signature, as from Gemini 3 on.
-    pub fn demands_signature(&self) -> bool {
+    pub fn requires_signature(&self) -> bool {
         self.gemini().is_some_and(|version| version >= (3, 0))
     }
 
@@ -121,12 +122,12 @@ impl ModelFacts {
     }
 
     /// Whether each of its turns must have a `reasoning_content` while tools are on offer.
-    pub fn demands_reasoning_content(&self) -> bool {
+    pub fn requires_reasoning_content(&self) -> bool {
         self.0.contains("deepseek")
     }
 
     /// Whether the id of a call must be nine letters or digits, as for Mistral's models.
-    pub fn demands_short_ids(&self) -> bool {
+    pub fn requires_short_ids(&self) -> bool {
         ["mistral", "mixtral", "ministral", "magistral", "codestral", "devstral", "pixtral"]
             .iter()
             .any(|name| self.0.contains(name))

@@ -1,4 +1,4 @@
-//! What is known of providers and their models. Plans warn from it, and the agent runtime builds requests from it.
+//! Facts about providers and their models. Plans warn from them, and the agent runtime builds requests from them.
 
 mod facts;
 mod warnings;

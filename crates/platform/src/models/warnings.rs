@@ -44,7 +44,7 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
             stack.resources.iter().filter(move |resource| resource.type_name.as_str() == name)
         };
         let by_label = |name: &'static str| {
-            Declared(
+            ResourcesByLabel(
                 of_type(name)
                     .map(|resource| (resource.label.as_str(), Node::of(&resource.properties)))
                     .collect(),
@@ -79,9 +79,9 @@ pub fn ignored_temperatures(desired: &Desired) -> Vec<Diagnostic> {
 }
 
 /// The properties of a stack's resources of one type, by their labels.
-struct Declared<'a>(BTreeMap<&'a str, Node<'a>>);
+struct ResourcesByLabel<'a>(BTreeMap<&'a str, Node<'a>>);
 
-impl<'a> Declared<'a> {
+impl<'a> ResourcesByLabel<'a> {
     fn named_by(&self, properties: Node<'_>, name: &str) -> Option<Node<'a>> {
         let Node::Tree(Expr::Leaf(ExprLeaf::Ref(reference))) = properties.member(name)? else { return None };
         let RefTarget::Resource { label, .. } = &reference.to else { return None };

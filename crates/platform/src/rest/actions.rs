@@ -1,4 +1,4 @@
-//! What routes do with an item beyond reading and writing it.
+//! Actions: the operations on an item beyond reading and writing it.
 
 use crate::{
     Act, ActionBody, ActionField, Caller, Node, Platform, PlatformError, Refusal, RestAction,

@@ -4,7 +4,7 @@ use super::handlers::{is_visible, served};
 use crate::{
     Caller, Completeness, Platform, PlatformError, Refusal,
     document::Document,
-    draft::{self, Given},
+    draft::{self, WriteInput},
     ids::new_id,
     rest::body,
     types::FILE_DOCUMENT,
@@ -32,7 +32,7 @@ pub struct FileBytes {
     pub bytes: Vec<u8>,
     /// The file's own name.
     pub filename: Option<String>,
-    /// What its bytes are.
+    /// The media type of its bytes.
     pub content_type: Option<String>,
 }
 
@@ -51,7 +51,7 @@ impl Platform {
         let entry = served(&TypeName::from(FILE))?;
         let (bytes, properties) = split(body::members(body)?)?;
         let properties = body::of_create(&entry, Some(project), Json::Object(properties))?;
-        let given = Given {
+        let given = WriteInput {
             properties: Secret::new(properties),
             secret_paths: Vec::new(),
             kept_paths: Vec::new(),

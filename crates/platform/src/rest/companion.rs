@@ -1,10 +1,10 @@
-//! What happens in the same transaction as a call over REST, on behalf of whoever makes it.
+//! Hooks that run in the same transaction as a call over REST, on behalf of the caller.
 
 use formwork_core_model::Json;
 use formwork_store_core::{DomainError, DomainJob, DomainTx, StoredObject};
 use std::sync::Arc;
 
-/// What belongs in the transaction of a call: what must hold before its effect, and what is
+/// Hooks in the transaction of a call: checks before its effect, and records that are
 /// written with it. Both happen, with the effect, or nothing does.
 pub trait Companion: Send + Sync {
     /// The event triggers whose firings led to the call.
@@ -54,7 +54,7 @@ pub trait Companion: Send + Sync {
     fn after(&self, tx: &mut dyn DomainTx, answer: &Json) -> Result<(), DomainError>;
 }
 
-/// Whoever accompanies a call, or nobody.
+/// The hooks of a call, if it has any.
 pub(super) type Accompanied = Option<Arc<dyn Companion>>;
 
 /// The job with its companion around it.

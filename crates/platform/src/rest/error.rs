@@ -11,7 +11,7 @@ pub enum PlatformError {
     /// The call was refused; nothing was changed.
     #[error("{message}")]
     Wire {
-        /// What kind of refusal.
+        /// The kind of refusal.
         code: WireCode,
         /// A message for people.
         message: String,

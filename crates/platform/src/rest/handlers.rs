@@ -2,7 +2,7 @@
 
 use crate::{
     Completeness, Platform, PlatformCatalog, PlatformError, Refusal, TypeEntry, deletion,
-    draft::{self, Given},
+    draft::{self, WriteInput},
     failure::Failed,
     ids::new_id,
     rest::{body, companion::accompanied},
@@ -82,7 +82,7 @@ impl Platform {
             let entry = served(type_name)?;
             let home = home(&entry, project)?;
             let properties = body::of_create(&entry, home.as_ref(), body)?;
-            let given = Given {
+            let given = WriteInput {
                 properties: Secret::new(properties),
                 secret_paths: Vec::new(),
                 kept_paths: Vec::new(),
@@ -154,7 +154,7 @@ impl Platform {
         Box::pin(async move {
             let entry = served(type_name)?;
             let (properties, cleared) = body::of_update(&entry, body)?;
-            let given = Given {
+            let given = WriteInput {
                 properties: Secret::new(properties),
                 secret_paths: Vec::new(),
                 kept_paths: Vec::new(),

@@ -31,7 +31,7 @@ pub struct RestList {
     pub offset: usize,
 }
 
-/// What a filter of a type's list comes to.
+/// A parsed filter of a type's list.
 pub(crate) enum Filter {
     /// Objects that link to this id.
     Linked(Link),
@@ -105,9 +105,9 @@ impl Platform {
     ) -> Result<Page<Json>, PlatformError> {
         let entry = served(&TypeName::from(listed.type_name))?;
         if listed.as_tree {
-            return self.page_of_tree(&entry, listed, item, (limit, offset), may_see).await;
+            return self.page_of_tree(&entry, listed, item, limit, offset, may_see).await;
         }
-        let of_store = naming(listed, item, limit, offset);
+        let of_store = referrers_query(listed, item, limit, offset);
         self.page_of(&entry, of_store, &[], may_see).await
     }
 
@@ -141,7 +141,8 @@ impl Platform {
         entry: &TypeEntry,
         listed: &Listed,
         root: &StoredObject,
-        (limit, offset): (usize, usize),
+        limit: usize,
+        offset: usize,
         may_see: Option<MaySee<'_>>,
     ) -> Result<Page<Json>, PlatformError> {
         let reader = self.store.reader();
@@ -178,7 +179,7 @@ async fn children(
 ) -> Result<Vec<StoredObject>, PlatformError> {
     let mut all = Vec::new();
     loop {
-        let page = reader.objects(&naming(listed, item, SCAN, all.len())).await?;
+        let page = reader.objects(&referrers_query(listed, item, SCAN, all.len())).await?;
         if page.total > most {
             let message =
                 format!("The tree has more than {MOST_OF_TREE} items: ask for the tree of one of its parts.");
@@ -196,7 +197,7 @@ async fn children(
 pub type MaySee<'a> = &'a (dyn Fn(&StoredObject) -> bool + Send + Sync);
 
 /// The items that name one.
-fn naming(listed: &Listed, item: &StoredObject, limit: usize, offset: usize) -> ListQuery {
+fn referrers_query(listed: &Listed, item: &StoredObject, limit: usize, offset: usize) -> ListQuery {
     ListQuery {
         type_name: listed.type_name.to_owned(),
         projects: item.project.iter().cloned().collect(),
@@ -238,7 +239,7 @@ pub async fn page_where(
     }
 }
 
-/// What a filter means: the type's own meaning, or for the name of a property its value.
+/// Parses a filter. The name of a string property matches its value; the type parses any other.
 fn filter(entry: &TypeEntry, name: &str, value: &str) -> Result<Filter, Refusal> {
     match entry.stored_schema().property(name) {
         Some(property) if property.kind == Kind::String && !property.refers_to.is_empty() => {

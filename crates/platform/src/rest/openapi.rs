@@ -15,11 +15,11 @@ pub struct TypeSchemas {
     pub create: Json,
     /// The body of an update: nothing is required, and `null` clears an optional property.
     pub update: Json,
-    /// What the routes answer.
+    /// The object as the routes return it.
     pub representation: Json,
 }
 
-/// What the objects of a type hold, for whoever makes requests out of flags: its title and schema.
+/// A type's title and the schema of its objects, for building requests from command-line flags.
 pub fn rest_schema(type_name: &str) -> Option<(&'static str, Arc<Schema>)> {
     let entry = PlatformCatalog::shared().entry(type_name)?;
     Some((entry.definition().title, Arc::clone(entry.stored_schema())))
@@ -77,8 +77,7 @@ fn property_schema(property: &PropertySchema) -> Json {
     one_of(forms(property, shape.cloned().unwrap_or_default()), property)
 }
 
-/// What a value of a property can be, with what is said of it beyond its kind; nothing of one that can
-/// be anything.
+/// The JSON Schemas that a property's value may match, based on `form`. Empty if the value can be anything.
 fn forms(property: &PropertySchema, mut form: Map<String, Json>) -> Vec<Json> {
     if let Some(kind) = property.kind.name() {
         form.insert("type".to_owned(), json!(kind));

@@ -4,7 +4,7 @@ use super::handlers::served;
 use crate::{
     Caller, Completeness, Platform, PlatformError, Refusal, TypeEntry,
     document::Document,
-    draft::{self, Given},
+    draft::{self, WriteInput},
     ids::new_id,
     rest::body,
     view::representation,
@@ -37,7 +37,7 @@ impl Platform {
         }
         let entry = served(&TypeName::from(TYPE))?;
         let given = prices.into_iter().map(|price| {
-            Ok(Given {
+            Ok(WriteInput {
                 properties: Secret::new(body::of_create(&entry, Some(project), price)?),
                 secret_paths: Vec::new(),
                 kept_paths: Vec::new(),
@@ -73,7 +73,7 @@ fn existing(
     tx: &mut dyn DomainTx,
     entry: &TypeEntry,
     project: &ProjectId,
-    given: &Given,
+    given: &WriteInput,
 ) -> Result<Option<formwork_store_core::StoredObject>, DomainError> {
     let now = tx.now()?;
     let mut members = given.properties.expose().as_object().cloned().unwrap_or_default();

@@ -36,19 +36,19 @@ pub struct RestRoute {
     pub gated_as: &'static [(&'static str, &'static str)],
     /// The methods that update an item.
     pub update_modes: &'static [UpdateMode],
-    /// What follows the item's id in the path of an update (`/metadata`).
+    /// The suffix after the item's id in the path of an update (`/metadata`).
     pub update_suffix: &'static str,
     /// The query parameters that narrow a list, beside `limit` and `offset`.
     pub list_filters: &'static [&'static str],
-    /// What a successful create answers.
+    /// The HTTP status of a successful create.
     pub create_status: u16,
     /// Whether a create may answer 200 with what is there already.
     pub answers_existing: bool,
-    /// What a successful delete answers.
+    /// The response to a successful delete.
     pub delete_status: DeleteStatus,
     /// Whether a delete takes `?force=true`.
     pub force: bool,
-    /// What else can be done with an item.
+    /// The further operations on an item.
     pub actions: &'static [RestAction],
 }
 
@@ -61,18 +61,18 @@ pub struct RestParent {
     pub property: &'static str,
 }
 
-/// What can be done with an item beyond reading and writing it (`GET /traces/{trace_id}/tree`).
+/// An operation on an item beyond reading and writing it (`GET /traces/{trace_id}/tree`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RestAction {
     /// The method.
     pub method: ActionMethod,
-    /// What follows the item's path, without the slash.
+    /// The suffix after the item's path, without the slash.
     pub path: &'static str,
     /// The operation (`GetTraceTree`).
     pub operation: &'static str,
-    /// What its body holds.
+    /// The form of its body.
     pub takes: ActionBody,
-    /// What it answers if it succeeds.
+    /// The HTTP status if it succeeds.
     pub status: u16,
     /// For one that answers a page of other items: which.
     pub lists: Option<Listed>,
@@ -109,7 +109,7 @@ pub enum ActionMethod {
     Delete,
 }
 
-/// What the body of an action holds.
+/// The form of an action's body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActionBody {
     /// There is none.
@@ -125,7 +125,7 @@ pub enum ActionBody {
 pub struct ActionField {
     /// Its name.
     pub name: &'static str,
-    /// What kind of value it is.
+    /// Its JSON type.
     pub kind: Kind,
     /// Whether it must be there.
     pub required: bool,
@@ -190,7 +190,7 @@ impl RestAction {
     }
 }
 
-/// What a successful delete answers.
+/// The response to a successful delete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeleteStatus {
     /// 204, without a body.
@@ -200,7 +200,7 @@ pub enum DeleteStatus {
 }
 
 impl RestRoute {
-    /// What most routes have in common, to be completed.
+    /// The defaults that most routes share.
     pub(crate) const USUAL: Self = Self {
         type_name: "",
         path: "",

@@ -33,7 +33,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-/// What an actor said cannot lose its author. Conversations and sessions go on without theirs.
+/// An actor's messages cannot lose their author. Conversations and sessions go on without theirs.
 static DEPENDENTS: [Dependents; 3] = [
     Dependents {
         type_name: "message",
@@ -106,7 +106,7 @@ impl PlatformType for Actor {
         external_key(properties).into_iter().collect()
     }
 
-    /// Whoever introduces an actor again by its external id is shown the one there is.
+    /// Creating an actor with a known external id returns the existing one.
     fn existing(
         &self,
         tx: &mut dyn DomainTx,

@@ -3,8 +3,8 @@
 
 use super::check_texts;
 use crate::{
-    Definition, Extra, Findings, Node, Platform, PlatformType, Refusal, RestRoute, UpdateMode, scene::Scene,
-    view::iso,
+    Definition, Extra, Findings, Node, Platform, PlatformType, Refusal, RestRoute, UpdateMode,
+    scene::WriteContext, view::iso,
 };
 use formwork_core_model::{
     ActorId, DiagnosticCode, Digest, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
@@ -152,7 +152,7 @@ impl PlatformType for ApiKey {
 
     /// A new key is minted under whoever asks for it: what they may do is the most it can. Nobody
     /// else may change what it may do: a limited key could lift its own limits.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         let account = scene.after[ApiKeyRecord::SERVICE_ACCOUNT].as_str();
         if scene.before.is_some() {
             let is_maker = scene.system.get(USER_ID) == Some(&json!(scene.actor));

@@ -1,7 +1,7 @@
 //! `approval`: a tool call, a node or a transition that waits until a person decides. The agent runtime files and resolves it.
 
 use crate::records::{PAUSED, marks};
-use crate::{Definition, PlatformType, RestRoute, scene::Scene, work::runs::RUN_OF_APPROVAL};
+use crate::{Definition, PlatformType, RestRoute, scene::WriteContext, work::runs::RUN_OF_APPROVAL};
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
@@ -84,7 +84,7 @@ impl PlatformType for Approval {
         marks(system, PAUSED).into_iter().chain(run).collect()
     }
 
-    fn accompany(&self, _: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, _: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         if let Some(run) = scene.after.get(RUN_OF_APPROVAL).filter(|run| !run.is_null()) {
             scene.system.insert(RUN_OF_APPROVAL.to_owned(), run.clone());
         }

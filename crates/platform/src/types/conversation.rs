@@ -11,7 +11,7 @@ use formwork_store_core::{DomainError, DomainTx};
 pub(super) struct Conversation;
 
 const MESSAGES: &str = "ListConversationMessages";
-/// What was said in it, whichever session it was said through.
+/// Its messages, whichever session they were sent through.
 const SAID: Listed = Listed { type_name: "message", field: "conversation_id", as_tree: false };
 const TAGS: [RestAction; 3] =
     tags::actions(["GetConversationTags", "ReplaceConversationTags", "MergeConversationTags"]);

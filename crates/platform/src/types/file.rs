@@ -3,7 +3,7 @@
 
 use crate::{
     Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal, RestRoute,
-    UpdateMode, node::GAP, rest::delete_bytes, scene::Scene, tags,
+    UpdateMode, node::GAP, rest::delete_bytes, scene::WriteContext, tags,
 };
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
@@ -120,7 +120,7 @@ impl PlatformType for File {
         path_of(properties).map(path_key).into_iter().collect()
     }
 
-    fn accompany(&self, _tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, _tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         let document = scene.system.get(DOCUMENT).and_then(Json::as_str);
         if let Some(document) = document
             && (scene.changes("prefix") || scene.changes("filename"))

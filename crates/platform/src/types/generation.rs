@@ -2,14 +2,14 @@
 
 use super::reported::{self, purge, shown};
 use crate::records::{PURGED, RUNNING, marks};
-use crate::{Act, Definition, Extra, PlatformType, Refusal, document::Document, scene::Scene};
+use crate::{Act, Definition, Extra, PlatformType, Refusal, document::Document, scene::WriteContext};
 use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 
 pub(super) struct Generation;
 
-/// What was said.
+/// The properties that hold the conversation's content.
 pub(super) const CONTENT: &[&str] = &["input", "output", "error"];
 
 static EXTRAS: [Extra; 18] = [
@@ -106,7 +106,7 @@ impl PlatformType for Generation {
         reported::withhold(tx, project, properties, CONTENT)
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         reported::mark(tx, scene, CONTENT)
     }
 

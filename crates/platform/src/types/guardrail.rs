@@ -16,7 +16,7 @@ const DOCUMENT: &str = "document";
 pub(crate) const IN_DOCUMENT: &[&str] = &["class", "default_class", "guard", "escalate", "expires_in"];
 const CLASSES: &[&str] = &["A", "B", "C", "D"];
 
-/// What expressions can read of the running platform.
+/// The runtime values that expressions can read.
 const RUNTIME: &[&str] = &[
     "action",
     "tool.id",

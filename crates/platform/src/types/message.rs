@@ -6,7 +6,7 @@ use crate::{
     document::{Document, Opened},
     ids::new_id,
     rewrite::rewrite,
-    scene::Scene,
+    scene::WriteContext,
     view::iso,
 };
 use formwork_core_model::{
@@ -149,12 +149,12 @@ impl PlatformType for Message {
         [CONVERSATION_ID, ACTOR_ID].into_iter().filter_map(link).collect()
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         let id = scene.after.get("session_id").and_then(Json::as_str).unwrap_or_default();
         let Some(stored) = tx.get(id)? else { return Err(DomainError::NotFound { id: id.to_owned() }) };
         let session = Document::of(&stored)?;
         let now = tx.now()?;
-        demand_open_session(&stored, now)?;
+        ensure_session_open(&stored, now)?;
         let conversation = of_system(&session.system, CONVERSATION_ID);
         let conversation_id = conversation.as_str().unwrap_or_default();
         // A conversation can be deleted under its session; what is said then would be lost.
@@ -190,7 +190,7 @@ impl PlatformType for Message {
 ///
 /// # Errors
 /// `SESSION_CLOSED`, `SESSION_EXPIRED`.
-pub fn demand_open_session(stored: &StoredObject, now: Timestamp) -> Result<(), DomainError> {
+pub fn ensure_session_open(stored: &StoredObject, now: Timestamp) -> Result<(), DomainError> {
     let session = Document::of(stored)?;
     let id = &stored.id;
     if session.properties.get("status").and_then(Json::as_str) == Some("closed") {
@@ -229,7 +229,7 @@ pub fn append_message(
     let content =
         Opened { properties: Secret::new(properties), secrets: BTreeSet::new(), shut: BTreeSet::new() };
     let message = insert(tx, key, conversation_id, &content, about)?;
-    crate::work::lifecycle::said(tx, key, &message)?;
+    crate::work::lifecycle::message_created(tx, key, &message)?;
     Ok(message)
 }
 

@@ -41,7 +41,7 @@ mod workflow;
 pub use api_key::{ApiKeyRecord, credential_lifetime};
 pub use document::ingested;
 pub use memory::glob_matches;
-pub use message::{append_message, demand_open_session};
+pub use message::{append_message, ensure_session_open};
 pub use trigger_firing::NewFiring;
 
 use crate::{Findings, Node, PlatformType, node::GAP, versions};
@@ -89,7 +89,7 @@ pub(crate) const ALL: &[&dyn PlatformType] = &[
     &workflow::Workflow,
 ];
 
-/// What only the routes make: the traces of what agents did and were told.
+/// The record types, which only the routes create: the history of agents' inputs and actions.
 pub(crate) const RECORDS: &[&dyn PlatformType] = &[
     &message::Message,
     &generation::Generation,
@@ -174,7 +174,7 @@ fn name_key(properties: &Json) -> Vec<UniqueKey> {
     key.into_iter().collect()
 }
 
-/// What is wrong with an address, as far as it is known.
+/// The problem with an address, as far as it is known.
 fn url_problem(url: Node<'_>) -> Option<&'static str> {
     let text = url.known_text()?;
     // Where it begins with a part that is not known, nothing certain can be said.
@@ -185,7 +185,7 @@ fn url_problem(url: Node<'_>) -> Option<&'static str> {
     (!begins_with_gap && !is_address).then_some("must be an http or https URL")
 }
 
-/// What is wrong with a pattern of event names, as far as it is known: `*`, `prefix.*` or a name.
+/// The problem with a pattern of event names, as far as it is known: `*`, `prefix.*` or a name.
 fn event_pattern_problem(pattern: Node<'_>) -> Option<&'static str> {
     let text = match pattern.known_text() {
         Some(text) => text,

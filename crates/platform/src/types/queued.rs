@@ -1,4 +1,4 @@
-//! What runs and deliveries have in common: a status in the system part, and cancelling.
+//! The parts that runs and deliveries share: a status in the system part, and cancelling.
 
 use crate::{
     Act, Extra, Refusal,

@@ -7,7 +7,7 @@ use crate::{
     draft::CHANGED_BY,
     records::{PAUSED, PURGED, UNFINISHED},
     rewrite::{clear, rewrite},
-    scene::Scene,
+    scene::WriteContext,
     view::{iso, representation},
 };
 use formwork_core_model::{InstanceKey, Json, ProjectId, Timestamp};
@@ -142,7 +142,7 @@ fn keeps_none(tx: &mut dyn DomainTx, project: &ProjectId, agent: Option<&Json>) 
 /// Marks a record whose content is not kept as one that was purged; one that has content again is not.
 pub(super) fn mark(
     tx: &mut dyn DomainTx,
-    scene: &mut Scene<'_>,
+    scene: &mut WriteContext<'_>,
     content: &[&str],
 ) -> Result<(), DomainError> {
     let has_content = content.iter().any(|name| scene.after.get(*name).is_some());
@@ -173,7 +173,8 @@ pub(super) fn links(system: &Map<String, Json>) -> Vec<Link> {
 pub(crate) fn purge_before(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
-    (type_name, content): (&str, &[&str]),
+    type_name: &str,
+    content: &[&str],
     project: &ProjectId,
     before: Timestamp,
 ) -> Result<usize, DomainError> {

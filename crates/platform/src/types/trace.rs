@@ -2,14 +2,14 @@
 
 use super::reported::{self, purge, shown};
 use crate::records::PURGED;
-use crate::{Act, Definition, Extra, PlatformType, scene::Scene};
+use crate::{Act, Definition, Extra, PlatformType, scene::WriteContext};
 use formwork_core_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
 pub(super) struct Trace;
 
-/// What was done and said.
+/// The properties that hold the trace's content.
 pub(super) const CONTENT: &[&str] = &["steps", "error"];
 
 static EXTRAS: [Extra; 6] = [
@@ -59,7 +59,7 @@ impl PlatformType for Trace {
         reported::withhold(tx, project, properties, CONTENT)
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         reported::mark(tx, scene, CONTENT)
     }
 

@@ -6,7 +6,7 @@ use crate::{
     Reference, Refusal, RestAction, RestRoute, UpdateMode,
     cron::{Cron, CronError},
     references,
-    scene::Scene,
+    scene::WriteContext,
     signing,
     work::{self, NEXT_FIRE_AT},
 };
@@ -183,7 +183,7 @@ impl PlatformType for Trigger {
 
     /// A trigger's firings run as the caller who last set what it does, so nobody can use a trigger to act as someone
     /// else.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         if DEEDS.iter().any(|property| scene.changes(property)) {
             scene.system.insert(CREATED_BY.to_owned(), json!(scene.actor));
         }

@@ -4,7 +4,7 @@ use super::queued::shown;
 use crate::{
     Act, ActionField, Completeness, Definition, Extra, PlatformCatalog, PlatformType, Refusal, RestRoute,
     document::Document,
-    draft::{self, Given},
+    draft::{self, WriteInput},
     ids::new_id,
     view::representation,
     work,
@@ -19,7 +19,7 @@ pub(super) struct TriggerFiring;
 const NAME: &str = "trigger_firing";
 /// The operation that fires a trigger.
 pub(super) const FIRE: &str = "FireTrigger";
-/// What firing takes along.
+/// The fields of a request to fire a trigger.
 pub(super) static FIELDS: [ActionField; 2] = [
     ActionField {
         name: "input",
@@ -150,7 +150,7 @@ impl NewFiring<'_> {
         let members = |value: &Json| value.as_object().cloned().unwrap_or_default();
         let mut input: Map<String, Json> = members(&properties["input"]);
         input.extend(members(self.input));
-        let given = Given {
+        let given = WriteInput {
             properties: Secret::new(json!({
                 "trigger_id": object.id,
                 "source": self.source,

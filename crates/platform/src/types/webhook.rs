@@ -3,7 +3,7 @@
 use super::{event_pattern_problem, url_problem, webhook_url};
 use crate::{
     Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, RestAction, RestRoute,
-    UpdateMode, scene::Scene, signing, work,
+    UpdateMode, scene::WriteContext, signing, work,
 };
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
@@ -97,7 +97,7 @@ impl PlatformType for Webhook {
         }
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         work::mark_new(scene);
         work::notifications::note_subscriber(scene);
         work::audit_feed::follow(tx, scene.id, scene.after, scene.system)

@@ -112,11 +112,13 @@ pub fn pass_on(
         Some(id) => is_allowed(id, tx.get(id)?.as_ref(), &Event { resource_id: "*", ..event }),
         None => true,
     };
-    for record in records.iter().filter(|_| passes && permitted == Some(&subscription.subscriber)) {
-        let event = Event { resource_id: &record.subject, data: &shown(record), ..event };
-        for write in subscription.writes(&event, tx.now()?) {
-            if let ObjectWrite::Insert(object) = write {
-                tx.insert(object)?;
+    if passes && permitted == Some(&subscription.subscriber) {
+        for record in records {
+            let event = Event { resource_id: &record.subject, data: &shown(record), ..event };
+            for write in subscription.writes(&event, tx.now()?) {
+                if let ObjectWrite::Insert(object) = write {
+                    tx.insert(object)?;
+                }
             }
         }
     }

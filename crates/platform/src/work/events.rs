@@ -35,7 +35,7 @@ pub struct Event<'a> {
     pub resource_type: &'a str,
     /// The id of that object.
     pub resource_id: &'a str,
-    /// What receivers are told. It is stored and sent as it is, so it must hold no secret.
+    /// The payload's `data`. It is stored and sent as it is, so it must hold no secret.
     pub data: &'a Json,
 }
 

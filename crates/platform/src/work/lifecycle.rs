@@ -1,4 +1,4 @@
-//! What follows when an object is created, changed or deleted. Every write passes here, whether a route, a deploy, the
+//! Emits the events for a created, changed or deleted object. Every write passes here, whether a route, a deploy, the
 //! runtime or a cascade makes it.
 
 use super::events::{Event, emit, emit_lazily};
@@ -40,7 +40,8 @@ fn data(object: &StoredObject) -> Result<Json, DomainError> {
 fn announce(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
-    (object, name): (&StoredObject, &str),
+    object: &StoredObject,
+    name: &str,
     data: impl FnOnce() -> Result<Json, DomainError>,
 ) -> Result<(), DomainError> {
     let Some(project) = &object.project else { return Ok(()) };
@@ -60,21 +61,21 @@ pub(crate) fn created(
         return task::place(tx, key, &object, None, &task::Mover::plain(None, actor, &object));
     }
     if object.type_name == "message" {
-        said(tx, key, &object)?;
+        message_created(tx, key, &object)?;
     } else if let Some(family) = family(&object) {
-        announce(tx, key, (&object, &format!("{family}.created")), || data(&object))?;
+        announce(tx, key, &object, &format!("{family}.created"), || data(&object))?;
     }
     Ok(object)
 }
 
 /// A new message. The copies that a fork makes are not announced.
-pub(crate) fn said(
+pub(crate) fn message_created(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
     message: &StoredObject,
 ) -> Result<(), DomainError> {
     let system = &message.doc["system"];
-    announce(tx, key, (message, "conversations.message.created"), || {
+    announce(tx, key, message, "conversations.message.created", || {
         let mut data = data(message)?;
         data["conversationId"] = system["conversation_id"].clone();
         Ok(data)
@@ -83,7 +84,7 @@ pub(crate) fn said(
         return Ok(());
     };
     let trace = tx.get(id)?.map(|generation| generation.doc["properties"]["trace_id"].clone());
-    announce(tx, key, (message, "conversations.message.generated"), || {
+    announce(tx, key, message, "conversations.message.generated", || {
         let conversation = &system["conversation_id"];
         let agent = &system["agent_id"];
         Ok(json!({ "conversationId": conversation, "agentId": agent, "generationId": id, "traceId": trace }))
@@ -118,23 +119,23 @@ pub(crate) fn changed(
                 before.doc["system"]["generating_at"].is_null() || differs("system", "generation_id");
             if is_next && !after.doc["system"]["generating_at"].is_null() {
                 let data = || Ok(json!({ "sessionId": after.id }));
-                announce(tx, key, (after, "sessions.generation.started"), data)?;
+                announce(tx, key, after, "sessions.generation.started", data)?;
             }
             if differs("properties", "tags") {
                 let tags = || Ok(json!({ "tags": data(after)?["tags"] }));
-                announce(tx, key, (after, "sessions.tags.updated"), tags)?;
+                announce(tx, key, after, "sessions.tags.updated", tags)?;
             }
         }
         _ => {}
     }
     if matches!(&*after.type_name, "generation" | "trace") && before.doc["system"][PURGED].is_null() {
         if !after.doc["system"][PURGED].is_null() {
-            announce(tx, key, (after, &format!("{}s.content_purged", after.type_name)), || data(after))?;
+            announce(tx, key, after, &format!("{}s.content_purged", after.type_name), || data(after))?;
         }
     } else if let Some(family) = family(after)
         && before.doc["properties"] != after.doc["properties"]
     {
-        announce(tx, key, (after, &format!("{family}.updated")), || data(after))?;
+        announce(tx, key, after, &format!("{family}.updated"), || data(after))?;
     }
     Ok(())
 }
@@ -150,7 +151,7 @@ fn waits_for_client(
         return Ok(());
     }
     let Some(session) = session.map(|id| tx.get(id)).transpose()?.flatten() else { return Ok(()) };
-    announce(tx, key, (&session, "sessions.generation.requires_action"), || {
+    announce(tx, key, &session, "sessions.generation.requires_action", || {
         Ok(
             json!({ "sessionId": session.id, "generationId": generation.id, "traceId": properties["trace_id"] }),
         )
@@ -165,11 +166,11 @@ pub(crate) fn deleted(
     match (object.type_name.as_str(), family(object)) {
         ("task", _) => task::abandon(tx, key, object),
         ("orchestration_run", _) => task::wake_those_awaiting(tx, &object.id),
-        ("message", _) => announce(tx, key, (object, "conversations.message.deleted"), || {
+        ("message", _) => announce(tx, key, object, "conversations.message.deleted", || {
             Ok(json!({ "id": object.id, "conversationId": object.doc["system"]["conversation_id"] }))
         }),
         (_, Some(family)) => {
-            announce(tx, key, (object, &format!("{family}.deleted")), || Ok(json!({ "id": object.id })))
+            announce(tx, key, object, &format!("{family}.deleted"), || Ok(json!({ "id": object.id })))
         }
         _ => Ok(()),
     }

@@ -6,7 +6,7 @@
 
 use super::events::{Event, delivery, is_allowed, listens, payload};
 use super::queue::{self, Entry, Kind};
-use crate::scene::Scene;
+use crate::scene::WriteContext;
 use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_store_core::{ListQuery, ObjectWrite, Reader, StoreError, StoredObject};
 use serde_json::json;
@@ -19,7 +19,7 @@ pub(crate) const SUBSCRIBER: &str = "subscriber";
 pub(crate) const BODY: &str = "body";
 
 /// Makes the writer of a webhook its subscriber, if the write decides what is sent or where.
-pub(crate) fn note_subscriber(scene: &mut Scene<'_>) {
+pub(crate) fn note_subscriber(scene: &mut WriteContext<'_>) {
     // An absent property and a null one are the same.
     let differs =
         |before: &Json| ["url", "events", "policy_id"].iter().any(|name| before[name] != scene.after[name]);

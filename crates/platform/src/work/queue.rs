@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 /// The name that paused entries link to.
 const PAUSED: &str = "queue:paused";
 
-/// What an entry is for. Each kind is read separately, so that a backlog of one does not delay the others.
+/// The kind of work of an entry. Each kind is read separately, so that a backlog of one does not delay the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
@@ -73,7 +73,7 @@ impl Kind {
 /// The entry of a record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// What it is for.
+    /// The kind of work.
     pub kind: Kind,
     /// The id of the record.
     pub record: String,

@@ -109,7 +109,7 @@ pub fn discard(
     }
     let error = json!({ "code": WireCode::Canceled.as_str(), "message": DISCARDED });
     match kind {
-        Kind::Task => return tasks::discard(tx, key, &object, (error, actor)),
+        Kind::Task => return tasks::discard(tx, key, &object, error, actor),
         Kind::AuditFeed => return audit_feed::restart(tx, key, &object),
         _ => {}
     }
@@ -145,7 +145,7 @@ fn discard_marked(
     actor: &ActorId,
 ) -> Result<(), DomainError> {
     for task in tasks::awaiting(tx, &object.id)? {
-        tasks::release(tx, key, &task, (DISCARDED, actor))?;
+        tasks::release(tx, key, &task, DISCARDED, actor)?;
     }
     if object.type_name == "trigger" {
         let inactive = rewrite(tx, key, object, |document| {

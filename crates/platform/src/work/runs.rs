@@ -1,4 +1,4 @@
-//! What ties an orchestration run to the records that it waits for: its approvals and its child runs.
+//! Links an orchestration run to the records that it waits for: its approvals and its child runs.
 
 use super::queue::{self, Kind};
 use super::{Event, emit, restored};

@@ -5,7 +5,7 @@
 //! another type, implement `PlatformType::was_inert`, and ask [`is_paused`] before acting on it.
 
 use super::{audit_feed, reschedule, restored};
-use crate::{PlatformCatalog, RestRoute, rewrite::rewrite, scene::Scene, versions::VERSION};
+use crate::{PlatformCatalog, RestRoute, rewrite::rewrite, scene::WriteContext, versions::VERSION};
 use formwork_core_model::{InstanceKey, Json};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
@@ -26,14 +26,14 @@ pub(crate) fn acts_at(system: &Map<String, Json>, version: u64) -> bool {
 }
 
 /// Marks a webhook or trigger that is being created. An update does not resume a paused one.
-pub(crate) fn mark_new(scene: &mut Scene<'_>) {
+pub(crate) fn mark_new(scene: &mut WriteContext<'_>) {
     if scene.before.is_none() {
         scene.system.insert(LIVE.to_owned(), json!(true));
     }
 }
 
 /// Marks an object that had no inert setting before this write: any that it has now was written to be run.
-pub(crate) fn mark_unless_inert(scene: &mut Scene<'_>, was_inert: fn(&Json) -> bool) {
+pub(crate) fn mark_unless_inert(scene: &mut WriteContext<'_>, was_inert: fn(&Json) -> bool) {
     if !scene.before.is_some_and(was_inert) {
         let version = scene.system.get(VERSION).and_then(Json::as_u64).unwrap_or(0);
         scene.system.entry(ACTS_FROM).or_insert(json!(version));

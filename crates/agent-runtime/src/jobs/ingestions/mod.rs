@@ -105,7 +105,7 @@ async fn ingest(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         ensure_not_ingested(&source)?;
         tx.audit(permit)?;
         tx.wake();
-        let object = ingested::create(tx.raw, tx.key, &source, (properties, &state), &actor)?;
+        let object = ingested::create(tx.raw, tx.key, &source, properties, &state, &actor)?;
         Ok(Record { object, project: source.project })
     });
     answer(&runtime, created.await?, wait).await

@@ -1,7 +1,7 @@
 //! The routes that start and continue an orchestration run, and its reaction to decisions on its approvals.
 
 use super::graph::Graph;
-use super::progress::Outcome;
+use super::progress::NodeOutcome;
 use super::record::{Change, RUN, RunFacts, RunProperties, Status, graph_of, progress_of};
 use super::spec::Kind;
 use super::start::{NewRun, START, StartedBy, check_input, start};
@@ -164,7 +164,7 @@ async fn submit_input(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         };
         progress.ensure_awaits_input(&node_id)?;
         let node = graph.node(&node_id).ok_or_else(|| Error::not_found("node", &node_id))?;
-        progress.settle(node, Ok(Outcome::Done(output.into())), tx.now()?);
+        progress.settle(node, Ok(NodeOutcome::Done(output.into())), tx.now()?);
         queue::push(tx.raw, queue::Kind::Run, &run.id)?;
         tx.audit(permit)?;
         Change::to(Status::Queued).write(tx, &run, Some(&progress))

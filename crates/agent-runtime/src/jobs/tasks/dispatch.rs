@@ -1,11 +1,11 @@
 //! One attempt at the action of a task's state, as whoever last moved the task.
 
-use crate::generation::{self, Afterwards, Outcome, Request};
+use crate::generation::{self, ApprovalProgress, Outcome, Request};
 use crate::jobs::{ask, authorise_work, call_tool, needs_client, runs};
 use crate::tools::Invocation;
 use crate::{Caller, Code, Error, Record, Result, Runtime, StoredCaller, egress, logic};
 use formwork_model::{Json, WireCode};
-use formwork_platform::work::tasks::{ActionSecrets, Dispatch, Standing, Target, task_data};
+use formwork_platform::work::tasks::{ActionSecrets, Dispatch, Target, TaskState, task_data};
 use formwork_secret::Redactor;
 use serde::Deserialize;
 use serde_json::{Map, json};
@@ -19,7 +19,7 @@ const MOST_OF_MESSAGES: usize = 256 << 10;
 /// An attempt to make.
 pub(super) struct Job {
     pub(super) task: Record,
-    pub(super) standing: Standing,
+    pub(super) standing: TaskState,
     pub(super) dispatch: Dispatch,
     pub(super) secrets: Option<ActionSecrets>,
     /// The idempotency key. It is the same when a crash repeats the attempt.
@@ -39,7 +39,7 @@ pub(super) enum Step {
 }
 
 /// The data of a task's expressions.
-pub(super) fn data(task: &Record, standing: &Standing) -> Json {
+pub(super) fn data(task: &Record, standing: &TaskState) -> Json {
     json!({ "task": task_data(&task.id, &task.doc["properties"], standing) })
 }
 
@@ -95,7 +95,7 @@ pub(super) async fn perform(runtime: &Runtime, job: &Job) -> Result<Step> {
     }
 }
 
-/// Whoever last moved the task, with the permissions of this moment and the task's tool context.
+/// The caller who last moved the task, with the permissions of this moment and the task's tool context.
 async fn caller(runtime: &Runtime, Job { task, standing, .. }: &Job) -> Result<Caller> {
     let mut caller = runtime.restore(&task.parse::<StoredCaller>(&standing.caller)?).await?;
     let context = standing.open_tool_context(&runtime.key, &task.id).ok_or_else(|| {
@@ -150,21 +150,21 @@ async fn after_approvals(runtime: &Runtime, Job { task, standing, .. }: &Job) ->
         Ok(Step::Waits { generation_id, approvals, pause: APPROVAL_POLL_INTERVAL })
     };
     match generation::after_approvals(runtime, &task.project, &standing.approvals).await? {
-        Afterwards::Running => waits(Vec::new()),
+        ApprovalProgress::Running => waits(Vec::new()),
         // The task keeps those that a follow-up asked for too, to withdraw them when it leaves the state.
-        Afterwards::Undecided(pending) => waits(pending),
-        Afterwards::Refused { approval_id, approval } => {
+        ApprovalProgress::Undecided(pending) => waits(pending),
+        ApprovalProgress::Refused { approval_id, approval } => {
             let message = format!(
                 "The agent's call did not run: approval '{approval_id}' is {}.",
                 approval.status.as_str()
             );
             Err(Error::new(Code::TaskActionFailed, message).with("approval_id", approval_id))
         }
-        Afterwards::Blocked(meta) => Err(Error {
+        ApprovalProgress::Blocked(meta) => Err(Error {
             meta,
             ..Error::new(Code::GuardrailBlocked, "A guardrail stopped the agent's approved call.")
         }),
-        Afterwards::Done(outcome) => answered(*outcome),
+        ApprovalProgress::Done(outcome) => answered(*outcome),
     }
 }
 

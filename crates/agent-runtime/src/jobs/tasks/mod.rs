@@ -16,7 +16,7 @@ use super::lease::{Lease, until};
 use crate::{Code, Record, Result, Runtime, Tx};
 use dispatch::{Job, Step};
 use formwork_model::{ActorId, Timestamp, WireCode};
-use formwork_platform::work::tasks::{self, ActiveDispatch, Automation, Machine, Standing, Work};
+use formwork_platform::work::tasks::{self, ActiveDispatch, Automation, TaskState, Work, WorkflowVersion};
 use serde_json::json;
 
 /// Does what is due for a claimed task.
@@ -53,12 +53,12 @@ pub(super) async fn advance(runtime: &Runtime, lease: &Lease) -> Result<()> {
 fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
     let now = tx.now()?;
     let task =
-        if Standing::of(&task)?.stalls_at.is_some_and(|due| due <= now) { stall(tx, &task)? } else { task };
-    let mut standing = Standing::of(&task)?;
+        if TaskState::of(&task)?.stalls_at.is_some_and(|due| due <= now) { stall(tx, &task)? } else { task };
+    let mut standing = TaskState::of(&task)?;
     if standing.awaited_run().map(|run| tx.raw.get(run)).transpose()?.flatten().is_some() {
         return outcome::settle(tx, &task, Step::Started).map(|()| None);
     }
-    let machine = Machine::of(tx.raw, tx.key, &task)?;
+    let machine = WorkflowVersion::of(tx.raw, tx.key, &task)?;
     let is_due =
         standing.awaited_run().is_some() || standing.attempt.is_some_and(|attempt| attempt.due <= now);
     let due_attempt = if is_due { standing.attempt } else { None };
@@ -83,7 +83,7 @@ fn begin(tx: &mut Tx<'_>, task: Record) -> Result<Option<Job>> {
 
 /// Sends `tasks.stalled`, once for each stay in a state.
 fn stall(tx: &mut Tx<'_>, task: &Record) -> Result<Record> {
-    let standing = Standing { stalls_at: None, ..Standing::of(task)? };
+    let standing = TaskState { stalls_at: None, ..TaskState::of(task)? };
     let object = standing.save(tx.raw, tx.key, task)?;
     tasks::announce(tx.raw, tx.key, &object, "stalled", json!({ "state": standing.state }))?;
     tx.wake();

@@ -1,9 +1,9 @@
 //! Transitions with their approvals, and the limit on moves that no person makes.
 
-use crate::guardrails::{Approval, EXPIRES_IN, Filing, Status, Subject};
+use crate::guardrails::{Approval, ApprovalSubject, EXPIRES_IN, Filing, Status};
 use crate::{Code, Error, Record, Result, Tx};
 use formwork_model::ActorId;
-use formwork_platform::work::tasks::{self, Move, Moved, Standing};
+use formwork_platform::work::tasks::{self, Move, Moved, TaskState};
 use serde_json::json;
 
 /// How many moves in a row actions and tools may make.
@@ -13,7 +13,7 @@ const LONGEST_CHAIN: u32 = 50;
 pub(super) fn take(tx: &mut Tx<'_>, task: &Record, request: Move) -> Result<Record> {
     let id = &task.id;
     let name = &request.transition;
-    if request.by.is_machine && Standing::of(task)?.automation_chain_depth >= LONGEST_CHAIN {
+    if request.by.is_machine && TaskState::of(task)?.automation_chain_depth >= LONGEST_CHAIN {
         let message = format!(
             "Task '{id}' has made {LONGEST_CHAIN} moves in a row without a person, so '{name}' was not taken. Check the \
              workflow for a cycle, and go on with `formwork transition-task`."
@@ -23,7 +23,8 @@ pub(super) fn take(tx: &mut Tx<'_>, task: &Record, request: Move) -> Result<Reco
     let object = match tasks::transition(tx.raw, tx.key, task, &request)? {
         Moved::Done(object) => object,
         Moved::NeedsApproval(to) => {
-            let subject = Subject::TaskTransition { task_id: id.clone(), task_transition: name.clone() };
+            let subject =
+                ApprovalSubject::TaskTransition { task_id: id.clone(), task_transition: name.clone() };
             let comment =
                 request.comment.as_ref().map(|comment| format!(" The request's comment: {comment}"));
             let filing = Filing {
@@ -54,7 +55,7 @@ pub(crate) fn decided(tx: &mut Tx<'_>, id: &str, approval: &Approval) -> Result<
             (Status::Rejected, Some(reason)) => format!("Approval {id} was rejected: {reason}"),
             _ => format!("Approval {id} expired."),
         };
-        tasks::release(tx.raw, tx.key, &task, (&why, &actor))?;
+        tasks::release(tx.raw, tx.key, &task, &why, &actor)?;
     }
     tx.wake();
     Ok(())

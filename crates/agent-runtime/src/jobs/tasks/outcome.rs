@@ -7,7 +7,7 @@ use crate::jobs::limits::{DEEPEST, abridged, cut};
 use crate::{Code, Error, Record, Result, StoredCaller, Tx, logic};
 use formwork_model::{Json, WireCode, depth};
 use formwork_platform::work::tasks::{
-    self, Action, Attempt, Automation, Cause, Machine, Move, Mover, Principal, Standing, Target,
+    self, Action, Attempt, Automation, Cause, Move, Mover, Principal, Target, TaskState, WorkflowVersion,
 };
 use serde::Deserialize;
 use serde_json::json;
@@ -37,15 +37,15 @@ struct Failure {
 /// A task whose attempt has an outcome to store.
 struct Settling {
     task: Record,
-    standing: Standing,
+    standing: TaskState,
     action: Action,
     cause: Cause,
 }
 
 /// Ends the claim on the task.
 pub(super) fn settle(tx: &mut Tx<'_>, task: &Record, step: Step) -> Result<()> {
-    let standing = Standing::of(task)?;
-    let action = Machine::of(tx.raw, tx.key, task)?.action(&standing.state).ok().flatten();
+    let standing = TaskState::of(task)?;
+    let action = WorkflowVersion::of(tx.raw, tx.key, task)?.action(&standing.state).ok().flatten();
     let action =
         action.ok_or_else(|| Error::internal(format!("the state of '{}' has no action", task.id)))?;
     let tool_id =

@@ -7,7 +7,7 @@ use crate::{Caller, Code, Error, Lineage, Record, Result, Runtime, StoredCaller,
 use formwork_http::Method;
 use formwork_model::{Json, ProjectId, Secret, WireCode};
 use formwork_platform::records::iso;
-use formwork_platform::work::tasks::{self, Cause, Machine, Move, Mover, Principal, Standing};
+use formwork_platform::work::tasks::{self, Cause, Move, Mover, Principal, TaskState, WorkflowVersion};
 use serde::Deserialize;
 use serde_json::{Map, json};
 use std::sync::Arc;
@@ -113,11 +113,11 @@ async fn create(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         ..mover(&call, &caller, &kept(&caller, &project), tool_context.as_ref())?
     };
     let created = runtime.write(move |tx| {
-        let task = tasks::create(tx.raw, tx.key, &project, (properties.into(), state.as_deref()), &by)?;
+        let task = tasks::create(tx.raw, tx.key, &project, properties.into(), state.as_deref(), &by)?;
         // The refusal undoes the transaction.
-        if let Some(state) = state
-            .filter(|state| Machine::of(tx.raw, tx.key, &task).is_ok_and(|machine| !machine.has_state(state)))
-        {
+        if let Some(state) = state.filter(|state| {
+            WorkflowVersion::of(tx.raw, tx.key, &task).is_ok_and(|machine| !machine.has_state(state))
+        }) {
             return Err(Error::new(
                 Code::TaskStateNotFound,
                 format!("The workflow has no state '{state:.200}'."),
@@ -154,7 +154,7 @@ async fn transition(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid("`note` is another name for `comment`: send only one of them"));
     }
     let mut kept = kept(&caller, &task.project);
-    if let Ok(earlier) = task.parse::<StoredCaller>(&Standing::of(&task)?.caller)
+    if let Ok(earlier) = task.parse::<StoredCaller>(&TaskState::of(&task)?.caller)
         && call.is_from_tool()
     {
         // The task's chain limits such moves. The depth limits only tasks that create each other.
@@ -183,7 +183,7 @@ async fn history(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid(message));
     }
     let mut shown = entries.iter().map(Record::shown).collect::<Result<Vec<_>>>()?;
-    let Standing { placement, state, .. } = Standing::of(&task)?;
+    let TaskState { placement, state, .. } = TaskState::of(&task)?;
     // An earlier version did not store how a task began.
     let first = shown.first().map_or(json!(state), |entry| entry["from_state"].clone());
     let (first, kind, id) = placement

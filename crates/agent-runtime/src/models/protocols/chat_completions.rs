@@ -89,7 +89,7 @@ fn answer(request: &Request<'_>, blocks: &[Block]) -> Json {
             Block::Thought(members) => fill(&mut message, members),
             Block::Text { text, .. } => said.push_str(text),
             Block::Call { id, name, arguments, extra } => {
-                let unsigned = (calls.is_empty() && request.facts.demands_signature())
+                let unsigned = (calls.is_empty() && request.facts.requires_signature())
                     .then(|| json!({ "google": { "thought_signature": super::gemini::UNSIGNED } }));
                 calls.push(present(&json!({
                     "id": id, "type": "function", "function": { "name": name, "arguments": arguments },
@@ -105,7 +105,7 @@ fn answer(request: &Request<'_>, blocks: &[Block]) -> Json {
         content => *content = said.into(),
     }
     message["tool_calls"] = list(calls);
-    let is_demanded = request.facts.demands_reasoning_content() && request.settings.kind != Kind::Groq;
+    let is_demanded = request.facts.requires_reasoning_content() && request.settings.kind != Kind::Groq;
     if is_demanded && !request.tools.is_empty() {
         fill(&mut message, &json!({ "reasoning_content": "" }));
     }

@@ -92,7 +92,7 @@ fn turn(request: &Request<'_>, turn: &Turn) -> (&'static str, Vec<Json>) {
         }
         Turn::Model(blocks) => {
             // Only the first call of a turn has a signature.
-            let mut unsigned = request.facts.demands_signature().then_some(UNSIGNED);
+            let mut unsigned = request.facts.requires_signature().then_some(UNSIGNED);
             let parts = blocks.iter().filter_map(|block| match block {
                 Block::Thought(part) => Some(part.clone()),
                 Block::Text { text, extra } => {

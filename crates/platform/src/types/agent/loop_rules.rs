@@ -1,4 +1,4 @@
-//! What steers an agent's loop: tool choice, stop conditions, rules for single steps.
+//! The settings of an agent's loop: tool choice, stop conditions, rules for single steps.
 
 use crate::{
     Findings, Node,

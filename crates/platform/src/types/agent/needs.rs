@@ -1,4 +1,4 @@
-//! What an agent cannot run without, beyond the ids in its current properties: a tool that its `tool_choice` demands,
+//! The objects that an agent needs, beyond the ids in its current properties: a tool that its `tool_choice` demands,
 //! and the models and guardrails of the versions in its release.
 
 use crate::{Node, PlatformCatalog, Refusal};

@@ -1,7 +1,7 @@
 //! Cutting a text into chunks: by page, not at all, or by size with an overlap. Sizes are in
 //! characters, so that no character is ever cut.
 
-/// What ends a page.
+/// The character that ends a page.
 const FORM_FEED: char = '\u{c}';
 
 /// How to cut.
@@ -14,7 +14,7 @@ pub(super) struct ChunkConfig {
     pub(super) overlap: usize,
 }
 
-/// What a chunk is.
+/// The unit of chunking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Strategy {
     Page,

@@ -53,7 +53,7 @@ pub struct Ingestion {
     pub total_pages: Option<usize>,
     /// The pages that have none, from 1.
     pub skipped_pages: Vec<usize>,
-    /// What the runtime keeps of the open attempt; null if there is none.
+    /// The runtime's state of the open attempt; null if there is none.
     pub attempt: Json,
 }
 
@@ -134,7 +134,8 @@ pub fn create(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
     source: &StoredObject,
-    (mut properties, state): (Json, &Ingestion),
+    mut properties: Json,
+    state: &Ingestion,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
     let entry = entry("document")?;
@@ -189,10 +190,11 @@ pub fn finish(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
     document: &StoredObject,
-    (text, changes): (String, Json),
+    text: String,
+    changes: &Json,
     state: &Ingestion,
 ) -> Result<StoredObject, DomainError> {
-    check(&changes)?;
+    check(changes)?;
     let mut stored = Document::of(document)?;
     let changes = changes.as_object().cloned().unwrap_or_default();
     for (name, value) in changes.into_iter().chain([(CONTENT.to_owned(), Json::String(text))]) {
@@ -209,7 +211,7 @@ pub fn finish(
     }
     let project =
         document.project.as_ref().ok_or_else(|| DomainError::NotFound { id: document.id.clone() })?;
-    write_chunks(tx, key, (project, &document.id), &stored.properties, false)?;
+    write_chunks(tx, key, project, &document.id, &stored.properties, false)?;
     state.put(tx, &document.id, &mut stored.system)?;
     rewrite(tx, key, document, |old| *old = stored)
 }

@@ -6,8 +6,8 @@ pub mod ingested;
 use super::{check_least, file};
 use crate::{
     Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal, RestRoute,
-    UpdateMode, document::Document as StoredForm, ids::new_id, rest::Filter, rewrite::rewrite, scene::Scene,
-    tags,
+    UpdateMode, document::Document as StoredForm, ids::new_id, rest::Filter, rewrite::rewrite,
+    scene::WriteContext, tags,
 };
 use chunks::{ChunkConfig, Strategy};
 use formwork_core_model::{
@@ -157,7 +157,7 @@ impl PlatformType for Document {
         &[FILE_ID]
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         match Ingestion::within(scene.system) {
             Some(state) => follow_edit(tx, scene, state)?,
             // Such a document was not created from a text, so its file must not be overwritten with one.
@@ -166,7 +166,7 @@ impl PlatformType for Document {
         }
         if ["content", "chunk_strategy", "chunk_size", "chunk_overlap"].iter().any(|name| scene.changes(name))
         {
-            write_chunks(tx, scene.key, (scene.project, scene.id), scene.after, scene.is_secret(CONTENT))?;
+            write_chunks(tx, scene.key, scene.project, scene.id, scene.after, scene.is_secret(CONTENT))?;
         }
         Ok(())
     }
@@ -207,7 +207,11 @@ fn text_of<'a>(properties: &'a Json, name: &str) -> Option<&'a str> {
 
 /// The file of an ingested document follows its path. A text that somebody writes ends an open attempt, which would
 /// overwrite it.
-fn follow_edit(tx: &mut dyn DomainTx, scene: &mut Scene<'_>, state: Ingestion) -> Result<(), DomainError> {
+fn follow_edit(
+    tx: &mut dyn DomainTx,
+    scene: &mut WriteContext<'_>,
+    state: Ingestion,
+) -> Result<(), DomainError> {
     if scene.changes(CONTENT) {
         state.ended(None).put(tx, scene.id, scene.system)?;
     }
@@ -217,7 +221,7 @@ fn follow_edit(tx: &mut dyn DomainTx, scene: &mut Scene<'_>, state: Ingestion) -
 }
 
 /// The backing file, under the document's path. It holds no text of its own.
-fn write_file(tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+fn write_file(tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
     let size = text_of(scene.after, "content").map_or(0, str::len);
     scene.system.insert("size".to_owned(), json!(size));
     let mut about = json!({ "content_type": CONTENT_TYPE, "size": size });
@@ -239,7 +243,7 @@ fn write_file(tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), Domain
 
 fn insert_file(
     tx: &mut dyn DomainTx,
-    scene: &Scene<'_>,
+    scene: &WriteContext<'_>,
     id: String,
     about: &Json,
 ) -> Result<(), DomainError> {
@@ -274,7 +278,8 @@ fn describe(file: &mut StoredForm, about: &Json) {
 fn write_chunks(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
-    (project, document): (&ProjectId, &str),
+    project: &ProjectId,
+    document: &str,
     properties: &Json,
     is_secret: bool,
 ) -> Result<(), DomainError> {

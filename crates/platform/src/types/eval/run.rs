@@ -6,7 +6,7 @@ use crate::{
     RestRoute,
     document::Document,
     rest::Filter,
-    scene::Scene,
+    scene::WriteContext,
     versions::{VERSION, find_version},
     work,
 };
@@ -113,7 +113,7 @@ impl PlatformType for EvalRun {
 
     /// A run is of the cases that the dataset has, and of the version that the agent has, when it is
     /// asked for. One of no cases would say nothing.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         queued::queue(scene.system);
         let id = scene.after.get("eval_id").and_then(Json::as_str).unwrap_or_default();
         let Some(eval) = tx.get(id)? else { return Err(DomainError::NotFound { id: id.to_owned() }) };

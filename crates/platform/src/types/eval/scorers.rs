@@ -5,7 +5,7 @@ use formwork_core_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 use std::collections::BTreeSet;
 
-/// What a scorer takes beside its `type`.
+/// A type of scorer, with the fields that it takes beside `type`.
 struct Kind {
     name: &'static str,
     fields: &'static [(&'static str, Field)],
@@ -14,13 +14,13 @@ struct Kind {
 /// One field of a scorer.
 #[derive(Clone, Copy)]
 struct Field {
-    holds: Holds,
+    holds: FieldType,
     required: bool,
 }
 
-/// What a field holds.
+/// The type of a field's value.
 #[derive(Clone, Copy)]
-enum Holds {
+enum FieldType {
     Text,
     Boolean,
     Object,
@@ -29,11 +29,11 @@ enum Holds {
     Share,
 }
 
-const fn field(holds: Holds) -> Field {
+const fn field(holds: FieldType) -> Field {
     Field { holds, required: false }
 }
 
-const fn required(holds: Holds) -> Field {
+const fn required(holds: FieldType) -> Field {
     Field { holds, required: true }
 }
 
@@ -44,28 +44,28 @@ const KINDS: &[Kind] = &[
     Kind { name: "exact_match", fields: &[] },
     Kind {
         name: "contains",
-        fields: &[("value", required(Holds::Text)), ("case_sensitive", field(Holds::Boolean))],
+        fields: &[("value", required(FieldType::Text)), ("case_sensitive", field(FieldType::Boolean))],
     },
-    Kind { name: "json_logic", fields: &[("expression", required(Holds::Logic))] },
-    Kind { name: OUTPUT_SCHEMA, fields: &[("schema", field(Holds::Object))] },
-    Kind { name: "embedding_similarity", fields: &[("pass_threshold", required(Holds::Share))] },
+    Kind { name: "json_logic", fields: &[("expression", required(FieldType::Logic))] },
+    Kind { name: OUTPUT_SCHEMA, fields: &[("schema", field(FieldType::Object))] },
+    Kind { name: "embedding_similarity", fields: &[("pass_threshold", required(FieldType::Share))] },
     Kind {
         name: "llm_judge",
         fields: &[
-            ("prompt", required(Holds::Text)),
-            ("pass_threshold", required(Holds::Share)),
-            ("ai_provider_id", field(Holds::Text)),
-            ("model", field(Holds::Text)),
+            ("prompt", required(FieldType::Text)),
+            ("pass_threshold", required(FieldType::Share)),
+            ("ai_provider_id", field(FieldType::Text)),
+            ("model", field(FieldType::Text)),
         ],
     },
     Kind {
         name: TOOL,
         fields: &[
-            ("name", required(Holds::Text)),
-            ("tool_id", required(Holds::Text)),
-            ("action", field(Holds::Text)),
-            ("preset_parameters", field(Holds::Object)),
-            ("pass_threshold", field(Holds::Share)),
+            ("name", required(FieldType::Text)),
+            ("tool_id", required(FieldType::Text)),
+            ("action", field(FieldType::Text)),
+            ("preset_parameters", field(FieldType::Object)),
+            ("pass_threshold", field(FieldType::Share)),
         ],
     },
 ];
@@ -109,17 +109,12 @@ fn check_scorer<'a>(
     let known: Vec<&str> = std::iter::once("type").chain(kind.fields.iter().map(|(name, _)| *name)).collect();
     check_known(scorer, &known, at, findings);
     for (name, field) in kind.fields {
-        check_field(scorer, (name, *field), (index, at), findings);
+        check_field(scorer, name, *field, index, at, findings);
     }
-    check_once(scorer, kind, (index, at), seen, findings);
+    check_unique(scorer, kind, index, at, seen, findings);
 }
 
-fn check_field(
-    scorer: Node<'_>,
-    (name, field): (&str, Field),
-    (index, at): (usize, &Path),
-    findings: &mut Findings,
-) {
+fn check_field(scorer: Node<'_>, name: &str, field: Field, index: usize, at: &Path, findings: &mut Findings) {
     let path = at.key(name);
     let Some(value) = scorer.member(name) else {
         if field.required {
@@ -129,11 +124,11 @@ fn check_field(
         return;
     };
     let (holds, expected) = match field.holds {
-        Holds::Text => (value.may_be_text(), "a non-empty string"),
-        Holds::Boolean => (value.json().is_some_and(Json::is_boolean), "a boolean"),
-        Holds::Object => (value.is_object(), "an object"),
-        Holds::Share => (is_share(value), "a number from 0 to 1"),
-        Holds::Logic => return json_logic::check(value, &path, findings),
+        FieldType::Text => (value.may_be_text(), "a non-empty string"),
+        FieldType::Boolean => (value.json().is_some_and(Json::is_boolean), "a boolean"),
+        FieldType::Object => (value.is_object(), "an object"),
+        FieldType::Share => (is_share(value), "a number from 0 to 1"),
+        FieldType::Logic => return json_logic::check(value, &path, findings),
     };
     if !holds && !value.is_expression() {
         let message = format!("scorers.{index}.{name} must be {expected}.");
@@ -142,10 +137,11 @@ fn check_field(
 }
 
 /// Results are told apart by the scorer's type, or by the name that a tool scorer has.
-fn check_once<'a>(
+fn check_unique<'a>(
     scorer: Node<'a>,
     kind: &Kind,
-    (index, at): (usize, &Path),
+    index: usize,
+    at: &Path,
     seen: &mut BTreeSet<(&'a str, &'a str)>,
     findings: &mut Findings,
 ) {

@@ -1,4 +1,4 @@
-//! What the nodes of an orchestration read: the input, the results of nodes before them, and the
+//! The data that an orchestration's nodes read: the input, the results of nodes before them, and the
 //! state that nodes write.
 
 use super::{INVALID, graph::Graph};

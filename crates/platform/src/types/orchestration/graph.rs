@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// How many nodes a graph may have: far more than people draw, and few enough that every question
 /// about reachability is cheap.
 const MOST_NODES: usize = 1000;
-/// What an edge may hold.
+/// The fields that an edge may have.
 const EDGE: &[&str] = &["from", "to", "condition", "activation_group", "activation_condition"];
 
 /// A graph whose nodes and edges are all known.

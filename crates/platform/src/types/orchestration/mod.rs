@@ -8,7 +8,7 @@ mod run;
 use crate::{
     Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, RestRoute,
     UpdateMode, references,
-    scene::Scene,
+    scene::WriteContext,
     versions::{self, Versions},
 };
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
@@ -87,7 +87,7 @@ impl PlatformType for Orchestration {
         WireCode::OrchestrationNotFound
     }
 
-    fn accompany(&self, _: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, _: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         scene.system.insert(CHECKS_STATE.to_owned(), true.into());
         Ok(())
     }

@@ -92,7 +92,7 @@ fn report(findings: &mut Findings, code: DiagnosticCode, path: Path, message: im
     findings.coded(INVALID, code, path, message);
 }
 
-/// What messages call a node.
+/// The name of a node in messages.
 pub(super) fn id_of(node: Node<'_>) -> &str {
     node.member("id").and_then(Node::text).unwrap_or("?")
 }

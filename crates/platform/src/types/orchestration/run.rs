@@ -5,7 +5,7 @@ use super::CHECKS_STATE;
 use crate::in_use::UNFINISHED;
 use crate::{
     Act, Definition, Extra, PlatformType, Refusal, RestAction, RestRoute, document::Document, rest::Filter,
-    scene::Scene, versions::VERSION, work,
+    scene::WriteContext, versions::VERSION, work,
 };
 use formwork_core_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
@@ -109,7 +109,7 @@ impl PlatformType for OrchestrationRun {
     }
 
     /// A run is of the version that the orchestration has when it is asked for.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         queued::queue(scene.system);
         let id = scene.after.get("orchestration_id").and_then(Json::as_str).unwrap_or_default();
         if let Some(orchestration) = tx.get(id)? {

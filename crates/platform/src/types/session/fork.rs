@@ -5,7 +5,7 @@ use super::CONVERSATION_ID;
 use crate::{
     Act, ActionField, Completeness, Listed, Node, PlatformCatalog, Refusal,
     document::Document,
-    draft::{self, Given},
+    draft::{self, WriteInput},
     ids::new_id,
     rewrite::rewrite,
     types::message,
@@ -126,7 +126,7 @@ fn made(
     let Some(entry) = PlatformCatalog::shared().entry("session") else {
         return Err(DomainError::NotFound { id: act.object.id.clone() });
     };
-    let given = Given {
+    let given = WriteInput {
         properties: Secret::new(Json::Object(properties)),
         secret_paths,
         kept_paths: Vec::new(),
@@ -137,7 +137,7 @@ fn made(
     Ok(draft::create(tx, entry, act.key, &id, act.object.project.as_ref(), &given)?.object)
 }
 
-/// What was said in the session, in order, as far as a fork may take it along; and how much it is.
+/// The session's messages, in order, as far as a fork may copy them; and their number.
 fn messages(
     tx: &mut dyn DomainTx,
     session: &StoredObject,

@@ -7,10 +7,10 @@ use crate::{
     Act, ActionBody, Completeness, Definition, Extra, Findings, Node, PlatformCatalog, PlatformType, Refusal,
     RestAction, RestRoute, UpdateMode,
     document::Document,
-    draft::{self, Given},
+    draft::{self, WriteInput},
     ids::new_id,
     rewrite::rewrite,
-    scene::Scene,
+    scene::WriteContext,
     tags,
     view::iso,
 };
@@ -194,7 +194,7 @@ impl PlatformType for Session {
         &[CONVERSATION_ID]
     }
 
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         if scene.changes("status") && scene.after["status"] == "open" {
             refuse_second(tx, scene)?;
         }
@@ -253,7 +253,7 @@ pub(super) fn expires(session: &Document) -> Option<Timestamp> {
 }
 
 /// Refuses a second open session of an actor with an agent that has one for each.
-fn refuse_second(tx: &mut dyn DomainTx, scene: &Scene<'_>) -> Result<(), DomainError> {
+fn refuse_second(tx: &mut dyn DomainTx, scene: &WriteContext<'_>) -> Result<(), DomainError> {
     let text = |name: &str| scene.after.get(name).and_then(Json::as_str);
     let (Some(agent_id), Some(actor_id)) = (text("agent_id"), text("actor_id")) else { return Ok(()) };
     let agent = tx.get(agent_id)?;
@@ -293,11 +293,11 @@ fn is_open_with(session: &StoredObject, agent_id: &str, now: Timestamp) -> Resul
     Ok(of("agent_id") == Some(agent_id) && of("status") == Some("open") && !expired)
 }
 
-fn start_conversation(tx: &mut dyn DomainTx, scene: &Scene<'_>) -> Result<String, DomainError> {
+fn start_conversation(tx: &mut dyn DomainTx, scene: &WriteContext<'_>) -> Result<String, DomainError> {
     let catalog = PlatformCatalog::shared();
     let Some(entry) = catalog.entry("conversation") else { return Ok(String::new()) };
     let properties = json!({ "actor_id": scene.after.get("actor_id") });
-    let given = Given {
+    let given = WriteInput {
         properties: Secret::new(properties),
         secret_paths: Vec::new(),
         kept_paths: Vec::new(),

@@ -23,7 +23,7 @@ pub struct Action {
 /// The work of an action.
 #[derive(Deserialize)]
 pub struct Dispatch {
-    /// What it starts.
+    /// The agent, orchestration or tool that it starts.
     #[serde(flatten)]
     pub target: Target,
     /// Its input, as expressions over `task`; or null.

@@ -1,11 +1,12 @@
-//! Entering and leaving a state: what starts, and what ends.
+//! Moves a task into a workflow state: ends the work of the old state and queues that of the new one. A task's
+//! `TaskState` is the server's record of its state and automation, and a `WorkflowVersion` is one version of its workflow.
 
-use super::machine::Machine;
+use super::machine::WorkflowVersion;
 use super::standing::{
-    ActiveDispatch, Attempt, Automation, Placement, Principal, Standing, Status, announce, sealed,
+    ActiveDispatch, Attempt, Automation, Placement, Principal, Status, TaskState, announce, sealed,
 };
 use super::{AWAITS, transition::Mover};
-use crate::draft::{self, CHANGED_BY, Given};
+use crate::draft::{self, CHANGED_BY, WriteInput};
 use crate::records::{self, PAUSED};
 use crate::work::queue::{self, Kind};
 use crate::work::{Event, emit};
@@ -20,11 +21,12 @@ pub fn create(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
     project: &ProjectId,
-    (body, state): (Json, Option<&str>),
+    body: Json,
+    state: Option<&str>,
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
     let entry = records::entry("task")?;
-    let given = Given {
+    let given = WriteInput {
         properties: Secret::new(rest::of_create(entry, Some(project), body)?),
         secret_paths: Vec::new(),
         kept_paths: Vec::new(),
@@ -43,8 +45,8 @@ pub(crate) fn place(
     state: Option<&str>,
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
-    let machine = Machine::of(tx, key, task)?;
-    let mut standing = Standing::of(task)?;
+    let machine = WorkflowVersion::of(tx, key, task)?;
+    let mut standing = TaskState::of(task)?;
     if let Some(state) = state.filter(|state| machine.is_guarded(state)) {
         let message = format!(
             "A task reaches the state '{state}' only through a guard or an approval. Create it without `state`, and then run \
@@ -55,7 +57,7 @@ pub(crate) fn place(
     let state = state.map_or_else(|| machine.initial(), Ok)?;
     standing.placement =
         Some(Placement { state: state.to_owned(), principal_kind: by.kind, principal_id: by.id().cloned() });
-    let task = enter(tx, key, (task, standing), (&machine, state), by)?;
+    let task = enter(tx, key, task, standing, &machine, state, by)?;
     announce(tx, key, &task, "created", json!({}))?;
     if machine.is_terminal(state) {
         announce(tx, key, &task, "closed", json!({}))?;
@@ -67,15 +69,17 @@ pub(crate) fn place(
 pub(super) fn enter(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
-    (task, left): (&StoredObject, Standing),
-    (machine, state): (&Machine, &str),
+    task: &StoredObject,
+    left: TaskState,
+    machine: &WorkflowVersion,
+    state: &str,
     by: &Mover,
 ) -> Result<StoredObject, DomainError> {
     let now = tx.now()?;
     let run = left.awaited_run().map(str::to_owned);
     let is_open = !machine.is_terminal(state);
     let context = by.tool_context.as_ref().map(|context| sealed(key, &task.id, context));
-    let mut standing = Standing {
+    let mut standing = TaskState {
         state: state.to_owned(),
         status: if is_open { Status::Open } else { Status::Closed },
         open_in: if is_open {
@@ -96,7 +100,7 @@ pub(super) fn enter(
         workflow_version: left.workflow_version,
         placement: left.placement,
         last_result: left.last_result,
-        ..Standing::default()
+        ..TaskState::default()
     };
     if machine.acts {
         begin(&mut standing, machine, now);
@@ -121,7 +125,7 @@ pub(super) fn enter(
 }
 
 /// Makes the first attempt of the state's action due, if it has one.
-fn begin(standing: &mut Standing, machine: &Machine, now: Timestamp) {
+fn begin(standing: &mut TaskState, machine: &WorkflowVersion, now: Timestamp) {
     match machine.action(&standing.state) {
         Ok(None) => {}
         Ok(Some(action)) => {
@@ -143,7 +147,7 @@ fn begin(standing: &mut Standing, machine: &Machine, now: Timestamp) {
 
 /// Whether a task is in a state whose action an earlier version, or the pause after it, did not run.
 pub fn is_held(task: &StoredObject) -> bool {
-    Standing::of(task)
+    TaskState::of(task)
         .is_ok_and(|standing| standing.automation_status.is_none() && !standing.automation_error.is_null())
 }
 
@@ -154,8 +158,8 @@ pub fn start_held(
     task: &StoredObject,
     caller: Json,
 ) -> Result<StoredObject, DomainError> {
-    let machine = Machine::of(tx, key, task)?;
-    let mut standing = Standing { caller, ..Standing::of(task)? };
+    let machine = WorkflowVersion::of(tx, key, task)?;
+    let mut standing = TaskState { caller, ..TaskState::of(task)? };
     begin(&mut standing, &machine, tx.now()?);
     standing.schedule(tx, &task.id)?;
     standing.save(tx, key, task)
@@ -206,7 +210,7 @@ pub(crate) fn abandon(
     key: &InstanceKey,
     task: &StoredObject,
 ) -> Result<(), DomainError> {
-    let standing = Standing::of(task)?;
+    let standing = TaskState::of(task)?;
     queue::remove(tx, &task.id)?;
     standing.awaited_run().map_or(Ok(()), |run| cancel_run(tx, key, run, &ActorId::from(&*task.id)))?;
     let mut approvals = standing.approvals.into_iter().chain(standing.gate.map(|gate| gate.approval_id));
@@ -235,9 +239,10 @@ pub(crate) fn discard(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
     task: &StoredObject,
-    (error, actor): (Json, &ActorId),
+    error: Json,
+    actor: &ActorId,
 ) -> Result<(), DomainError> {
-    let mut standing = Standing { stalls_at: None, approvals: Vec::new(), ..Standing::of(task)? };
+    let mut standing = TaskState { stalls_at: None, approvals: Vec::new(), ..TaskState::of(task)? };
     let run = standing.awaited_run().map(str::to_owned);
     if standing.attempt.take().is_some() {
         standing.automation_status = Some(Automation::Failed);

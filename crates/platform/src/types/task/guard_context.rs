@@ -1,6 +1,6 @@
 //! The data that the guard of a transition reads.
 
-use super::standing::Standing;
+use super::standing::TaskState;
 use super::transition::Move;
 use crate::{Node, json_logic};
 use formwork_core_model::Json;
@@ -16,7 +16,7 @@ const ROOTS: [(&str, Option<&[&str]>); 5] = [
 ];
 
 /// The `task` that guards and the expressions of actions read.
-pub fn task_data(id: &str, properties: &Json, standing: &Standing) -> Json {
+pub fn task_data(id: &str, properties: &Json, standing: &TaskState) -> Json {
     json!({
         "id": id,
         "title": properties["name"],
@@ -30,7 +30,7 @@ pub fn task_data(id: &str, properties: &Json, standing: &Standing) -> Json {
 }
 
 /// The data for an open task with these properties that is about to leave its state.
-pub(super) fn of(id: &str, properties: &Json, standing: &Standing, request: &Move) -> Json {
+pub(super) fn of(id: &str, properties: &Json, standing: &TaskState, request: &Move) -> Json {
     json!({
         "task": task_data(id, properties, standing),
         "transition": { "name": request.transition },

@@ -36,7 +36,9 @@ impl Entry<'_> {
         tx: &mut dyn DomainTx,
         key: &InstanceKey,
         task: &StoredObject,
-        (comment, by, cause): (Option<&str>, &Mover, &Cause),
+        comment: Option<&str>,
+        by: &Mover,
+        cause: &Cause,
     ) -> Result<(), DomainError> {
         let project = task.project.as_ref().ok_or_else(|| DomainError::NotFound { id: task.id.clone() })?;
         let own = json!({
@@ -45,7 +47,7 @@ impl Entry<'_> {
         });
         let parts = [json!(self), own, json!(cause)];
         let properties: Map<_, _> = parts.iter().filter_map(Json::as_object).flat_map(Map::clone).collect();
-        records::create(tx, key, (NAME, None), project, properties.into(), &by.actor).map(drop)
+        records::create(tx, key, NAME, None, project, properties.into(), &by.actor).map(drop)
     }
 }
 

@@ -22,7 +22,7 @@ const MOST_PAYLOAD: usize = 64 << 10;
 const MOST_DETAILS: usize = 20;
 
 /// States, transitions and the schema of the payload.
-pub struct Machine {
+pub struct WorkflowVersion {
     version: u64,
     properties: Secret<Json>,
     /// Where secrets stand, below `properties`.
@@ -51,7 +51,7 @@ pub(super) struct Transition<'a> {
     pub(super) requires_approval: bool,
 }
 
-impl Machine {
+impl WorkflowVersion {
     /// The workflow that a task goes by.
     pub fn of(tx: &mut dyn DomainTx, key: &InstanceKey, task: &StoredObject) -> Result<Self, DomainError> {
         let project = task.project.as_ref().ok_or_else(|| DomainError::NotFound { id: task.id.clone() })?;

@@ -13,9 +13,9 @@ pub use action::{Action, Dispatch, Retry, Route, Target};
 pub use entering::{awaiting, cancel_run, create, has_ended, is_held, start_held};
 pub use guard_context::task_data;
 pub use history::Cause;
-pub use machine::{ActionSecrets, Machine};
+pub use machine::{ActionSecrets, WorkflowVersion};
 pub use standing::{
-    ActiveDispatch, Attempt, Automation, Gate, Placement, Principal, Standing, Status, Work, announce,
+    ActiveDispatch, Attempt, Automation, Gate, Placement, Principal, Status, TaskState, Work, announce,
 };
 pub use transition::{Move, Moved, Mover, approve, hold, release, transition, write_payload};
 
@@ -25,7 +25,7 @@ pub(crate) use history::TaskTransition;
 
 use crate::{
     Act, ActionBody, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal,
-    RestAction, RestRoute, UpdateMode, rest::Filter, scene::Scene, types::queued,
+    RestAction, RestRoute, UpdateMode, rest::Filter, scene::WriteContext, types::queued,
 };
 use formwork_core_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link};
@@ -140,7 +140,7 @@ impl PlatformType for Task {
     }
 
     /// A task goes by its workflow as that is now.
-    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+    fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
         // An approver decides on the payload that the task had when the approval was asked for.
         if let Some(approval) = queued::of(scene.system, "gate")["approval_id"].as_str()
             && scene.changes("payload")
@@ -153,9 +153,9 @@ impl PlatformType for Task {
         }
         let workflow = scene.after.get("workflow_id").and_then(Json::as_str).unwrap_or_default();
         let machine = if let Some(version) = scene.system.get(PINNED).and_then(Json::as_u64) {
-            Machine::pinned(tx, scene.key, scene.project, workflow, version)?
+            WorkflowVersion::pinned(tx, scene.key, scene.project, workflow, version)?
         } else {
-            let machine = Machine::current(tx, scene.key, scene.project, workflow)?;
+            let machine = WorkflowVersion::current(tx, scene.key, scene.project, workflow)?;
             scene.system.insert(PINNED.to_owned(), json!(machine.version()));
             machine
         };

@@ -1,4 +1,4 @@
-//! The system part of a task: where it stands, and what its automation is doing.
+//! The part of a task that only the server writes: its workflow state, and the progress of that state's action.
 
 use crate::work::queue::{self, Kind};
 use crate::work::{Event, emit};
@@ -110,7 +110,7 @@ pub struct Placement {
 /// The system part of a task. Earlier versions wrote only the first five members.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Standing {
+pub struct TaskState {
     /// The version of the workflow that it goes by.
     pub workflow_version: u64,
     /// Its state.
@@ -149,7 +149,7 @@ pub struct Standing {
     pub tool_context: Json,
 }
 
-impl Standing {
+impl TaskState {
     /// The system part of a stored task.
     pub fn of(task: &StoredObject) -> Result<Self, DomainError> {
         Self::deserialize(&task.doc["system"]).map_err(|error| DomainError::Fault(Box::new(error)))

@@ -1,8 +1,8 @@
 //! Moving a task from one state to another. Requests, actions and approvals all pass through [`transition`].
 
 use super::entering::enter;
-use super::machine::Machine;
-use super::standing::{Gate, Principal, Standing, Status, announce, sealed};
+use super::machine::WorkflowVersion;
+use super::standing::{Gate, Principal, Status, TaskState, announce, sealed};
 use super::{guard_context, history, resolve_alias};
 use crate::{Act, ActionField, Refusal, json_logic, records, view::representation};
 use formwork_core_model::{ActorId, InstanceKey, Json, Kind, WireCode};
@@ -13,7 +13,7 @@ use serde_json::{Map, json};
 /// The operation that moves a task.
 pub(super) const OPERATION: &str = "TransitionTask";
 
-/// What its body holds.
+/// The fields of its body.
 pub(super) static FIELDS: [ActionField; 4] = [
     ActionField { name: "transition", kind: Kind::String, required: true, doc: "Which way to go." },
     ActionField {
@@ -97,10 +97,10 @@ pub(super) fn act(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainEr
         "Transition '{}' requires approval, which a server without agents cannot ask for.",
         request.transition
     );
-    Err(conflict(&Machine::of(tx, act.key, &act.object)?, &Standing::of(&act.object)?, message))
+    Err(conflict(&WorkflowVersion::of(tx, act.key, &act.object)?, &TaskState::of(&act.object)?, message))
 }
 
-fn conflict(machine: &Machine, standing: &Standing, message: String) -> DomainError {
+fn conflict(machine: &WorkflowVersion, standing: &TaskState, message: String) -> DomainError {
     let can_move = standing.status == Status::Open && standing.gate.is_none();
     let possible = if can_move { machine.leading_from(&standing.state) } else { Vec::new() };
     let meta = json!({ "state": standing.state, "possible": possible });
@@ -114,8 +114,8 @@ pub fn transition(
     task: &StoredObject,
     request: &Move,
 ) -> Result<Moved, DomainError> {
-    let machine = Machine::of(tx, key, task)?;
-    let standing = Standing::of(task)?;
+    let machine = WorkflowVersion::of(tx, key, task)?;
+    let standing = TaskState::of(task)?;
     let id = &task.id;
     let name = &*request.transition;
     let from = standing.state.clone();
@@ -168,9 +168,9 @@ pub fn transition(
         Some(changes) => &write_payload(tx, key, task, changes, &request.by.actor)?,
         None => task,
     };
-    let task = enter(tx, key, (task, standing), (&machine, way.to), &request.by)?;
+    let task = enter(tx, key, task, standing, &machine, way.to, &request.by)?;
     let entry = history::Entry { transition: Some(name), from_state: &from, to_state: way.to };
-    entry.write(tx, key, &task, (request.comment.as_deref(), &request.by, &request.cause))?;
+    entry.write(tx, key, &task, request.comment.as_deref(), &request.by, &request.cause)?;
     announce(tx, key, &task, "transitioned", json!({ "transition": name, "fromState": from }))?;
     if machine.is_terminal(way.to) {
         announce(tx, key, &task, "closed", json!({}))?;
@@ -204,7 +204,7 @@ pub fn hold(
     request: Move,
     approval_id: String,
 ) -> Result<StoredObject, DomainError> {
-    let standing = Standing::of(task)?;
+    let standing = TaskState::of(task)?;
     let Move { transition, payload, by, .. } = request;
     let context = by.tool_context.map(|context| sealed(key, &task.id, &context));
     let gate = Gate {
@@ -214,7 +214,7 @@ pub fn hold(
         caller: by.caller.unwrap_or_else(|| standing.caller.clone()),
         tool_context: context.unwrap_or_else(|| standing.tool_context.clone()),
     };
-    Standing { gate: Some(gate), ..standing }.save(tx, key, task)
+    TaskState { gate: Some(gate), ..standing }.save(tx, key, task)
 }
 
 fn decider(actor: &ActorId) -> Mover {
@@ -230,10 +230,10 @@ pub fn approve(
     task: &StoredObject,
     approver: &ActorId,
 ) -> Result<(), DomainError> {
-    let mut standing = Standing::of(task)?;
+    let mut standing = TaskState::of(task)?;
     let Some(gate) = standing.gate.take() else { return Ok(()) };
     let task = standing.save(tx, key, task)?;
-    let context = Standing { tool_context: gate.tool_context, ..standing }.open_tool_context(key, &task.id);
+    let context = TaskState { tool_context: gate.tool_context, ..standing }.open_tool_context(key, &task.id);
     let request = Move {
         transition: gate.transition,
         payload: gate.payload,
@@ -247,7 +247,8 @@ pub fn approve(
         tx,
         key,
         &task,
-        (&format!("Approved with {}, but not taken: {message}", gate.approval_id), approver),
+        &format!("Approved with {}, but not taken: {message}", gate.approval_id),
+        approver,
     )?;
     announce(
         tx,
@@ -263,11 +264,12 @@ pub fn release(
     tx: &mut dyn DomainTx,
     key: &InstanceKey,
     task: &StoredObject,
-    (why, actor): (&str, &ActorId),
+    why: &str,
+    actor: &ActorId,
 ) -> Result<(), DomainError> {
-    let standing = Standing { gate: None, ..Standing::of(task)? };
+    let standing = TaskState { gate: None, ..TaskState::of(task)? };
     let task = standing.save(tx, key, task)?;
     let why: String = why.chars().take(history::LONGEST_COMMENT).collect();
     let entry = history::Entry { transition: None, from_state: &standing.state, to_state: &standing.state };
-    entry.write(tx, key, &task, (Some(&why), &decider(actor), &history::Cause::default()))
+    entry.write(tx, key, &task, Some(&why), &decider(actor), &history::Cause::default())
 }

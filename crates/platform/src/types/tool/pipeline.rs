@@ -6,9 +6,9 @@ use crate::{Findings, Node, json_logic::variables, types::check_known_as};
 use formwork_core_model::{DiagnosticCode, Json, Path, WireCode};
 use std::collections::BTreeSet;
 
-/// What a step's id looks like, as messages show it.
+/// The form of a step's id, as messages show it.
 const ID_PATTERN: &str = "^[a-zA-Z_][a-zA-Z0-9_-]*$";
-/// What an inline tool may declare: what a tool of its own may.
+/// The properties that an inline tool may declare: the same as a stored tool.
 const INLINE: &[&str] = &[
     "name",
     "type",

@@ -7,7 +7,7 @@ use formwork_json_schema::{JsonSchema, SchemaError};
 
 /// The most bytes of a schema.
 const MOST: usize = 64 << 10;
-/// What would let a schema lead back into itself: payloads are checked while others wait.
+/// The keywords that would make a schema recursive: payloads are checked while others wait.
 const LEADING_BACK: &[&str] = &["$ref", "$dynamicRef", "$recursiveRef"];
 
 /// Keywords whose members are named by people.

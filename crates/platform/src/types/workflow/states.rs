@@ -7,7 +7,7 @@ use formwork_core_model::{DiagnosticCode, Json, Path};
 /// Each kind of dispatch with the property that names its target.
 const DISPATCHES: &[(&str, &str)] =
     &[("agent", "agent_id"), ("orchestration", "orchestration_id"), ("tool", "tool_id")];
-/// What a dispatch may hold.
+/// The fields that a dispatch may have.
 const DISPATCH: &[&str] =
     &["kind", "agent_id", "orchestration_id", "tool_id", "operation_id", "input_mapping", "payload_writes"];
 const MOST_ATTEMPTS: i64 = 10;

@@ -3,12 +3,12 @@
 use super::approval::decided;
 use super::execution::{Effects, Execution};
 use crate::Result;
-use crate::generation::{self, Afterwards, Request, after_approvals};
+use crate::generation::{self, ApprovalProgress, Request, after_approvals};
 use crate::guardrails::approvals::APPROVAL;
 use crate::guardrails::withdraw;
 use crate::jobs::lease::after;
 use crate::jobs::runs::graph::Decision;
-use crate::jobs::runs::progress::Outcome;
+use crate::jobs::runs::progress::NodeOutcome;
 use crate::jobs::{ask, needs_client};
 use crate::models::Message;
 use formwork_model::Json;
@@ -19,7 +19,7 @@ use std::time::Duration;
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
 impl Execution<'_> {
-    pub(super) async fn agent(&self, effects: &mut Effects) -> Result<Outcome> {
+    pub(super) async fn agent(&self, effects: &mut Effects) -> Result<NodeOutcome> {
         if !self.task.approvals.is_empty() {
             return self.follow(&self.task.approvals).await;
         }
@@ -31,7 +31,7 @@ impl Execution<'_> {
                 return Err(needs_client(&outcome));
             }
             if outcome.approvals.is_empty() {
-                return Ok(Outcome::Done(self.artifact(outcome)));
+                return Ok(NodeOutcome::Done(self.artifact(outcome)));
             }
             effects.approvals = outcome.approvals;
         }
@@ -83,25 +83,27 @@ impl Execution<'_> {
         withdrawn.await.map(|()| Vec::new())
     }
 
-    async fn follow(&self, approvals: &[String]) -> Result<Outcome> {
+    async fn follow(&self, approvals: &[String]) -> Result<NodeOutcome> {
         let runtime = self.runtime;
         let project = &self.run.project;
         match Box::pin(after_approvals(runtime, project, approvals)).await? {
-            Afterwards::Running => {
+            ApprovalProgress::Running => {
                 let pause = PAUSES.1.min(PAUSES.0 * 2_u32.pow(self.task.sleeps.min(10)));
-                Ok(Outcome::Sleep(after(runtime.now(), pause)))
+                Ok(NodeOutcome::Sleep(after(runtime.now(), pause)))
             }
-            Afterwards::Undecided(ids) => {
+            ApprovalProgress::Undecided(ids) => {
                 let first = runtime.get(project, APPROVAL, ids.first().map_or("", String::as_str)).await?;
                 self.await_approvals(&first, ids)
             }
-            Afterwards::Refused { approval_id, approval } => Ok(decided(&approval_id, &approval)),
-            Afterwards::Blocked(told) => {
+            ApprovalProgress::Refused { approval_id, approval } => Ok(decided(&approval_id, &approval)),
+            ApprovalProgress::Blocked(told) => {
                 let decision =
                     if told["status"] == "tripwire" { Decision::Tripwire } else { Decision::Blocked };
-                Ok(Outcome::Decided(decision, told))
+                Ok(NodeOutcome::Decided(decision, told))
             }
-            Afterwards::Done(outcome) => Ok(Outcome::Decided(Decision::Approved, self.artifact(*outcome))),
+            ApprovalProgress::Done(outcome) => {
+                Ok(NodeOutcome::Decided(Decision::Approved, self.artifact(*outcome)))
+            }
         }
     }
 }

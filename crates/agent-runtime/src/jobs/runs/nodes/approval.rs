@@ -2,11 +2,11 @@
 
 use super::execution::{Effects, Execution};
 use crate::guardrails::approvals::APPROVAL;
-use crate::guardrails::{Approval, EXPIRES_IN, Filing, Proposed, Status, Subject};
+use crate::guardrails::{Approval, ApprovalSubject, EXPIRES_IN, Filing, Proposed, Status};
 use crate::jobs::derived_id;
 use crate::jobs::limits::DEEPEST;
 use crate::jobs::runs::graph::Decision;
-use crate::jobs::runs::progress::{Outcome, WaitKind};
+use crate::jobs::runs::progress::{NodeOutcome, WaitKind};
 use crate::{Error, Record, Result, logic};
 use formwork_model::{Json, depth};
 use formwork_platform::work::runs::RUN_OF_APPROVAL;
@@ -17,7 +17,7 @@ use serde_json::json;
 const MOST_BYTES: usize = 1 << 20;
 
 /// The result of a node whose approval is decided, and that calls nothing.
-pub(super) fn decided(id: &str, approval: &Approval) -> Outcome {
+pub(super) fn decided(id: &str, approval: &Approval) -> NodeOutcome {
     let decision = match approval.status {
         Status::Approved => Decision::Approved,
         Status::Rejected => Decision::Rejected,
@@ -31,11 +31,11 @@ pub(super) fn decided(id: &str, approval: &Approval) -> Outcome {
         "reason": approval.resolution_reason,
         "result": null,
     });
-    Outcome::Decided(decision, artifact)
+    NodeOutcome::Decided(decision, artifact)
 }
 
 impl Execution<'_> {
-    pub(super) async fn approval(&self, effects: &mut Effects) -> Result<Outcome> {
+    pub(super) async fn approval(&self, effects: &mut Effects) -> Result<NodeOutcome> {
         if let Some(filed) = self.own_approval().await? {
             let approval: Approval = filed.properties()?;
             return match approval.status {
@@ -66,8 +66,8 @@ impl Execution<'_> {
         self.file(filing, effects).await
     }
 
-    pub(super) fn subject(&self) -> Subject {
-        Subject::Node { orchestration_run_id: self.run.id.clone(), node_id: self.node.id.clone() }
+    pub(super) fn subject(&self) -> ApprovalSubject {
+        ApprovalSubject::Node { orchestration_run_id: self.run.id.clone(), node_id: self.node.id.clone() }
     }
 
     /// An attempt that is repeated after a crash finds its approval under this id.
@@ -84,14 +84,14 @@ impl Execution<'_> {
     }
 
     /// Files this attempt's approval and waits for it. A run that was cancelled meanwhile files none.
-    pub(super) async fn file(&self, filing: Filing, effects: &mut Effects) -> Result<Outcome> {
+    pub(super) async fn file(&self, filing: Filing, effects: &mut Effects) -> Result<NodeOutcome> {
         let filing = Filing { id: self.approval_id(), ..filing };
         let actor = self.caller().await?.actor().clone();
         let filed = self.lease.write(self.runtime, move |tx, run| filing.write(tx, &run.project, &actor));
         self.await_own(&filed.await?, effects)
     }
 
-    pub(super) fn await_own(&self, approval: &Record, effects: &mut Effects) -> Result<Outcome> {
+    pub(super) fn await_own(&self, approval: &Record, effects: &mut Effects) -> Result<NodeOutcome> {
         if self.task.approvals.is_empty() {
             effects.approvals.push(approval.id.clone());
         }
@@ -99,7 +99,7 @@ impl Execution<'_> {
     }
 
     /// Waits until one of `all` is decided, and shows the `first`.
-    pub(super) fn await_approvals(&self, first: &Record, all: Vec<String>) -> Result<Outcome> {
+    pub(super) fn await_approvals(&self, first: &Record, all: Vec<String>) -> Result<NodeOutcome> {
         #[derive(Deserialize)]
         struct Shown {
             expires_at: String,
@@ -113,7 +113,7 @@ impl Execution<'_> {
         action.context = shown.proposed_action.arguments;
         action.approval_id = Some(first.id.clone());
         action.expires_at = Some(shown.expires_at);
-        Ok(Outcome::Await(action, all))
+        Ok(NodeOutcome::Await(action, all))
     }
 
     /// The approvals that agents have asked for during this node, each with its agent and its status.
@@ -122,7 +122,7 @@ impl Execution<'_> {
         let mut found = Vec::new();
         for record in self.runtime.list(&self.run.project, APPROVAL, of_run, usize::MAX).await? {
             let approval: Approval = record.properties()?;
-            if let Subject::ToolCall { agent_id, node_id, .. } = approval.subject
+            if let ApprovalSubject::ToolCall { agent_id, node_id, .. } = approval.subject
                 && node_id.as_ref() == Some(&self.node.id)
             {
                 found.push((record.object.id, agent_id, approval.status));

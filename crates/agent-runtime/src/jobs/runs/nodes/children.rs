@@ -2,7 +2,7 @@
 
 use super::execution::Execution;
 use crate::jobs::runs::graph::Decision;
-use crate::jobs::runs::progress::{Outcome, WaitKind};
+use crate::jobs::runs::progress::{NodeOutcome, WaitKind};
 use crate::jobs::runs::record::{RUN, RunFacts, RunProperties, Status};
 use crate::jobs::runs::start::{NewRun, START, check_input, start};
 use crate::jobs::worker::{AwaitedWork, wait_for_work};
@@ -19,16 +19,16 @@ const MOST_PARALLEL: u64 = 32;
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// A parent must not go on as if a call had run that was refused in its child.
-fn ended(refusal: Option<Decision>, artifact: Json) -> Outcome {
+fn ended(refusal: Option<Decision>, artifact: Json) -> NodeOutcome {
     match refusal {
-        Some(refusal) => Outcome::Decided(refusal, artifact),
-        None => Outcome::Done(artifact),
+        Some(refusal) => NodeOutcome::Decided(refusal, artifact),
+        None => NodeOutcome::Done(artifact),
     }
 }
 
 impl Execution<'_> {
     /// Starts a child run, or finds the one that this attempt started before, and waits for it.
-    pub(super) async fn child(&self, index: usize, input: Json) -> Result<Outcome> {
+    pub(super) async fn child(&self, index: usize, input: Json) -> Result<NodeOutcome> {
         let runtime = self.runtime;
         let project = &self.run.project;
         let id = derived_id(&runtime.key, "orch_run", &format!("{}:{index}", self.key()));
@@ -52,11 +52,11 @@ impl Execution<'_> {
                 format!("failed: {}", facts.error.map(|failure| failure.message).unwrap_or_default())
             }
             (_, Status::Cancelled) => "is cancelled".to_owned(),
-            (Some(time), _) => return Ok(Outcome::Sleep(time)),
+            (Some(time), _) => return Ok(NodeOutcome::Sleep(time)),
             (None, _) => {
                 let mut action = self.action(WaitKind::ChildRun, &Json::Null, "A child run waits.");
                 action.orchestration_run_id = Some(id.clone());
-                return Ok(Outcome::Await(action, vec![id]));
+                return Ok(NodeOutcome::Await(action, vec![id]));
             }
         };
         let error = Error::new(Code::OrchestrationChildFailed, format!("Run '{id}' {problem}"));
@@ -64,7 +64,7 @@ impl Execution<'_> {
     }
 
     /// A child run for each item, in batches.
-    pub(super) async fn each_item(&self) -> Result<Outcome> {
+    pub(super) async fn each_item(&self) -> Result<NodeOutcome> {
         let items = self.items()?;
         let variable = self.node.item_variable.as_deref().unwrap_or("item");
         let parallelism = self.node.parallelism.unwrap_or(5).clamp(1, MOST_PARALLEL);
@@ -80,23 +80,23 @@ impl Execution<'_> {
             let mut waiting = Vec::new();
             for outcome in try_join_all(children).await? {
                 match outcome {
-                    Outcome::Done(output) => results.push(output),
-                    Outcome::Decided(decision, output) => {
+                    NodeOutcome::Done(output) => results.push(output),
+                    NodeOutcome::Decided(decision, output) => {
                         refusal.get_or_insert(decision);
                         results.push(output);
                     }
-                    Outcome::Sleep(time) => sleeps.push(time),
-                    Outcome::Await(action, ids) => {
+                    NodeOutcome::Sleep(time) => sleeps.push(time),
+                    NodeOutcome::Await(action, ids) => {
                         first.get_or_insert(action);
                         waiting.extend(ids);
                     }
                 }
             }
             if let Some(time) = sleeps.into_iter().min() {
-                return Ok(Outcome::Sleep(time));
+                return Ok(NodeOutcome::Sleep(time));
             }
             if let Some(action) = first {
-                return Ok(Outcome::Await(action, waiting));
+                return Ok(NodeOutcome::Await(action, waiting));
             }
         }
         Ok(ended(refusal, json!({ "results": results })))

@@ -4,7 +4,7 @@ use super::approval::decided;
 use super::execution::{Effects, Execution};
 use crate::guardrails::{self, Approval, Judged, Status};
 use crate::jobs::runs::graph::Decision;
-use crate::jobs::runs::progress::Outcome;
+use crate::jobs::runs::progress::NodeOutcome;
 use crate::jobs::{call_tool, permitted_tool};
 use crate::tools::{Invocation, Tool};
 use crate::{Code, Error, Result, logic};
@@ -14,7 +14,7 @@ use serde_json::json;
 const MOST_POLLS: u64 = 1000;
 
 impl Execution<'_> {
-    pub(super) async fn tool(&self, effects: &mut Effects) -> Result<Outcome> {
+    pub(super) async fn tool(&self, effects: &mut Effects) -> Result<NodeOutcome> {
         let Some(filed) = self.own_approval().await? else { return self.call(None, effects).await };
         let approval: Approval = filed.properties()?;
         // The call runs only once the stored run has waited for it. So one that is found running may have been sent.
@@ -37,7 +37,7 @@ impl Execution<'_> {
     }
 
     /// Calls the tool under its guardrails, with the node's input or with the arguments that were approved.
-    async fn call(&self, approved: Option<Json>, effects: &mut Effects) -> Result<Outcome> {
+    async fn call(&self, approved: Option<Json>, effects: &mut Effects) -> Result<NodeOutcome> {
         let runtime = self.runtime;
         let caller = self.caller().await?;
         let is_approved = approved.is_some();
@@ -53,14 +53,18 @@ impl Execution<'_> {
             Judged::Allowed(result) => json!({ "result": result }),
             Judged::Blocked { label, told } => {
                 let decision = if label == "tripwire" { Decision::Tripwire } else { Decision::Blocked };
-                return Ok(Outcome::Decided(decision, told));
+                return Ok(NodeOutcome::Decided(decision, told));
             }
             Judged::NeedsApproval(held) => {
                 return self.file(held.filing(self.subject(), runtime.now()), effects).await;
             }
         };
         self.ensure_no_pending_agent_approval().await?;
-        Ok(if is_approved { Outcome::Decided(Decision::Approved, artifact) } else { Outcome::Done(artifact) })
+        Ok(if is_approved {
+            NodeOutcome::Decided(Decision::Approved, artifact)
+        } else {
+            NodeOutcome::Done(artifact)
+        })
     }
 
     /// A built-in tool returns from an agent whose own call is still held. The run must not take that for done.
@@ -79,7 +83,7 @@ impl Execution<'_> {
         Invocation { action: self.node.operation_id.clone(), input, idempotency_key: Some(key) }
     }
 
-    pub(super) async fn poll(&self) -> Result<Outcome> {
+    pub(super) async fn poll(&self) -> Result<NodeOutcome> {
         let node = self.node;
         let attempts = u64::from(self.task.sleeps) + 1;
         // A wrong interval fails before the first call.
@@ -94,14 +98,14 @@ impl Execution<'_> {
         data["attempt"] = json!(attempts);
         let is_met = logic::holds_in_run(&node.exit_condition, &data)?;
         if !is_met && attempts < node.max_iterations.unwrap_or(10).min(MOST_POLLS) {
-            return Ok(Outcome::Sleep(self.after("interval", &node.interval)?));
+            return Ok(NodeOutcome::Sleep(self.after("interval", &node.interval)?));
         }
         if !is_met && node.fail_on_timeout {
             let message = format!("`exit_condition` did not hold after {attempts} call(s)");
             return Err(Error::new(Code::OrchestrationPollExhausted, message));
         }
         let result = data["response"].take();
-        Ok(Outcome::Done(
+        Ok(NodeOutcome::Done(
             json!({ "result": result, "attempts": attempts, "conditionMet": is_met, "timedOut": !is_met }),
         ))
     }

@@ -7,7 +7,7 @@
 mod tests;
 mod types;
 
-pub(super) use types::{Next, Outcome, RequiredAction, Task, WaitKind};
+pub(super) use types::{Next, NodeOutcome, RequiredAction, Task, WaitKind};
 
 use super::graph::{Decision, Graph};
 use super::spec::{Kind, Node};
@@ -211,14 +211,14 @@ impl Progress {
     }
 
     /// Takes the result of a node that runs or waits for input.
-    pub(super) fn settle(&mut self, node: &Node, result: Result<Outcome>, now: Timestamp) {
+    pub(super) fn settle(&mut self, node: &Node, result: Result<NodeOutcome>, now: Timestamp) {
         let result = result.and_then(|outcome| match &outcome {
-            Outcome::Done(artifact) | Outcome::Decided(_, artifact) => {
+            NodeOutcome::Done(artifact) | NodeOutcome::Decided(_, artifact) => {
                 self.admit(artifact, 2).map(|()| outcome)
             }
             _ => Ok(outcome),
         });
-        if let Ok(Outcome::Decided(decision, _)) = &result {
+        if let Ok(NodeOutcome::Decided(decision, _)) = &result {
             self.decisions.insert(node.id.clone(), *decision);
         }
         let Some(open) = self.open_nodes.iter_mut().find(|open| open.node == node.id) else { return };
@@ -227,18 +227,18 @@ impl Progress {
         };
         open.was_interrupted = false;
         match result {
-            Ok(Outcome::Sleep(until)) => {
+            Ok(NodeOutcome::Sleep(until)) => {
                 execution.status = Status::Running;
                 open.sleeps = open.sleeps.saturating_add(1);
                 open.step = Step::Due(until);
             }
-            Ok(Outcome::Await(action, waits_for)) => {
+            Ok(NodeOutcome::Await(action, waits_for)) => {
                 execution.status = Status::RequiresAction;
                 execution.output = json!({ "prompt": action.prompt, "context": action.context });
                 open.step = Step::Awaiting(action);
                 open.waits_for = waits_for;
             }
-            Ok(Outcome::Done(artifact) | Outcome::Decided(_, artifact)) => {
+            Ok(NodeOutcome::Done(artifact) | NodeOutcome::Decided(_, artifact)) => {
                 execution.status = Status::Completed;
                 execution.output = artifact;
                 execution.completed_at = Some(iso(now));

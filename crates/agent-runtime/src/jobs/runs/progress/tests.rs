@@ -19,7 +19,7 @@ fn drive(
     progress: &mut Progress,
     graph: &Graph,
     now: Timestamp,
-    execute: impl Fn(&Task) -> Result<Outcome>,
+    execute: impl Fn(&Task) -> Result<NodeOutcome>,
 ) -> (Vec<String>, Next) {
     let mut executed = Vec::new();
     loop {
@@ -36,7 +36,7 @@ fn drive(
 
 fn run(graph: &Graph, artifact: &Json) -> (Vec<String>, Next, Progress) {
     let mut progress = Progress::start(graph, &json!({ "n": 1 }));
-    let (executed, next) = drive(&mut progress, graph, NOW, |_| Ok(Outcome::Done(artifact.clone())));
+    let (executed, next) = drive(&mut progress, graph, NOW, |_| Ok(NodeOutcome::Done(artifact.clone())));
     (executed, next, progress)
 }
 
@@ -90,15 +90,15 @@ fn other_branches_go_on_while_a_node_waits_for_input() {
     let action: Box<RequiredAction> = serde_json::from_value(action).expect("an action");
     let execute = |task: &Task| {
         Ok(if task.node == "ask" {
-            Outcome::Await(action.clone(), Vec::new())
+            NodeOutcome::Await(action.clone(), Vec::new())
         } else {
-            Outcome::Done(json!({}))
+            NodeOutcome::Done(json!({}))
         })
     };
     let (executed, next) = drive(&mut progress, &graph, NOW, execute);
     assert_eq!((executed.len(), next), (3, Next::Rest { action: Some(action), wake: None }));
     assert!(progress.ensure_awaits_input("ask").is_ok() && progress.ensure_awaits_input("a").is_err());
-    progress.settle(&graph.nodes[0], Ok(Outcome::Done(json!({ "ok": true }))), NOW);
+    progress.settle(&graph.nodes[0], Ok(NodeOutcome::Done(json!({ "ok": true }))), NOW);
     assert_eq!(
         progress.next(&graph, NOW),
         Next::Succeed { output: json!({ "ask": { "ok": true }, "b": {} }) }
@@ -170,9 +170,9 @@ fn a_plain_edge_is_followed_only_after_an_approval_and_a_join_respects_that() {
     ] {
         let execute = |task: &Task| {
             Ok(if task.node == "pay" {
-                Outcome::Decided(decision, json!({}))
+                NodeOutcome::Decided(decision, json!({}))
             } else {
-                Outcome::Done(json!({}))
+                NodeOutcome::Done(json!({}))
             })
         };
         assert_eq!(drive(&mut Progress::start(&graph, &Json::Null), &graph, NOW, execute).0, expected);

@@ -53,7 +53,7 @@ impl RequiredAction {
 
 /// The result of executing a node. Its artifact is the value that later nodes can read.
 #[derive(Debug)]
-pub(in crate::jobs::runs) enum Outcome {
+pub(in crate::jobs::runs) enum NodeOutcome {
     Done(Json),
     /// It has this artifact, and the decision picks its edges.
     Decided(Decision, Json),
