@@ -237,7 +237,9 @@ fn encoded<L>(value: &Tree<L>, leaf: &mut dyn FnMut(&L) -> Json) -> Json {
         Tree::Plain(value) => escaped(value),
         Tree::Leaf(value) => leaf(value),
         Tree::Array(items) => items.iter().map(|item| encoded(item, leaf)).collect(),
-        Tree::Object(members) => members.iter().map(|(name, it)| (key(name), encoded(it, leaf))).collect(),
+        Tree::Object(members) => {
+            members.iter().map(|(name, member)| (key(name), encoded(member, leaf))).collect()
+        }
     }
 }
 

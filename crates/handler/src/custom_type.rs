@@ -2,7 +2,7 @@
 
 use crate::endpoint::Endpoint;
 use crate::known::Known;
-use crate::shape::{Asked, Shape};
+use crate::shape::{CheckScope, Shape};
 use formwork_core_model::{
     CheckContext, Concurrency, Diagnostic, Expr, ImmutableRule, Json, LookupRule, Replacement, RetryRule,
     Schema, Secret, SecretKeeping, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
@@ -10,7 +10,7 @@ use formwork_core_model::{
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long the look at what a create or update made may take.
+/// The time limit of the read that follows a create or an update.
 pub(crate) const LONGEST_LOOK: Duration = Duration::from_secs(5);
 /// How much longer the engine waits than the call may take, so that the call's own failure, which
 /// says more, comes first.
@@ -21,7 +21,7 @@ const MARGIN_MILLIS: u64 = 1_000;
 pub(crate) enum Capability {
     /// Checks beyond the schema, at plan time.
     Validate,
-    /// Reading what is there.
+    /// Reading the live object.
     Read,
 }
 
@@ -39,7 +39,7 @@ impl Capability {
         Self::ALL.into_iter().find(|capability| declared == capability.as_str())
     }
 
-    /// What may be declared, as messages list it.
+    /// The names of all capabilities, for error messages.
     pub(crate) fn allowed() -> String {
         Self::ALL.map(Self::as_str).join(", ")
     }
@@ -49,7 +49,7 @@ impl Capability {
 #[derive(Clone, Debug)]
 pub(crate) struct Handler {
     pub(crate) endpoint: Endpoint,
-    /// What requests are signed with.
+    /// The key that signs requests.
     pub(crate) secret: Secret<String>,
     /// How long one request may take.
     pub(crate) timeout: Duration,
@@ -100,7 +100,7 @@ impl TypeRules for CustomType {
     /// before references are known.
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let known = Known::of(properties);
-        for violation in self.shape.violations(&known, Asked::TheRest) {
+        for violation in self.shape.violations(&known, CheckScope::TheRest) {
             context.report(&violation.path, |path| {
                 Diagnostic::error(violation.code, path, violation.message.clone())
             });

@@ -12,10 +12,9 @@ use std::time::Duration;
 pub(crate) enum Effect {
     /// Certainly not.
     None,
-    /// Certainly not, and the handler said so itself, in its own words: nor had the same request
-    /// any effect when it was made before.
+    /// The handler itself rejected the request, so neither it nor an earlier attempt had an effect.
     Refused,
-    /// Who knows.
+    /// It may have had one.
     Unknown,
 }
 

@@ -1,4 +1,4 @@
-//! What is known of declared properties before all of their references are.
+//! A resource's properties at plan time, when references to other resources have no values yet.
 
 use formwork_core_model::{Expr, ExprLeaf, Json, Path, Secret, Segment, Tree};
 
@@ -13,7 +13,7 @@ pub struct Known {
 }
 
 impl Known {
-    /// What is known of a declaration: its data and its secrets, not its references.
+    /// Takes a declaration's literal values and secrets, and marks its references as unknown.
     pub fn of(declared: &Expr) -> Self {
         let mut unknown = Vec::new();
         let value = Secret::new(read(declared, &mut Path::root(), &mut unknown));
@@ -24,7 +24,7 @@ impl Known {
     pub(crate) fn but_for(sent: &Secret<Json>, kept: &[Path]) -> Self {
         let mut value = sent.clone().into_exposed();
         for path in kept {
-            hold_open(&mut value, path);
+            insert_placeholder(&mut value, path);
         }
         Self { value: Secret::new(value), unknown: kept.to_vec() }
     }
@@ -44,7 +44,7 @@ impl Known {
     /// elsewhere.
     pub fn without_unknown(self) -> (Secret<Json>, Vec<Path>) {
         let mut value = self.value.into_exposed();
-        let mut left_out: Vec<Path> = self.unknown.iter().map(member_above).collect();
+        let mut left_out: Vec<Path> = self.unknown.iter().map(enclosing_member).collect();
         left_out.dedup();
         for path in &left_out {
             remove(&mut value, path);
@@ -86,7 +86,7 @@ fn read(declared: &Expr, path: &mut Path, unknown: &mut Vec<Path>) -> Json {
 }
 
 /// Puts a null where a member is kept, so that it does not count as missing.
-fn hold_open(value: &mut Json, path: &Path) {
+fn insert_placeholder(value: &mut Json, path: &Path) {
     let Some((Segment::Key(last), above)) = path.segments().split_last() else { return };
     let above: Path = above.iter().cloned().collect();
     if let Some(Json::Object(members)) = above.get_mut(value) {
@@ -95,7 +95,7 @@ fn hold_open(value: &mut Json, path: &Path) {
 }
 
 /// The path of the innermost member that a place is, or is in.
-fn member_above(path: &Path) -> Path {
+fn enclosing_member(path: &Path) -> Path {
     let is_key = |segment: &Segment| matches!(segment, Segment::Key(_));
     let length = path.segments().iter().rposition(is_key).map_or(0, |last| last + 1);
     path.segments()[..length].iter().cloned().collect()

@@ -1,11 +1,10 @@
-//! `nullable`, which JSON Schema does not have and people who know OpenAPI write, put into its
-//! terms.
+//! Translates OpenAPI's `nullable` keyword, which JSON Schema lacks, into plain JSON Schema.
 
 use formwork_core_model::Json;
 use serde_json::Map;
 
 /// Keywords whose value is a schema.
-const ONE: [&str; 11] = [
+const SCHEMA_KEYWORDS: [&str; 11] = [
     "items",
     "additionalItems",
     "additionalProperties",
@@ -19,9 +18,10 @@ const ONE: [&str; 11] = [
     "unevaluatedProperties",
 ];
 /// Keywords whose value is a list of schemas; `items` may be one as well.
-const LIST: [&str; 5] = ["allOf", "anyOf", "oneOf", "prefixItems", "items"];
+const SCHEMA_LIST_KEYWORDS: [&str; 5] = ["allOf", "anyOf", "oneOf", "prefixItems", "items"];
 /// Keywords whose value is an object of schemas.
-const NAMED: [&str; 5] = ["properties", "patternProperties", "$defs", "definitions", "dependentSchemas"];
+const SCHEMA_MAP_KEYWORDS: [&str; 5] =
+    ["properties", "patternProperties", "$defs", "definitions", "dependentSchemas"];
 
 /// Lets null pass wherever a schema says `"nullable": true`. Data in `const`, `enum` and the like
 /// is left alone. A schema comes from a JSON text, whose depth its parser bounds.
@@ -33,9 +33,13 @@ pub(crate) fn spell_out(schema: &mut Json) {
     for (keyword, value) in members {
         let keyword = keyword.as_str();
         match value {
-            Json::Array(items) if LIST.contains(&keyword) => items.iter_mut().for_each(spell_out),
-            Json::Object(named) if NAMED.contains(&keyword) => named.values_mut().for_each(spell_out),
-            Json::Object(_) if ONE.contains(&keyword) => spell_out(value),
+            Json::Array(items) if SCHEMA_LIST_KEYWORDS.contains(&keyword) => {
+                items.iter_mut().for_each(spell_out)
+            }
+            Json::Object(named) if SCHEMA_MAP_KEYWORDS.contains(&keyword) => {
+                named.values_mut().for_each(spell_out)
+            }
+            Json::Object(_) if SCHEMA_KEYWORDS.contains(&keyword) => spell_out(value),
             _ => {}
         }
     }

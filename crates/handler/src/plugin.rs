@@ -3,8 +3,8 @@
 use crate::custom_type::{CustomType, LONGEST_LOOK};
 use crate::failure::{HandlerFailure, Reason};
 use crate::known::Known;
-use crate::protocol::{self, Body, Found, Made, RequestType};
-use crate::shape::Asked;
+use crate::protocol::{self, Body, ReadResponse, RequestType, WriteResponse};
+use crate::shape::CheckScope;
 use crate::signature::{IDEMPOTENCY_HEADER, SIGNATURE_HEADER, signature};
 use crate::transport::{Post, Transport};
 use crate::violation::in_one_line;
@@ -19,7 +19,7 @@ use serde_json::Map;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What time it is, for signatures.
+/// The clock that dates signatures.
 pub type Now = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 
 /// The plugin of one custom type.
@@ -58,8 +58,9 @@ impl ResourcePlugin for HandlerPlugin {
         }
         let call =
             Call { properties: Some(request.properties.expose()), ..self.call(RequestType::Create, context) };
-        let answer = self.ask(call).await;
-        let made = answer.and_then(|answer| self.reads_as(RequestType::Create, protocol::made(answer)));
+        let answer = self.send(call).await;
+        let made =
+            answer.and_then(|answer| self.with_request_context(RequestType::Create, protocol::made(answer)));
         Ok(match made {
             Ok(made) => {
                 let sent = Sent { properties: &request.properties, secrets: &request.secret_paths };
@@ -70,13 +71,13 @@ impl ResourcePlugin for HandlerPlugin {
     }
 
     async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
-        let found = self.look(context, &request.native_id, self.custom.handler.timeout).await?;
+        let found = self.read_object(context, &request.native_id, self.custom.handler.timeout).await?;
         let ReadRequest { resource_type, native_id, .. } = request;
         Ok(match found {
-            Found::Present { properties, outputs } => {
-                ReadResult::present(resource_type, native_id, self.seen(properties, outputs))
+            ReadResponse::Present { properties, outputs } => {
+                ReadResult::present(resource_type, native_id, self.stored_properties(properties, outputs))
             }
-            Found::Nothing => ReadResult::absent(resource_type, native_id),
+            ReadResponse::Nothing => ReadResult::absent(resource_type, native_id),
         })
     }
 
@@ -94,8 +95,9 @@ impl ResourcePlugin for HandlerPlugin {
             properties: Some(request.desired_properties.expose()),
             ..self.call(RequestType::Update, context)
         };
-        let answer = self.ask(call).await;
-        let made = answer.and_then(|answer| self.reads_as(RequestType::Update, protocol::made(answer)));
+        let answer = self.send(call).await;
+        let made =
+            answer.and_then(|answer| self.with_request_context(RequestType::Update, protocol::made(answer)));
         Ok(match made {
             // An id that differs is a replacement, which the engine tells by itself.
             Ok(made) => {
@@ -112,7 +114,7 @@ impl ResourcePlugin for HandlerPlugin {
         request: DeleteRequest,
     ) -> Result<ProgressResult, PluginError> {
         let call = Call { id: Some(&request.native_id), ..self.call(RequestType::Delete, context) };
-        Ok(match self.ask(call).await {
+        Ok(match self.send(call).await {
             Ok(_) => ProgressResult::deleted(request.native_id),
             Err(failure) => failure.into_result(Operation::Delete),
         })
@@ -128,17 +130,17 @@ impl ResourcePlugin for HandlerPlugin {
             project: None,
             id: None,
             properties: Some(request.properties.expose()),
-            key: own_key(),
+            key: random_idempotency_key(),
             within: self.custom.handler.timeout,
         };
-        let answer = self.ask(call).await?;
-        let problems = self.reads_as(RequestType::Validate, protocol::problems(&answer))?;
+        let answer = self.send(call).await?;
+        let problems = self.with_request_context(RequestType::Validate, protocol::problems(&answer))?;
         let problem = |(path, message)| PropertyProblem { path, message };
         Ok(problems.into_iter().map(problem).collect())
     }
 }
 
-/// What a create or an update sent.
+/// The properties that a create or an update sent, and the paths of the secrets among them.
 struct Sent<'a> {
     properties: &'a Secret<Json>,
     secrets: &'a [Path],
@@ -153,13 +155,13 @@ impl HandlerPlugin {
             project: Some(context.project.as_str()),
             id: None,
             properties: None,
-            key: context.token.map_or_else(own_key, |token| token.to_string()),
+            key: context.token.map_or_else(random_idempotency_key, |token| token.to_string()),
             within: self.custom.handler.timeout,
         }
     }
 
     /// Makes a request and takes the object out of its answer.
-    async fn ask(&self, call: Call<'_>) -> Result<Map<String, Json>, HandlerFailure> {
+    async fn send(&self, call: Call<'_>) -> Result<Map<String, Json>, HandlerFailure> {
         let custom = &self.custom;
         let body = Body {
             request_type: call.request,
@@ -179,10 +181,15 @@ impl HandlerPlugin {
         };
         let reply = self.transport.post(post).await;
         let reply = reply.map_err(|failure| Reason::no_reply(failure, call.within));
-        self.reads_as(call.request, reply.and_then(|reply| protocol::accepted(&reply)))
+        self.with_request_context(call.request, reply.and_then(|reply| protocol::accepted(&reply)))
     }
 
-    fn reads_as<T>(&self, request: RequestType, read: Result<T, Reason>) -> Result<T, HandlerFailure> {
+    /// Adds the type and the kind of request to a failure.
+    fn with_request_context<T>(
+        &self,
+        request: RequestType,
+        read: Result<T, Reason>,
+    ) -> Result<T, HandlerFailure> {
         let type_name = self.custom.name.clone();
         read.map_err(|reason| HandlerFailure { type_name, request, reason })
     }
@@ -196,7 +203,7 @@ impl HandlerPlugin {
         kept: &[Path],
     ) -> Option<ProgressResult> {
         let known = Known::but_for(properties, kept);
-        let violations = self.custom.shape.violations(&known, Asked::Everything);
+        let violations = self.custom.shape.violations(&known, CheckScope::Everything);
         if violations.is_empty() {
             return None;
         }
@@ -207,21 +214,21 @@ impl HandlerPlugin {
         })
     }
 
-    async fn look(
+    async fn read_object(
         &self,
         context: &CallContext,
         id: &NativeId,
         within: Duration,
-    ) -> Result<Found, HandlerFailure> {
+    ) -> Result<ReadResponse, HandlerFailure> {
         let call = Call {
             id: Some(id),
-            // A look is never the look before: an answer that was remembered would hide drift.
-            key: own_key(),
+            // Each read gets a fresh key, because a cached response would hide drift.
+            key: random_idempotency_key(),
             within,
             ..self.call(RequestType::Read, context)
         };
-        let answer = self.ask(call).await?;
-        self.reads_as(RequestType::Read, protocol::found(answer, id))
+        let answer = self.send(call).await?;
+        self.with_request_context(RequestType::Read, protocol::found(answer, id))
     }
 
     /// The result of a create or an update that succeeded. Where the type can be read, what is
@@ -230,13 +237,13 @@ impl HandlerPlugin {
         &self,
         context: &CallContext,
         operation: Operation,
-        made: Made,
+        made: WriteResponse,
         sent: Sent<'_>,
     ) -> ProgressResult {
-        let Made { id, outputs } = made;
+        let WriteResponse { id, outputs } = made;
         let found = if self.custom.reads() {
             let within = LONGEST_LOOK.min(self.custom.handler.timeout);
-            let found = self.look(context, &id, within).await;
+            let found = self.read_object(context, &id, within).await;
             // Its words could repeat a secret that it was just sent, so they are not logged.
             let log =
                 || tracing::info!(resource_type = %self.custom.name, "the created object could not be read");
@@ -245,9 +252,11 @@ impl HandlerPlugin {
             None
         };
         let properties = match found {
-            Some(Found::Present { properties, outputs }) => Some(self.seen(properties, outputs)),
+            Some(ReadResponse::Present { properties, outputs }) => {
+                Some(self.stored_properties(properties, outputs))
+            }
             _ if outputs.is_empty() => None,
-            _ => Some(self.seen(sent.in_the_clear(), outputs)),
+            _ => Some(self.stored_properties(sent.in_the_clear(), outputs)),
         };
         ProgressResult {
             resource_properties: properties,
@@ -258,7 +267,7 @@ impl HandlerPlugin {
     /// Properties as the engine keeps them: without those that are never read back, which a
     /// handler should not answer with, and with the outputs beside them. A property keeps its name
     /// where an output has it too.
-    fn seen(&self, mut properties: Map<String, Json>, outputs: Map<String, Json>) -> Json {
+    fn stored_properties(&self, mut properties: Map<String, Json>, outputs: Map<String, Json>) -> Json {
         for name in self.custom.write_only() {
             properties.shift_remove(name);
         }
@@ -283,7 +292,7 @@ impl Sent<'_> {
     }
 }
 
-/// The key of a request that is repeated by nobody.
-fn own_key() -> String {
+/// A fresh idempotency key, for a request that is never repeated.
+fn random_idempotency_key() -> String {
     hex(&random_bytes::<32>())
 }

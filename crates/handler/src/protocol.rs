@@ -11,10 +11,10 @@ use serde_json::Map;
 /// The longest id that a handler may give a resource, in bytes.
 pub const LONGEST_ID: usize = 2048;
 
-/// A member of an answer that a handler gave in JSON.
-type Answer = Map<String, Json>;
+/// A JSON object in a handler's response.
+type JsonObject = Map<String, Json>;
 
-/// What is asked for.
+/// The operation that a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RequestType {
@@ -64,14 +64,14 @@ impl Body<'_> {
 /// # Errors
 /// A reply that is not 2xx, or whose body is no JSON object. An empty body counts as an empty
 /// object.
-pub(crate) fn accepted(reply: &Reply) -> Result<Answer, Reason> {
+pub(crate) fn accepted(reply: &Reply) -> Result<JsonObject, Reason> {
     if !reply.status.is_success() {
         return Err(refused(reply));
     }
-    // Something was done, but who can say what?
+    // After a 2xx status with an unusable body, the request may have had an effect.
     let unclear = |detail: &str| Reason { detail: detail.to_owned(), effect: Effect::Unknown };
     if reply.body.iter().all(u8::is_ascii_whitespace) {
-        return Ok(Answer::new());
+        return Ok(JsonObject::new());
     }
     match serde_json::from_slice(&reply.body) {
         Ok(value) if holds_nul(&value) => Err(unclear("response body contained the character U+0000")),
@@ -95,7 +95,7 @@ fn holds_nul(value: &Json) -> bool {
 
 fn refused(reply: &Reply) -> Reason {
     let status = reply.status;
-    let body: Option<Answer> = serde_json::from_slice(&reply.body).ok();
+    let body: Option<JsonObject> = serde_json::from_slice(&reply.body).ok();
     let message = body
         .as_ref()
         .and_then(|body| body.get("message"))
@@ -107,12 +107,12 @@ fn refused(reply: &Reply) -> Reason {
         None if status.is_redirection() => format!("HTTP {number}, and redirects are not followed"),
         None => format!("HTTP {number}"),
     };
-    // A handler that refuses says so with a 4xx, or with a 5xx and a message. A 5xx without one
-    // may come from something between us, and so may a redirect that follows a deed. Who was not
-    // believed was not heard, and what is there already may be our own, made by an earlier request.
+    // A handler rejects a request with a 4xx, or with a 5xx and a message. A 5xx without one may come from a proxy,
+    // and a redirect may follow a completed write. A 401, 403 or 409 says nothing about earlier attempts: the first
+    // two come before the handler reads the request, and a conflict may be with the object of an earlier attempt.
     let heard = ![StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN, StatusCode::CONFLICT].contains(&status);
     let is_error = status.is_client_error() || status.is_server_error();
-    // These come from whatever stands between us, with a message too: the handler may be at it.
+    // Proxies send these, even with a message, while the handler may still be working.
     let gave_up = matches!(number, 408 | 499 | 502 | 504);
     let effect = match status {
         _ if gave_up => Effect::Unknown,
@@ -126,15 +126,15 @@ fn refused(reply: &Reply) -> Reason {
     Reason { detail, effect }
 }
 
-/// What a create or an update made.
+/// The id and the outputs of a created or updated object.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Made {
+pub(crate) struct WriteResponse {
     pub(crate) id: NativeId,
-    pub(crate) outputs: Answer,
+    pub(crate) outputs: JsonObject,
 }
 
 /// The answer to a create or an update.
-pub(crate) fn made(mut answer: Answer) -> Result<Made, Reason> {
+pub(crate) fn made(mut answer: JsonObject) -> Result<WriteResponse, Reason> {
     let unclear = |detail: &str| Reason { detail: detail.to_owned(), effect: Effect::Unknown };
     let id = answer.get("physical_resource_id").and_then(Json::as_str).filter(|id| !id.is_empty());
     let Some(id) = id else {
@@ -143,22 +143,22 @@ pub(crate) fn made(mut answer: Answer) -> Result<Made, Reason> {
     if id.len() > LONGEST_ID || id.contains(char::is_control) {
         return Err(unclear("response carried a `physical_resource_id` that is not a usable id"));
     }
-    Ok(Made { id: NativeId::from(id), outputs: outputs(&mut answer) })
+    Ok(WriteResponse { id: NativeId::from(id), outputs: outputs(&mut answer) })
 }
 
-/// What a read found.
+/// The live object, or that it does not exist.
 #[derive(Debug, PartialEq)]
-pub(crate) enum Found {
-    Present { properties: Answer, outputs: Answer },
+pub(crate) enum ReadResponse {
+    Present { properties: JsonObject, outputs: JsonObject },
     Nothing,
 }
 
 /// The answer to a read.
-pub(crate) fn found(mut answer: Answer, asked: &NativeId) -> Result<Found, Reason> {
+pub(crate) fn found(mut answer: JsonObject, asked: &NativeId) -> Result<ReadResponse, Reason> {
     let unclear = |detail: &str| Reason { detail: detail.to_owned(), effect: Effect::None };
     match answer.get("exists") {
         Some(Json::Bool(true)) => {}
-        Some(Json::Bool(false)) => return Ok(Found::Nothing),
+        Some(Json::Bool(false)) => return Ok(ReadResponse::Nothing),
         _ => return Err(unclear("response did not say whether the resource `exists`")),
     }
     let other = answer.get("physical_resource_id").is_some_and(|id| id != asked.as_str());
@@ -167,24 +167,24 @@ pub(crate) fn found(mut answer: Answer, asked: &NativeId) -> Result<Found, Reaso
     }
     let outputs = outputs(&mut answer);
     match answer.remove("properties") {
-        Some(Json::Object(properties)) => Ok(Found::Present { properties, outputs }),
+        Some(Json::Object(properties)) => Ok(ReadResponse::Present { properties, outputs }),
         _ => Err(unclear("response did not carry `properties`")),
     }
 }
 
 /// The outputs that templates can refer to: those whose values are strings.
-fn outputs(answer: &mut Answer) -> Answer {
+fn outputs(answer: &mut JsonObject) -> JsonObject {
     match answer.remove("outputs") {
         Some(Json::Object(mut outputs)) => {
             outputs.retain(|_, value| value.is_string());
             outputs
         }
-        _ => Answer::new(),
+        _ => JsonObject::new(),
     }
 }
 
-/// What a validation found wrong: a place below the properties, and a message.
-pub(crate) fn problems(answer: &Answer) -> Result<Vec<(Path, String)>, Reason> {
+/// Parses the response to a validation into property paths and messages.
+pub(crate) fn problems(answer: &JsonObject) -> Result<Vec<(Path, String)>, Reason> {
     let entries = match answer.get("errors") {
         None => return Ok(Vec::new()),
         Some(Json::Array(entries)) => entries,
@@ -228,7 +228,7 @@ mod tests {
         Reply { status, body: Bytes::copy_from_slice(body.as_bytes()) }
     }
 
-    fn answer(value: Json) -> Answer {
+    fn answer(value: Json) -> JsonObject {
         match value {
             Json::Object(answer) => answer,
             _ => panic!("an object"),
@@ -308,7 +308,7 @@ mod tests {
     #[test]
     fn an_empty_body_is_an_empty_object() {
         for body in ["", " \n", "{}"] {
-            assert_eq!(accepted(&reply(204, body)), Ok(Answer::new()));
+            assert_eq!(accepted(&reply(204, body)), Ok(JsonObject::new()));
         }
     }
 
@@ -318,7 +318,7 @@ mod tests {
         let outputs = json!({ "url": "u", "port": 1, "none": null });
         assert_eq!(
             made_of(json!({ "physical_resource_id": "c1", "outputs": outputs })),
-            Ok(Made { id: "c1".into(), outputs: answer(json!({ "url": "u" })) })
+            Ok(WriteResponse { id: "c1".into(), outputs: answer(json!({ "url": "u" })) })
         );
         assert!(made_of(json!({ "physical_resource_id": "c1", "outputs": [1] })).is_ok());
         let none = "response did not carry a `physical_resource_id`";
@@ -337,10 +337,10 @@ mod tests {
     #[test]
     fn a_read_must_say_whether_the_resource_exists_and_what_it_is() {
         let found_in = |value| found(answer(value), &"c1".into());
-        assert_eq!(found_in(json!({ "exists": false })), Ok(Found::Nothing));
+        assert_eq!(found_in(json!({ "exists": false })), Ok(ReadResponse::Nothing));
         let present = json!({ "exists": true, "physical_resource_id": "c1", "properties": { "a": 1 } });
         let properties = answer(json!({ "a": 1 }));
-        assert_eq!(found_in(present), Ok(Found::Present { properties, outputs: Answer::new() }));
+        assert_eq!(found_in(present), Ok(ReadResponse::Present { properties, outputs: JsonObject::new() }));
         let shown: Vec<_> = [
             json!({}),
             json!({ "exists": "yes" }),
@@ -382,7 +382,7 @@ mod tests {
         : all of it
         properties[1][2]: odd
         ");
-        assert_eq!(problems(&Answer::new()), Ok(Vec::new()));
+        assert_eq!(problems(&JsonObject::new()), Ok(Vec::new()));
         let reason = problems(&answer(json!({ "errors": "none" }))).expect_err("refused");
         assert_eq!(reason.detail, "response `errors` was not an array");
     }

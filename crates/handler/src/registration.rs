@@ -32,25 +32,25 @@ pub enum RegistrationError {
     Unreadable {
         /// The file.
         file: PathBuf,
-        /// What the operating system said.
+        /// The operating system's error.
         reason: std::io::Error,
     },
     /// It is not JSON.
-    #[error("Could not parse formation resource type config ({}): {reason}{}", file.display(), mistake.map(|it| format!("; {it}")).unwrap_or_default())]
+    #[error("Could not parse formation resource type config ({}): {reason}{}", file.display(), mistake.map(|cause| format!("; {cause}")).unwrap_or_default())]
     Unparsable {
         /// The cause, if it is a common one.
         mistake: Option<&'static str>,
         /// The file.
         file: PathBuf,
-        /// What is wrong, with line and column.
+        /// The syntax error, with line and column.
         reason: serde_json::Error,
     },
     /// It is not a registration file, or some of its entries are wrong. All that is wrong is here.
-    #[error("{}", InLines { file, problems })]
+    #[error("{}", ProblemLines { file, problems })]
     Invalid {
         /// The file.
         file: PathBuf,
-        /// What is wrong, entry by entry.
+        /// The problems, in the order of the entries.
         problems: Vec<Problem>,
     },
 }
@@ -60,7 +60,7 @@ pub enum RegistrationError {
 pub struct Problem {
     /// The entry it is about, counted from 0; `None` for the file as such.
     pub entry: Option<usize>,
-    /// What is wrong.
+    /// The description of the problem.
     pub message: String,
 }
 
@@ -74,12 +74,12 @@ impl fmt::Display for Problem {
 }
 
 /// One line per problem, each of which names the file.
-struct InLines<'a> {
+struct ProblemLines<'a> {
     file: &'a Path,
     problems: &'a [Problem],
 }
 
-impl fmt::Display for InLines<'_> {
+impl fmt::Display for ProblemLines<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (number, problem) in self.problems.iter().enumerate() {
             let line_break = if number == 0 { "" } else { "\n" };
@@ -90,7 +90,7 @@ impl fmt::Display for InLines<'_> {
     }
 }
 
-/// What a registration file is read against.
+/// The built-in types and the environment that a registration file is checked against.
 pub struct Surroundings<'a> {
     /// The types that exist already.
     pub built_in: &'a [TypeName],
@@ -128,24 +128,24 @@ impl CustomTypes {
             let mistake = formwork_diagnostics::json_mistake(text, reason.line(), reason.column());
             RegistrationError::Unparsable { mistake, file: file.to_owned(), reason }
         })?;
-        let mut reading = Reading { surroundings, entry: None, problems: Vec::new() };
-        let types = reading.file(value);
-        if reading.problems.is_empty() {
+        let mut parser = RegistrationParser { surroundings, entry: None, problems: Vec::new() };
+        let types = parser.file(value);
+        if parser.problems.is_empty() {
             let variable = |name: &str| (surroundings.variable)(name).map(|value| value.expose().clone());
             return Ok(Self::of(types, Transport::new(Proxies::from_variables(variable))));
         }
-        Err(RegistrationError::Invalid { file: file.to_owned(), problems: reading.problems })
+        Err(RegistrationError::Invalid { file: file.to_owned(), problems: parser.problems })
     }
 }
 
-/// A file that is being read.
-struct Reading<'a> {
+/// Parses a registration file and collects all of its problems.
+struct RegistrationParser<'a> {
     surroundings: &'a Surroundings<'a>,
     entry: Option<usize>,
     problems: Vec<Problem>,
 }
 
-impl Reading<'_> {
+impl RegistrationParser<'_> {
     fn problem(&mut self, message: impl Into<String>) {
         self.problems.push(Problem { entry: self.entry, message: message.into() });
     }
@@ -256,7 +256,7 @@ impl Reading<'_> {
 
     fn secret(&mut self, declared: Option<&Json>) -> Option<Secret<String>> {
         let name = declared.and_then(Json::as_str).filter(|name| {
-            // What no variable can be called would have to be looked up in vain.
+            // No environment variable can have such a name.
             !name.is_empty() && !name.contains(['=', '\0'])
         });
         let Some(name) = name else {

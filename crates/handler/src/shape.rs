@@ -43,7 +43,7 @@ const STRUCTURAL: [&str; 9] = [
 
 /// Why a schema can't be used, as the end of a sentence about `schema`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Unusable {
+pub(crate) enum UnusableSchema {
     /// It is not an object schema.
     NotAnObjectSchema,
     /// It is no valid JSON Schema.
@@ -54,7 +54,7 @@ pub(crate) enum Unusable {
     RequiresUndeclared(String),
 }
 
-impl fmt::Display for Unusable {
+impl fmt::Display for UnusableSchema {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotAnObjectSchema => {
@@ -75,12 +75,12 @@ pub(crate) struct Shape {
     checks: JsonSchema,
 }
 
-/// How much of the schema is asked about.
+/// Which constraints of the schema to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Asked {
+pub(crate) enum CheckScope {
     /// All of it.
     Everything,
-    /// What [`Shape::schema`] does not say, since whoever asks has checked that already.
+    /// Only those that [`Shape::schema`] does not express: the caller has checked the others.
     TheRest,
 }
 
@@ -91,15 +91,15 @@ impl Shape {
         doc: &str,
         mut schema: Json,
         write_only: &[String],
-    ) -> Result<Self, Unusable> {
+    ) -> Result<Self, UnusableSchema> {
         let is_object = schema.get("type").is_none_or(|kind| kind == "object");
         if !is_object || !schema.get("properties").is_some_and(Json::is_object) {
-            return Err(Unusable::NotAnObjectSchema);
+            return Err(UnusableSchema::NotAnObjectSchema);
         }
         nullable::spell_out(&mut schema);
         let checks = JsonSchema::read(&schema).map_err(|error| match error {
-            SchemaError::Invalid(error) => Unusable::Invalid(reason(&error)),
-            SchemaError::TooLarge | SchemaError::Patterns(_) => Unusable::TooLarge(error.to_string()),
+            SchemaError::Invalid(error) => UnusableSchema::Invalid(reason(&error)),
+            SchemaError::TooLarge | SchemaError::Patterns(_) => UnusableSchema::TooLarge(error.to_string()),
         })?;
         let required = required(&schema);
         let declared = schema["properties"].as_object().into_iter().flatten();
@@ -107,7 +107,7 @@ impl Shape {
             declared.map(|(name, property)| (name.as_str().into(), read_property(property))).collect();
         for name in required {
             let Some(property) = properties.get_mut(name) else {
-                return Err(Unusable::RequiresUndeclared(name.to_owned()));
+                return Err(UnusableSchema::RequiresUndeclared(name.to_owned()));
             };
             property.hint.required_on_create = true;
         }
@@ -125,8 +125,8 @@ impl Shape {
         &self.schema
     }
 
-    /// What is certainly wrong with properties, whatever those places hold that are not known.
-    pub(crate) fn violations(&self, known: &Known, asked: Asked) -> Vec<Violation> {
+    /// The violations that hold whatever values the unknown properties get.
+    pub(crate) fn violations(&self, known: &Known, asked: CheckScope) -> Vec<Violation> {
         let found = match self.checks.judge(known.value()) {
             Verdict::Fits => return Vec::new(),
             Verdict::Unfit(Faults::Told(found)) => found,
@@ -142,7 +142,8 @@ impl Shape {
             }
         };
         let certain = found.into_iter().filter(|error| is_certain(error, known.unknown()));
-        let wanted = certain.filter(|error| asked == Asked::Everything || !self.is_known_elsewhere(error));
+        let wanted =
+            certain.filter(|error| asked == CheckScope::Everything || !self.is_known_elsewhere(error));
         wanted.flat_map(|error| Violation::of(&error)).collect()
     }
 
@@ -206,7 +207,7 @@ fn required(schema: &Json) -> impl Iterator<Item = &str> {
     schema.get("required").and_then(Json::as_array).into_iter().flatten().filter_map(Json::as_str)
 }
 
-/// What the rest of the program must know of a property: JSON type, null, allowed values.
+/// Extracts a property's JSON type, nullability and allowed values.
 fn read_property(schema: &Json) -> PropertySchema {
     let doc = schema.get("description").and_then(Json::as_str).unwrap_or_default();
     let (kind, nullable) = kind_of(schema.get("type"));
@@ -258,7 +259,7 @@ mod tests {
 
     fn found(shape: &Shape, value: Json, unknown: &[Path]) -> Vec<String> {
         let known = Known::but_for(&formwork_core_model::Secret::new(value), unknown);
-        let violations = shape.violations(&known, Asked::Everything);
+        let violations = shape.violations(&known, CheckScope::Everything);
         violations.into_iter().map(|found| format!("{}: {}", found.path, found.message)).collect()
     }
 
@@ -328,7 +329,7 @@ mod tests {
     fn the_rest_is_what_the_properties_do_not_say() {
         let wrong = json!({ "kind": "c", "limits": 7, "tags": [1] });
         let known = Known::but_for(&formwork_core_model::Secret::new(wrong), &[]);
-        let rest = nested().violations(&known, Asked::TheRest);
+        let rest = nested().violations(&known, CheckScope::TheRest);
         assert_eq!(rest.iter().map(|one| one.path.to_string()).collect::<Vec<_>>(), ["tags[0]"]);
     }
 

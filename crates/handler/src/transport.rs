@@ -37,7 +37,7 @@ pub(crate) struct NoReply {
     pub(crate) sent: bool,
 }
 
-/// What went wrong.
+/// The kind of a transport failure.
 #[derive(Debug)]
 pub(crate) enum Cause {
     /// The timeout passed.

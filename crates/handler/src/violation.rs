@@ -1,4 +1,4 @@
-//! What a JSON Schema finds wrong with properties, in the words that built-in types use.
+//! Turns JSON Schema validation errors into diagnostics that are worded like those of built-in types.
 
 use formwork_core_model::{DiagnosticCode, Path, Segment, as_text};
 use jsonschema::error::{TypeKind, ValidationErrorKind};
@@ -70,7 +70,7 @@ impl Violation {
     }
 }
 
-/// What messages call a place.
+/// The name of a property path in messages.
 fn place(path: &Path) -> String {
     if path.is_root() { "`properties`".to_owned() } else { format!("`{path}`") }
 }

@@ -1,4 +1,4 @@
-//! What conditions may ask of a resource.
+//! The attributes of a resource that a policy's conditions can test: its type and its tags.
 
 use crate::Srn;
 use formwork_model::Json;
@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 /// The key of a condition that asks for the resource's type.
 pub(crate) const RESOURCE_TYPE: &str = "soat:ResourceType";
-/// What the key of a condition that asks for a tag begins with.
+/// The prefix of the condition keys that test a tag.
 pub(crate) const RESOURCE_TAG: &str = "soat:ResourceTag/";
 
-/// What is known of a resource beside its name.
+/// A resource's tags, as far as they are known.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Context {
     tags: BTreeMap<String, Tag>,
@@ -26,9 +26,9 @@ pub enum Tag {
     Unknown,
 }
 
-/// What a condition finds under its key.
+/// The value of a condition key for one resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found<'a> {
+pub(crate) enum ConditionValue<'a> {
     Nothing,
     Unknown,
     Is(&'a str),
@@ -62,16 +62,16 @@ impl Context {
     }
 
     /// The value of a key of a condition.
-    pub(crate) fn value<'a>(&'a self, key: &str, srn: &'a Srn) -> Found<'a> {
+    pub(crate) fn value<'a>(&'a self, key: &str, srn: &'a Srn) -> ConditionValue<'a> {
         match key.strip_prefix(RESOURCE_TAG) {
             Some(tag) => match self.tags.get(tag) {
-                Some(Tag::Is(value)) => Found::Is(value),
-                Some(Tag::Unknown) => Found::Unknown,
-                None if self.open => Found::Unknown,
-                None => Found::Nothing,
+                Some(Tag::Is(value)) => ConditionValue::Is(value),
+                Some(Tag::Unknown) => ConditionValue::Unknown,
+                None if self.open => ConditionValue::Unknown,
+                None => ConditionValue::Nothing,
             },
-            None if key == RESOURCE_TYPE => Found::Is(srn.type_name()),
-            None => Found::Nothing,
+            None if key == RESOURCE_TYPE => ConditionValue::Is(srn.type_name()),
+            None => ConditionValue::Nothing,
         }
     }
 }

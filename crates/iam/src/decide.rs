@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-/// Who asks: layers, each of which must allow. A key's owner is one layer, the key's own policies
-/// are another, so that a key can never do more than its owner.
+/// A caller's permissions, in layers that must all allow an action.
+/// A key's owner is one layer and the key's own policies are another, so a key can never do more than its owner.
 ///
 /// One without layers may do nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct Subject {
 pub enum Layer {
     /// The admin role: everything but the actions that a statement must spell out.
     Admin,
-    /// What these policies allow, taken together.
+    /// The permissions of these policies together.
     Policies(Vec<Policy>),
 }
 
@@ -33,7 +33,7 @@ pub enum Layer {
 pub struct Policy {
     /// Its id, for people.
     pub id: String,
-    /// What it says; `None` if that can't be read. It might deny anything, so it denies everything.
+    /// Its document; `None` if that can't be read. It might deny anything, so it denies everything.
     pub document: Option<Arc<PolicyDocument>>,
 }
 
@@ -42,11 +42,11 @@ pub struct Policy {
 pub struct Decision {
     /// Whether it may.
     pub allowed: bool,
-    /// What decided.
+    /// The grounds for the decision.
     pub by: Reason,
 }
 
-/// What decided.
+/// The grounds for a decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {
     /// The admin role.
@@ -148,7 +148,8 @@ impl Subject {
     /// [known](Srn::unknown). Denials do not count.
     pub fn is_allowed_somewhere(&self, action: &str, srn: &Srn, context: &Context) -> bool {
         let allows = |layer: &Layer| {
-            *layer == Layer::Admin || layer.allowing().any(|it| it.is_about(action, srn, context) != Fit::No)
+            *layer == Layer::Admin
+                || layer.allowing().any(|statement| statement.is_about(action, srn, context) != Fit::No)
         };
         !self.layers.is_empty() && self.layers.iter().all(allows)
     }
@@ -182,7 +183,9 @@ impl Layer {
     }
 
     pub(crate) fn statements(&self, effect: Effect) -> impl Iterator<Item = &Statement> {
-        self.documents().flat_map(|document| &document.statements).filter(move |it| it.effect == effect)
+        self.documents()
+            .flat_map(|document| &document.statements)
+            .filter(move |statement| statement.effect == effect)
     }
 
     pub(crate) fn allowing(&self) -> impl Iterator<Item = &Statement> {
@@ -191,7 +194,8 @@ impl Layer {
 
     fn includes(&self, other: &Self) -> bool {
         let has_all = |whole: &Self, part: &Self, effect| {
-            part.statements(effect).all(|wanted| whole.statements(effect).any(|it| it == wanted))
+            part.statements(effect)
+                .all(|wanted| whole.statements(effect).any(|statement| statement == wanted))
         };
         match (self, other) {
             (Self::Admin, _) => true,

@@ -1,6 +1,6 @@
 //! Policy documents, in the form in which they are evaluated.
 
-use crate::context::{Found, asks_for_tag};
+use crate::context::{ConditionValue, asks_for_tag};
 use crate::fit::{Fit, all, any};
 use crate::permissions::EXPLICIT_ACTIONS;
 use crate::{Context, Srn, SrnPattern};
@@ -12,7 +12,7 @@ pub struct PolicyDocument {
     pub(crate) statements: Vec<Statement>,
 }
 
-/// What a statement does to what it is about.
+/// Whether a statement allows or denies the requests that it matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// It allows it.
@@ -27,7 +27,7 @@ pub(crate) struct Statement {
     pub(crate) actions: Vec<ActionPattern>,
     pub(crate) resources: Vec<SrnPattern>,
     /// All of them must hold.
-    pub(crate) conditions: Vec<Test>,
+    pub(crate) conditions: Vec<Condition>,
 }
 
 /// `*`, `module:*` or `module:Operation`.
@@ -39,7 +39,7 @@ pub(crate) enum ActionPattern {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Test {
+pub(crate) struct Condition {
     pub(crate) operator: Operator,
     pub(crate) key: String,
     pub(crate) value: String,
@@ -72,6 +72,7 @@ impl Statement {
         self.actions.iter().filter(counts).any(|pattern| pattern.matches(action))
     }
 
+    /// Whether the statement's actions, resources and conditions all match a request.
     pub(crate) fn is_about(&self, action: &str, srn: &Srn, context: &Context) -> Fit {
         if !self.covers(action) {
             return Fit::No;
@@ -96,13 +97,13 @@ impl Operator {
         [("StringEquals", Self::Equals), ("StringNotEquals", Self::NotEquals), ("StringLike", Self::Like)];
 }
 
-impl Test {
-    /// What a resource does not have equals nothing, and so differs from everything.
+impl Condition {
+    /// A missing tag fails `StringEquals` and `StringLike`, and passes `StringNotEquals`.
     fn holds(&self, srn: &Srn, context: &Context) -> Fit {
         let found = match context.value(&self.key, srn) {
-            Found::Unknown => return Fit::Maybe,
-            Found::Nothing => None,
-            Found::Is(found) => Some(found),
+            ConditionValue::Unknown => return Fit::Maybe,
+            ConditionValue::Nothing => None,
+            ConditionValue::Is(found) => Some(found),
         };
         let holds = match self.operator {
             Operator::Equals => found == Some(self.value.as_str()),

@@ -1,7 +1,6 @@
-//! Whether something is meant, where not all of it is known.
+//! Three-valued matching, for resources whose id or tags are not known yet.
 
-/// How well a pattern or a condition fits. What may fit counts against whoever asks: it denies what
-/// it would deny, and allows nothing.
+/// Whether a pattern or a condition matches. `Maybe` counts against the caller: it triggers a `Deny` but not an `Allow`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fit {
     /// It does not.

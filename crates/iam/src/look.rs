@@ -1,6 +1,5 @@
-//! What a policy document is read from: JSON, or a declaration in which an expression may stand for
-//! any value. One reader serves both, so that what is refused when a policy is written and what is
-//! understood when it is decided by are the same.
+//! The input of the policy parser: JSON, or a declaration in which any value may be an unresolved expression. One
+//! parser serves both, so that validating a policy and evaluating it cannot disagree.
 
 use formwork_model::Json;
 

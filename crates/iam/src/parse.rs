@@ -1,7 +1,7 @@
 //! From a value to a policy document, or to everything that is wrong with it.
 
 use crate::context::{RESOURCE_TAG, RESOURCE_TYPE, is_known_key};
-use crate::document::{ActionPattern, Operator, Statement, Test};
+use crate::document::{ActionPattern, Condition, Operator, Statement};
 use crate::{Effect, Look, PolicyDocument, SrnPattern, actions, is_known_action};
 use formwork_model::{Json, Path, Suggest};
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ const MEMBERS: [&str; 4] = ["effect", "action", "resource", "condition"];
 /// The resource types on which a misspelt `Deny` would leave infrastructure open.
 const GUARDED_TYPES: [&str; 4] = ["formation", "stack", "stack-policy", "target"];
 
-/// What is wrong with one place of a document.
+/// One error in a policy document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// Of which kind it is.
@@ -21,9 +21,9 @@ pub struct Violation {
     pub path: Path,
     /// Of which part, as messages name it: `statement[0].action`.
     pub place: String,
-    /// What: `must be a non-empty array`.
+    /// The message: `must be a non-empty array`.
     pub problem: String,
-    /// What was probably meant.
+    /// A suggested correction.
     pub hint: Option<String>,
 }
 
@@ -56,7 +56,7 @@ impl PolicyDocument {
     /// # Errors
     /// Every violation in the document.
     pub fn parse(document: &Json) -> Result<Self, InvalidPolicy> {
-        let mut reader = Reader::default();
+        let mut reader = PolicyParser::default();
         let statements = reader.document(document);
         if reader.found.is_empty() { Ok(Self { statements }) } else { Err(InvalidPolicy(reader.found)) }
     }
@@ -65,25 +65,25 @@ impl PolicyDocument {
 /// Everything that is wrong with a document, as far as it is known. This is stricter than
 /// [`PolicyDocument::parse`], which must accept every stored document.
 pub fn check_document<'a>(document: impl Look<'a>) -> Vec<Violation> {
-    let mut reader = Reader { is_strict: true, ..Reader::default() };
+    let mut reader = PolicyParser { is_strict: true, ..PolicyParser::default() };
     reader.document(document);
     reader.found
 }
 
 #[derive(Default)]
-struct Reader {
+struct PolicyParser {
     found: Vec<Violation>,
     suggest: Suggest,
     is_strict: bool,
 }
 
-/// A part of the document that is read.
+/// A location in the document.
 #[derive(Clone)]
-struct At {
+struct Location {
     path: Path,
 }
 
-impl At {
+impl Location {
     fn root() -> Self {
         Self { path: Path::root() }
     }
@@ -101,13 +101,19 @@ impl At {
     }
 }
 
-impl Reader {
-    fn report(&mut self, at: &At, problem: impl Into<String>) {
+impl PolicyParser {
+    fn report(&mut self, at: &Location, problem: impl Into<String>) {
         self.report_in(at, at, problem, None);
     }
 
     /// Reports what is wrong at `exact`, which belongs to `part`.
-    fn report_in(&mut self, part: &At, exact: &At, problem: impl Into<String>, hint: Option<String>) {
+    fn report_in(
+        &mut self,
+        part: &Location,
+        exact: &Location,
+        problem: impl Into<String>,
+        hint: Option<String>,
+    ) {
         self.found.push(Violation {
             kind: ViolationKind::Invalid,
             path: exact.path.clone(),
@@ -117,7 +123,7 @@ impl Reader {
         });
     }
 
-    fn refuse_unknown<'a, L: Look<'a>>(&mut self, at: &At, members: &[(&str, L)], known: &[&str]) {
+    fn refuse_unknown<'a, L: Look<'a>>(&mut self, at: &Location, members: &[(&str, L)], known: &[&str]) {
         for (name, _) in members.iter().filter(|(name, _)| !known.contains(name)) {
             let problem = format!("has unknown field \"{name}\"; known are {}", known.join(", "));
             let hint = self.suggest.hint(name, known.iter().copied());
@@ -126,7 +132,7 @@ impl Reader {
     }
 
     fn document<'a>(&mut self, document: impl Look<'a>) -> Vec<Statement> {
-        let at = At::root();
+        let at = Location::root();
         if document.is_unknown() {
             return Vec::new();
         }
@@ -148,7 +154,7 @@ impl Reader {
         statements.filter_map(|(index, statement)| self.statement(&at.index(index), statement)).collect()
     }
 
-    fn statement<'a>(&mut self, at: &At, statement: impl Look<'a>) -> Option<Statement> {
+    fn statement<'a>(&mut self, at: &Location, statement: impl Look<'a>) -> Option<Statement> {
         if statement.is_unknown() {
             return None;
         }
@@ -167,7 +173,7 @@ impl Reader {
         Some(Statement { effect: effect?, actions, resources, conditions })
     }
 
-    fn effect<'a>(&mut self, at: &At, effect: Option<impl Look<'a>>) -> Option<Effect> {
+    fn effect<'a>(&mut self, at: &Location, effect: Option<impl Look<'a>>) -> Option<Effect> {
         match effect.and_then(Look::text) {
             Some("Allow") => return Some(Effect::Allow),
             Some("Deny") => return Some(Effect::Deny),
@@ -180,7 +186,7 @@ impl Reader {
         None
     }
 
-    fn actions<'a>(&mut self, at: &At, actions: Option<impl Look<'a>>) -> Vec<ActionPattern> {
+    fn actions<'a>(&mut self, at: &Location, actions: Option<impl Look<'a>>) -> Vec<ActionPattern> {
         if actions.is_some_and(Look::is_unknown) {
             return Vec::new();
         }
@@ -192,7 +198,7 @@ impl Reader {
         actions.filter_map(|(index, action)| self.action(at, &at.index(index), action)).collect()
     }
 
-    fn action<'a>(&mut self, part: &At, at: &At, action: impl Look<'a>) -> Option<ActionPattern> {
+    fn action<'a>(&mut self, part: &Location, at: &Location, action: impl Look<'a>) -> Option<ActionPattern> {
         if action.is_unknown() {
             return None;
         }
@@ -218,7 +224,7 @@ impl Reader {
         pattern
     }
 
-    fn resources<'a>(&mut self, at: &At, resources: Option<impl Look<'a>>) -> Vec<SrnPattern> {
+    fn resources<'a>(&mut self, at: &Location, resources: Option<impl Look<'a>>) -> Vec<SrnPattern> {
         let Some(resources) = resources else { return vec![SrnPattern::All] };
         if resources.is_unknown() {
             return Vec::new();
@@ -241,11 +247,11 @@ impl Reader {
     }
 
     /// Types are an open set, so only the plurals and other cases of the guarded ones count as misspelt.
-    fn refuse_misspelt_types<'a>(&mut self, at: &At, resources: Option<impl Look<'a>>) {
+    fn refuse_misspelt_types<'a>(&mut self, at: &Location, resources: Option<impl Look<'a>>) {
         for (index, resource) in resources.and_then(Look::items).into_iter().flatten().enumerate() {
             let Some(written) = resource.text().and_then(|srn| srn.split(':').nth(2)) else { continue };
             let plain = written.to_ascii_lowercase().replace('_', "-").replace("policies", "policy");
-            let meant = GUARDED_TYPES.into_iter().find(|it| *it == plain.trim_end_matches('s'));
+            let meant = GUARDED_TYPES.into_iter().find(|guarded| *guarded == plain.trim_end_matches('s'));
             if let Some(meant) = meant.filter(|meant| *meant != written) {
                 let problem = format!("{} denies nothing — the type is \"{meant}\"", resource.quoted());
                 self.report_in(at, &at.index(index), problem, None);
@@ -253,7 +259,7 @@ impl Reader {
         }
     }
 
-    fn conditions<'a>(&mut self, at: &At, conditions: Option<impl Look<'a>>) -> Vec<Test> {
+    fn conditions<'a>(&mut self, at: &Location, conditions: Option<impl Look<'a>>) -> Vec<Condition> {
         let Some(conditions) = conditions.filter(|conditions| !conditions.is_unknown()) else {
             return Vec::new();
         };
@@ -276,7 +282,7 @@ impl Reader {
         tests
     }
 
-    fn keys<'a>(&mut self, at: &At, operator: Operator, keys: impl Look<'a>) -> Vec<Test> {
+    fn keys<'a>(&mut self, at: &Location, operator: Operator, keys: impl Look<'a>) -> Vec<Condition> {
         if keys.is_unknown() {
             return Vec::new();
         }
@@ -287,7 +293,13 @@ impl Reader {
         keys.into_iter().filter_map(|(key, value)| self.test(at, operator, key, value)).collect()
     }
 
-    fn test<'a>(&mut self, at: &At, operator: Operator, key: &str, value: impl Look<'a>) -> Option<Test> {
+    fn test<'a>(
+        &mut self,
+        at: &Location,
+        operator: Operator,
+        key: &str,
+        value: impl Look<'a>,
+    ) -> Option<Condition> {
         if !key.starts_with("soat:") {
             let problem = format!("key \"{key}\" must start with \"soat:\"");
             let hint = near_key(&mut self.suggest, key);
@@ -305,7 +317,7 @@ impl Reader {
             self.report_in(at, &at.key(key), format!("the value of \"{key}\" must be a string"), None);
             return None;
         };
-        Some(Test { operator, key: key.to_owned(), value: value.to_owned() })
+        Some(Condition { operator, key: key.to_owned(), value: value.to_owned() })
     }
 }
 

@@ -7,8 +7,8 @@ use std::fmt;
 
 const PREFIX: &str = "srn";
 
-/// What stands for "any" in a name: the id of what is yet to be made, the project of what is in
-/// none. As part of a name it is an ordinary text: only a pattern with a star there means it.
+/// The id of a resource that is yet to be created, and the project of a global one. In a name it is ordinary text,
+/// so only a pattern with a wildcard in that segment matches it.
 const ANY: &str = "*";
 
 /// The name of a resource.
@@ -36,7 +36,7 @@ impl Srn {
         Self::new(project, type_name, ANY)
     }
 
-    /// What is in no project: a user, a policy.
+    /// A resource that is in no project, such as a user or a policy.
     pub fn global(type_name: &str, id: &str) -> Self {
         Self { project: ANY.to_owned(), type_name: type_name.to_owned(), id: Some(id.to_owned()) }
     }

@@ -22,7 +22,7 @@ const MOST_KNOWN: usize = 20_000;
 #[derive(Debug)]
 pub(crate) struct Attempts {
     limiter: Mutex<Limiter>,
-    /// Under which names and sources are remembered.
+    /// The key with which account names and sources are digested.
     places: InstanceKey,
 }
 
@@ -60,19 +60,19 @@ impl Attempts {
             if let Some(window) = limiter.failures.get_mut(&source) {
                 window.count = window.count.saturating_sub(1);
             }
-            limiter.know(pair, now);
+            limiter.remember_login(pair, now);
         });
     }
 
-    /// What counts an attempt: the source with the account, and the source.
+    /// The keys of an attempt's two counters: that of the source with the account, and that of the source alone.
     fn places(&self, username: &str, source: &str) -> (AttemptKey, AttemptKey) {
-        let place = |kind: &[u8], account: &str| {
+        let key = |kind: &[u8], account: &str| {
             let digest = self.places.token(&[b"login attempts", kind, account.as_bytes(), source.as_bytes()]);
             let mut short = [0; 16];
             short.copy_from_slice(&digest[..16]);
             AttemptKey(short)
         };
-        (place(b"pair", username), place(b"source", ""))
+        (key(b"pair", username), key(b"source", ""))
     }
 
     fn locked<T>(&self, change: impl FnOnce(&mut Limiter) -> T) -> T {
@@ -123,9 +123,10 @@ impl Limiter {
     /// The milliseconds for which there may be no attempt, if a limit is exhausted.
     fn wait(&self, pair: AttemptKey, source: AttemptKey, now: Timestamp) -> Option<i64> {
         let known = self.known.get(&pair).is_some_and(|last| now.0 - last.0 < KNOWN_MILLIS);
-        let limits = std::iter::once(pair).chain((!known).then_some(source));
-        for place in limits {
-            if let Some(window) = self.failures.get(&place).filter(|window| !window.is_over(now))
+        // A source from which this account has logged in is exempt from the limit on the whole source.
+        let keys = if known { vec![pair] } else { vec![pair, source] };
+        for key in keys {
+            if let Some(window) = self.failures.get(&key).filter(|window| !window.is_over(now))
                 && window.is_exhausted()
             {
                 return Some(WINDOW_MILLIS - (now.0 - window.since.0));
@@ -140,9 +141,9 @@ impl Limiter {
             return Some(millis);
         }
         self.make_room(now);
-        for (place, most) in [(pair, MOST_OF_PAIR), (source, MOST_OF_SOURCE)] {
+        for (key, most) in [(pair, MOST_OF_PAIR), (source, MOST_OF_SOURCE)] {
             let empty = Window { since: now, count: 0, most };
-            let window = self.failures.entry(place).or_insert(empty);
+            let window = self.failures.entry(key).or_insert(empty);
             if window.is_over(now) {
                 *window = empty;
             }
@@ -152,7 +153,7 @@ impl Limiter {
     }
 
     /// Remembers that a login came from there; if there are too many, the older half is forgotten.
-    fn know(&mut self, pair: AttemptKey, now: Timestamp) {
+    fn remember_login(&mut self, pair: AttemptKey, now: Timestamp) {
         if self.known.len() >= MOST_KNOWN && !self.known.contains_key(&pair) {
             let mut ages: Vec<_> = self.known.values().map(|last| last.0).collect();
             let middle = ages.len() / 2;
@@ -163,9 +164,8 @@ impl Limiter {
         self.known.insert(pair, now);
     }
 
-    /// Forgets what is over, and if that is not enough, the older half: nobody can take the
-    /// server's memory by trying names. Who may not try any more is forgotten after all others, so
-    /// that trying other names does not buy more attempts.
+    /// Bounds the memory: drops expired windows and, if that is not enough, the older half. Exhausted windows are
+    /// dropped last, so that trying other names does not reset a limit.
     fn make_room(&mut self, now: Timestamp) {
         if self.failures.len() < MOST_REMEMBERED {
             return;

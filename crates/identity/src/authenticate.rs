@@ -110,7 +110,7 @@ impl Authenticator {
         default_project: Option<&ProjectId>,
         now: Timestamp,
     ) -> Result<Principal, IdentityError> {
-        if jwt::looks_like_one(bearer.expose()) {
+        if jwt::looks_like_jwt(bearer.expose()) {
             return self.signed_login(bearer, now).await;
         }
         let principal = if bearer.expose().starts_with(logins::PREFIX) {
@@ -158,8 +158,10 @@ impl Authenticator {
         bearer: &Secret<String>,
         now: Timestamp,
     ) -> Result<Principal, IdentityError> {
-        let claims = jwt::verify(self.login_key(), bearer.expose(), now).filter(|_| self.accepts_passwords());
-        let claims = claims.ok_or(InvalidToken)?;
+        let claims = jwt::verify(self.login_key(), bearer.expose(), now).ok_or(InvalidToken)?;
+        if !self.accepts_passwords() {
+            return Err(InvalidToken);
+        }
         let moment = |seconds: i64| Timestamp(seconds.saturating_mul(1_000));
         // It must name a user: whoever else has the key that signs logins must not be able to name a token.
         let user = self.user(&claims.sub).await?;

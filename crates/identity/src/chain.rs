@@ -65,7 +65,7 @@ impl From<UnreadableRecord> for Rejection {
     }
 }
 
-/// Whoever bears a dead credential is not told why it is dead.
+/// The caller is not told why its credential has stopped working.
 impl From<Rejection> for IdentityError {
     fn from(rejection: Rejection) -> Self {
         match rejection {

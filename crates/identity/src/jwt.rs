@@ -33,7 +33,7 @@ struct Header {
 }
 
 /// Whether a bearer has the form of a token; those of ours without it have no dots.
-pub(crate) fn looks_like_one(bearer: &str) -> bool {
+pub(crate) fn looks_like_jwt(bearer: &str) -> bool {
     bearer.bytes().filter(|byte| *byte == b'.').count() == 2
 }
 
@@ -100,7 +100,7 @@ mod tests {
     #[test]
     fn a_token_is_what_it_was_signed_as_until_it_ends() {
         let token = sign(KEY, &claims());
-        assert!(looks_like_one(&token));
+        assert!(looks_like_jwt(&token));
         assert_eq!(verify(KEY, &token, NOW), Some(claims()));
         assert_eq!(verify(KEY, &token, NOW.plus(599_999)), Some(claims()));
         assert_eq!(verify(KEY, &token, NOW.plus(600_000)), None);

@@ -109,7 +109,9 @@ impl PendingLogin {
         let Self { id, digest, key, source, now } = self;
         prune(tx, now, PRUNED_BY_EACH, 0)?;
         let held = tx.list(&query(Some(&actor), 1, 0))?;
-        if let Some(oldest) = held.items.first().filter(|_| held.total >= MOST_OF_HOLDER) {
+        if held.total >= MOST_OF_HOLDER
+            && let Some(oldest) = held.items.first()
+        {
             tx.delete(&oldest.id)?;
         }
         let mut expires_at = now.plus(proof.lifetime_millis());

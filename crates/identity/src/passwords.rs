@@ -9,23 +9,23 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::Semaphore;
 
 /// The fewest characters of a password.
-const LEAST: usize = 8;
+const MIN_CHARACTERS: usize = 8;
 /// The most bytes of one: hashing takes time in proportion.
 const MOST: usize = 1024;
 /// How many are hashed at once: each takes 19 MiB and a core.
 const AT_ONCE: usize = 2;
 
-/// What hashes and compares.
+/// Hashes and verifies passwords, a few at a time.
 #[derive(Debug)]
 pub(crate) struct Passwords {
-    places: Arc<Semaphore>,
-    /// What an unknown user's password is compared with.
+    permits: Arc<Semaphore>,
+    /// The hash that an unknown user's password is compared with, so that the check takes as long as for a known one.
     dummy: OnceLock<Arc<str>>,
 }
 
 impl Default for Passwords {
     fn default() -> Self {
-        Self { places: Arc::new(Semaphore::new(AT_ONCE)), dummy: OnceLock::new() }
+        Self { permits: Arc::new(Semaphore::new(AT_ONCE)), dummy: OnceLock::new() }
     }
 }
 
@@ -38,8 +38,8 @@ impl Default for Passwords {
 /// The rule that it breaks; the password is not quoted.
 pub(crate) fn check(username: &str, password: &Secret<String>) -> Result<(), IdentityError> {
     let password = password.expose();
-    let rule = if password.chars().count() < LEAST {
-        format!("must have at least {LEAST} characters")
+    let rule = if password.chars().count() < MIN_CHARACTERS {
+        format!("must have at least {MIN_CHARACTERS} characters")
     } else if password.len() > MOST {
         format!("must have at most {MOST} bytes")
     } else if password.chars().any(char::is_control) {
@@ -93,12 +93,11 @@ impl Passwords {
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, IdentityError> {
-        // The semaphore is never closed. The place is the job's: it goes on when whoever waits for
-        // it goes away, and holds its memory and its core until it is done.
-        let place = self.places.clone().acquire_owned().await;
+        // The semaphore is never closed. The job holds the permit, because it keeps running if its caller is cancelled.
+        let permit = self.permits.clone().acquire_owned().await;
         let job = move || {
             let done = job();
-            drop(place);
+            drop(permit);
             done
         };
         tokio::task::spawn_blocking(job).await.map_err(|_| IdentityError::Hashing)
@@ -161,9 +160,9 @@ mod tests {
         let waiting = std::time::Duration::from_millis(50);
         assert!(tokio::time::timeout(waiting, job).await.is_err(), "given up while it runs");
         is_started.recv().expect("it runs");
-        assert_eq!(passwords.places.available_permits(), AT_ONCE - 1);
+        assert_eq!(passwords.permits.available_permits(), AT_ONCE - 1);
         drop(finish);
         let all = u32::try_from(AT_ONCE).expect("a few");
-        drop(passwords.places.acquire_many(all).await.expect("free once it is done"));
+        drop(passwords.permits.acquire_many(all).await.expect("free once it is done"));
     }
 }

@@ -150,7 +150,9 @@ impl Via {
 
     /// Adds a CI job's repository, commit and run, and the name of an MCP client, to the details of an audit entry.
     pub fn annotate(&self, detail: &mut Json) {
-        if let Some(members) = detail.as_object_mut().filter(|_| !self.causes.is_empty()) {
+        if !self.causes.is_empty()
+            && let Some(members) = detail.as_object_mut()
+        {
             members.insert(Self::CAUSED_BY.to_owned(), self.causes.clone().into());
         }
         if let Some(client) = self.report.as_ref().and_then(|report| report.mcp_client.as_deref())
@@ -158,7 +160,10 @@ impl Via {
         {
             members.insert("mcp_client".to_owned(), client.into());
         }
-        let Some(signed_on) = self.signed_on.as_ref().filter(|_| self.is_job) else { return };
+        if !self.is_job {
+            return;
+        }
+        let Some(signed_on) = &self.signed_on else { return };
         if let (Json::Object(members), Json::Object(more)) =
             (detail, serde_json::json!(signed_on.job_details()))
         {

@@ -18,7 +18,7 @@ const REVOKED_AT_ONCE: usize = 500;
 /// A request to create a token.
 #[derive(Clone, Debug)]
 pub struct NewToken {
-    /// What it is for.
+    /// A label that says its purpose.
     pub name: String,
     /// The one project it is confined to.
     pub project_id: Option<ProjectId>,
@@ -33,7 +33,7 @@ pub struct NewToken {
 pub struct TokenRecord {
     /// Its id.
     pub id: String,
-    /// What it is for.
+    /// A label that says its purpose.
     pub name: String,
     /// The one project it is confined to.
     pub project_id: Option<ProjectId>,

@@ -360,7 +360,8 @@ impl Authenticator {
         let user = UserRecord::decode_found(found)?;
         let kept = user.as_ref().and_then(|user| user.doc.password.clone()).map(|hash| hash.0);
         let same = self.passwords.verify(password, kept).await?;
-        let Some(user) = user.filter(|_| same) else {
+        let verified = if same { user } else { None };
+        let Some(user) = verified else {
             tracing::info!(source, "a login was refused");
             return Err(IdentityError::InvalidLogin);
         };

@@ -1,4 +1,4 @@
-//! JSON Schemas that others bring, with bounds on what they cost: to be read, and to check a value by.
+//! Validation against untrusted JSON Schemas, with limits on the cost of compiling a schema and of checking a value.
 //!
 //! **Architecture invariant:** what a schema costs is known before it is paid. A value is checked only if
 //! the size of the schema times that of the value is within a bound, and faults are told only where few
@@ -50,7 +50,7 @@ pub struct JsonSchema {
     nodes: u64,
 }
 
-/// What a schema says of a value.
+/// The result of checking a value against a schema.
 #[derive(Debug)]
 pub enum Verdict<'v> {
     /// It fits.
@@ -61,7 +61,7 @@ pub enum Verdict<'v> {
     TooLarge,
 }
 
-/// What is wrong with a value.
+/// The validation errors of a value.
 #[derive(Debug)]
 pub enum Faults<'v> {
     /// Each fault.
@@ -108,20 +108,20 @@ impl JsonSchema {
 
 /// How many values a value is made of, itself included.
 fn nodes(value: &Json) -> u64 {
-    each(value, |_| 1)
+    sum_over_values(value, |_| 1)
 }
 
 /// The same with its texts, which patterns are matched with.
 fn weight(value: &Json) -> u64 {
     let bytes = |text: &str| text.len() as u64 / BYTES_PER_NODE;
-    each(value, |value| match value {
+    sum_over_values(value, |value| match value {
         Json::String(text) => 1 + bytes(text),
         Json::Object(members) => 1 + members.keys().map(|name| bytes(name)).sum::<u64>(),
         _ => 1,
     })
 }
 
-fn each(value: &Json, weigh: impl Fn(&Json) -> u64) -> u64 {
+fn sum_over_values(value: &Json, weigh: impl Fn(&Json) -> u64) -> u64 {
     let mut sum = 0_u64;
     let mut pending = vec![value];
     while let Some(value) = pending.pop() {

@@ -1,4 +1,4 @@
-//! What the patterns of a schema would take to compile, told without compiling any.
+//! Estimates the cost (the *weight*) of compiling a schema's regular expressions, without compiling them.
 
 use formwork_model::Json;
 use regex_syntax::ParserBuilder;
@@ -48,7 +48,7 @@ pub(crate) fn check(schema: &Json) -> Result<u64, TooMuch> {
     if all > MOST_OF_ALL { Err(TooMuch::All) } else { Ok(all / WEIGHT_PER_NODE) }
 }
 
-/// What all patterns of a schema weigh.
+/// The total weight of a schema's patterns.
 fn sum(schema: &Json) -> Result<u64, TooMuch> {
     let mut all = 0_u64;
     let mut pending = vec![schema];
@@ -74,15 +74,14 @@ fn sum(schema: &Json) -> Result<u64, TooMuch> {
     Ok(all)
 }
 
-/// What a pattern weighs, as the engine compiles it: in parts if it begins with what must follow, and
-/// translated.
+/// The weight of a pattern. Like the validator, this splits off leading lookaheads and translates each part.
 fn weight(pattern: &str) -> u64 {
     let parts = jsonschema_regex::split_leading_lookaheads(pattern);
     let whole = || vec![pattern.to_owned()];
     parts.unwrap_or_else(whole).iter().map(|part| weight_translated(part)).fold(0, u64::saturating_add)
 }
 
-/// What can't be translated or parsed is never compiled: it weighs its length.
+/// A pattern that cannot be translated or parsed is never compiled, so its weight is its length.
 fn weight_translated(pattern: &str) -> u64 {
     let length = pattern.len() as u64;
     // Each control character is translated by going through the whole.

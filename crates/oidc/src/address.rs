@@ -47,7 +47,8 @@ pub fn is_acceptable_issuer(text: &str) -> bool {
 
 /// An address from an issuer's discovery document. Only an issuer on loopback may name one without TLS.
 pub(crate) fn endpoint_of(issuer: &str, text: &str) -> Option<Url> {
-    let is_local = |url: &Url| is_loopback(url) && parse_url(issuer).is_some_and(|it| is_loopback(&it));
+    let is_local =
+        |url: &Url| is_loopback(url) && parse_url(issuer).is_some_and(|issuer_url| is_loopback(&issuer_url));
     parse_url(text).filter(|url| url.scheme() == "https" || is_local(url))
 }
 
@@ -58,7 +59,8 @@ fn plain_url(text: &str) -> Option<Url> {
 
 fn is_loopback(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default();
-    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|it| it.is_loopback())
+    host == "localhost"
+        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 #[cfg(test)]

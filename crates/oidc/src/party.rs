@@ -60,7 +60,7 @@ pub struct RelyingParty {
 
 /// The documents of one issuer.
 #[derive(Debug)]
-struct Published {
+struct IssuerDocuments {
     discovery: Discovery,
     keys: Keys,
     at: Timestamp,
@@ -68,7 +68,7 @@ struct Published {
 
 #[derive(Debug, Default)]
 struct Cache {
-    published: Option<Arc<Published>>,
+    published: Option<Arc<IssuerDocuments>>,
     /// When cached documents were last fetched again, successfully or not.
     refetched: Option<Timestamp>,
     /// The latest failure. The requests that waited for it share it.
@@ -107,7 +107,8 @@ impl RelyingParty {
         &'a self,
         registration: &'a Registration,
         attempt: &'a Attempt,
-        (code, named_issuer): (&'a str, Option<&'a str>),
+        code: &'a str,
+        named_issuer: Option<&'a str>,
         now: Timestamp,
     ) -> BoxFuture<'a, Result<Redeemed, OidcError>> {
         Box::pin(async move {
@@ -198,7 +199,7 @@ impl RelyingParty {
         issuer: &str,
         key_id: Option<&str>,
         now: Timestamp,
-    ) -> Result<Arc<Published>, OidcError> {
+    ) -> Result<Arc<IssuerDocuments>, OidcError> {
         let asked = Instant::now();
         let shared = {
             let mut issuers = self.issuers.lock().unwrap_or_else(PoisonError::into_inner);
@@ -206,7 +207,7 @@ impl RelyingParty {
         };
         let mut cache = shared.lock().await;
         let is_within = |since: Timestamp, millis: i64| (now.0 - since.0).abs() < millis;
-        let has_key = |known: &Published| key_id.is_none_or(|id| known.keys.has(id));
+        let has_key = |known: &IssuerDocuments| key_id.is_none_or(|id| known.keys.has(id));
         let known = cache.published.clone().filter(|known| is_within(known.at, STALE_MILLIS));
         if let Some(known) = &known {
             let is_good = has_key(known) && is_within(known.at, FRESH_MILLIS);
@@ -227,13 +228,17 @@ impl RelyingParty {
         }
     }
 
-    async fn fetch(&self, issuer: &str, now: Timestamp) -> Result<Published, String> {
+    async fn fetch(&self, issuer: &str, now: Timestamp) -> Result<IssuerDocuments, String> {
         let deadline = Instant::now() + TIMEOUT;
-        let address = Discovery::address(issuer).filter(|_| is_acceptable_issuer(issuer));
+        let address = if is_acceptable_issuer(issuer) { Discovery::address(issuer) } else { None };
         let document = self.get(address.ok_or("its issuer does not use HTTPS")?, deadline).await?;
         let discovery = Discovery::parse(issuer, &document)?;
         let keys = Keys::parse(&self.get(discovery.keys.clone(), deadline).await?);
-        Ok(Published { keys: keys.ok_or("its `jwks_uri` does not return a key set")?, discovery, at: now })
+        Ok(IssuerDocuments {
+            keys: keys.ok_or("its `jwks_uri` does not return a key set")?,
+            discovery,
+            at: now,
+        })
     }
 
     async fn get(&self, url: Url, deadline: Instant) -> Result<Vec<u8>, String> {

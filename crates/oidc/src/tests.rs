@@ -152,7 +152,8 @@ impl Issuer {
 
 #[tokio::test]
 async fn an_unknown_key_is_fetched_at_most_once_a_minute() {
-    let (issuer, [first, second, third]) = (Issuer::start(), ["1", "2", "3"].map(Signer::new));
+    let issuer = Issuer::start();
+    let [first, second, third] = ["1", "2", "3"].map(Signer::new);
     issuer.publish(&[&first]);
     assert_eq!(issuer.verify(&first, 0).await, (Ok(()), 2));
     assert_eq!(issuer.verify(&first, 1).await, (Ok(()), 0));
@@ -165,7 +166,8 @@ async fn an_unknown_key_is_fetched_at_most_once_a_minute() {
 
 #[tokio::test]
 async fn a_withdrawn_key_stops_working_and_a_cached_one_outlasts_an_outage_for_a_day() {
-    let (issuer, [first, second]) = (Issuer::start(), ["1", "2"].map(Signer::new));
+    let issuer = Issuer::start();
+    let [first, second] = ["1", "2"].map(Signer::new);
     assert!(matches!(issuer.verify(&first, 0).await, (Err(OidcError::Unavailable(_)), 1)));
     issuer.publish(&[&first]);
     assert_eq!(issuer.verify(&first, 0).await, (Ok(()), 2));

@@ -145,10 +145,10 @@ impl<'a> Unverified<'a> {
         };
         let mut named = audiences.iter().filter_map(Json::as_str);
         if expected.nonce.is_none() {
-            return named.any(|it| it.strip_suffix('/').unwrap_or(it) == expected.audience);
+            return named.any(|audience| audience.strip_suffix('/').unwrap_or(audience) == expected.audience);
         }
         let is_ours = self.claims.get("azp").map_or(audiences.len() == 1, |party| party == expected.audience);
-        is_ours && named.any(|it| it == expected.audience)
+        is_ours && named.any(|audience| audience == expected.audience)
     }
 
     fn check_times(&self, now: i64) -> Result<(), Refusal> {

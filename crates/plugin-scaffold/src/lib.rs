@@ -219,7 +219,8 @@ impl Name {
     /// If a plugin can't have it.
     pub fn with_namespace(self, namespace: &str) -> Result<Self, NameError> {
         let begins = namespace.starts_with(|letter: char| letter.is_ascii_uppercase());
-        if !begins || namespace.len() > LONGEST || !namespace.bytes().all(|it| it.is_ascii_alphanumeric()) {
+        if !begins || namespace.len() > LONGEST || !namespace.bytes().all(|byte| byte.is_ascii_alphanumeric())
+        {
             return Err(NameError::Namespace(namespace.to_owned()));
         }
         Ok(Self { namespace: namespace.to_owned(), ..self })

@@ -33,7 +33,8 @@ impl HostPaths {
 
     /// The value of [`VARIABLE`](Self::VARIABLE).
     pub fn to_variable(&self) -> String {
-        let texts = |paths: &[PathBuf]| paths.iter().map(|it| it.display().to_string()).collect::<Vec<_>>();
+        let texts =
+            |paths: &[PathBuf]| paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>();
         serde_json::json!({ "private": texts(&self.private), "shared": texts(&self.shared) }).to_string()
     }
 

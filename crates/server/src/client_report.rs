@@ -14,9 +14,10 @@ pub(crate) fn read(headers: &HeaderMap) -> Option<ClientReport> {
     Some(ClientReport {
         host: text("host"),
         account: text("account"),
-        commit: text("commit").filter(|it| it.len() <= 64 && it.bytes().all(|byte| byte.is_ascii_hexdigit())),
+        commit: text("commit")
+            .filter(|hash| hash.len() <= 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())),
         commit_url: text("commit_url").filter(|url| ClientReport::is_commit_url(url)),
-        dirty: values.text("dirty").and_then(|it| it.parse().ok()),
+        dirty: values.text("dirty").and_then(|flag| flag.parse().ok()),
         file: text("file"),
         message: text("message"),
         mcp_client: text("mcp_client"),
@@ -39,7 +40,7 @@ mod tests {
         let report =
             of(&format!("commit=main&dirty=true&later=1&message=%C3%A9{}", "a".repeat(900))).expect("valid");
         assert_eq!((report.commit, report.dirty), (None, Some(true)));
-        assert_eq!(report.message.map(|it| it.chars().count()), Some(MAX_SOURCE_TEXT));
+        assert_eq!(report.message.map(|message| message.chars().count()), Some(MAX_SOURCE_TEXT));
         assert_eq!(of("message=%00"), None);
         assert_eq!(of("commit_url=javascript:a/commit/1a2b"), Some(ClientReport::default()));
     }

@@ -1,4 +1,4 @@
-//! What surrounds every request: an id, a span, security headers, and a net for panics.
+//! The outer middleware: gives each request an id and a tracing span, adds security headers, and catches panics.
 
 use crate::failure::ApiFailure;
 use axum::extract::{MatchedPath, Request};
@@ -17,18 +17,18 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
 tokio::task_local! {
-    static CURRENT: Current;
+    static CURRENT: RequestContext;
 }
 
 /// The request that a task answers.
 #[derive(Clone, Debug, Default)]
-struct Current {
+struct RequestContext {
     id: String,
     /// The trace context, as it is passed on.
     traceparent: String,
 }
 
-fn current() -> Current {
+fn current() -> RequestContext {
     CURRENT.try_with(Clone::clone).unwrap_or_default()
 }
 
@@ -42,14 +42,14 @@ pub(crate) fn traceparent() -> Option<String> {
     Some(current().traceparent).filter(|parent| !parent.is_empty())
 }
 
-/// A part of a request that another task answers, in the context of this one.
+/// Wraps a future so that it keeps the current request's context when it is spawned as a task.
 pub(crate) fn carried<F: Future>(part: F) -> impl Future<Output = F::Output> {
     let part = formwork_control::Requester::current().scope(VersionChoice::current().scope(part));
     CURRENT.scope(current(), formwork_control::progress::carried(part)).in_current_span()
 }
 
-/// Runs a request within its context. What is logged of it: method, route, ids, status and time;
-/// never a path's values, a query, a header or a body.
+/// Runs a request within its context. Logs its method, route, ids, status and duration, and never a path's values,
+/// a query, a header or a body.
 pub(crate) async fn surround(request: Request, next: Next) -> Response {
     let id = given_id(request.headers()).unwrap_or_else(random_hex::<8>);
     let (trace, traceparent) = trace_of(request.headers()).unwrap_or_else(|| {
@@ -64,7 +64,7 @@ pub(crate) async fn surround(request: Request, next: Next) -> Response {
     let began = Instant::now();
     let is_poll = crate::progress::is_poll(&request);
     let versions = VersionChoice::locked(crate::provider_versions::read(request.headers()));
-    let answered = CURRENT.scope(Current { id: id.clone(), traceparent }, async {
+    let answered = CURRENT.scope(RequestContext { id: id.clone(), traceparent }, async {
         // Each request gets its own share of the targets' limits, apart from scheduled work.
         let answer = formwork_control::Requester::new(None).scope(versions.scope(next.run(request)));
         let answered = AssertUnwindSafe(answer).catch_unwind().await;

@@ -35,10 +35,15 @@ impl Cookie {
     pub(crate) fn read(self, site: &PublicUrl, headers: &HeaderMap) -> Option<Secret<String>> {
         let start = format!("{}=", self.full_name(site));
         // Other cookies of the host may hold any bytes.
-        let pairs =
-            headers.get_all(header::COOKIE).iter().flat_map(|it| it.as_bytes().split(|byte| *byte == b';'));
+        let pairs = headers
+            .get_all(header::COOKIE)
+            .iter()
+            .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
         let mut values = pairs.filter_map(|pair| pair.trim_ascii().strip_prefix(start.as_bytes()));
-        let value = values.next().filter(|_| values.next().is_none())?;
+        let value = values.next()?;
+        if values.next().is_some() {
+            return None;
+        }
         let is_ours = (1..=MOST_BYTES).contains(&value.len())
             && value.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'_');
         is_ours.then(|| Secret::new(String::from_utf8_lossy(value).into_owned()))
@@ -65,7 +70,7 @@ impl Cookie {
 }
 
 /// Refuses a write that a page of another origin may have made the browser send.
-pub(crate) fn demand_own_origin(site: &PublicUrl, headers: &HeaderMap) -> Result<(), ApiFailure> {
+pub(crate) fn check_same_origin(site: &PublicUrl, headers: &HeaderMap) -> Result<(), ApiFailure> {
     if headers.get(header::ORIGIN).is_some_and(|origin| origin == site.origin()) {
         return Ok(());
     }
@@ -89,7 +94,7 @@ pub(crate) async fn person(
         return Err(ApiFailure::new(WireCode::Unauthorized, "The cookie must hold the login of a person."));
     }
     if !method.is_safe() {
-        demand_own_origin(site, headers)?;
+        check_same_origin(site, headers)?;
     }
     Ok(Some(principal))
 }
@@ -103,7 +108,7 @@ pub(crate) async fn end_login(
     site: &PublicUrl,
     headers: &HeaderMap,
 ) -> Result<(), ApiFailure> {
-    demand_own_origin(site, headers)?;
+    check_same_origin(site, headers)?;
     match person(control, site, &Method::POST, headers).await {
         Ok(Some(person)) => Ok(control.logins().delete(&person, "current").await?),
         Err(failure) if !failure.is_unauthorized() => Err(failure),

@@ -21,7 +21,7 @@ pub(crate) struct Endpoint {
     pub(crate) summary: String,
     /// The action that authorises it.
     pub(crate) permission: Option<String>,
-    /// Whether it is there for whoever has no credential yet.
+    /// Whether it needs no credential.
     pub(crate) open: bool,
     pub(crate) query: Vec<Parameter>,
     /// Whether it accepts a query parameter of any name.
@@ -48,9 +48,9 @@ const EMERGENCY: Parameter = Parameter {
 
 /// The schema of a body.
 pub(crate) enum Body {
-    /// As it is.
+    /// The schema itself.
     Is(Json),
-    /// As this makes it.
+    /// A function that builds the schema, called only for the OpenAPI document.
     Made(fn() -> Json),
 }
 
@@ -70,11 +70,11 @@ pub struct Parameter {
     pub name: &'static str,
     /// Its JSON Schema type.
     pub kind: &'static str,
-    /// What it means.
+    /// Its description in the OpenAPI document.
     pub doc: &'static str,
 }
 
-/// Which part of a list.
+/// The query parameters that select a page of a list.
 pub(crate) const PAGING: [Parameter; 2] = [
     Parameter { name: "limit", kind: "integer", doc: "How many items: 1 to 100, 50 if not given." },
     Parameter { name: "offset", kind: "integer", doc: "How many items to pass over." },
@@ -91,7 +91,7 @@ pub struct EndpointInfo {
     pub operation_id: String,
     /// The action that authorises it; `None` where authentication is enough.
     pub permission: Option<String>,
-    /// Whether it is there for whoever has no credential yet.
+    /// Whether it needs no credential.
     pub open: bool,
     /// The names of its query parameters.
     pub query: Vec<&'static str>,
@@ -145,8 +145,9 @@ pub(crate) fn table() -> Vec<Endpoint> {
     all.extend(routes::resources::endpoints());
     all.extend(routes::progress::endpoints());
     all.extend(routes::system::endpoints());
-    for endpoint in
-        all.iter_mut().filter(|it| formwork_api::accepts_project_rules(it.method.as_str(), &it.path))
+    for endpoint in all
+        .iter_mut()
+        .filter(|endpoint| formwork_api::accepts_project_rules(endpoint.method.as_str(), &endpoint.path))
     {
         endpoint.query.extend([crate::project_rules::PARAMETER, crate::parallelism::PARAMETER]);
     }
@@ -205,6 +206,7 @@ impl Endpoint {
         self
     }
 
+    /// Serves the route without a credential.
     pub(crate) fn open(mut self) -> Self {
         self.open = true;
         if self.method != Method::GET {
@@ -245,6 +247,7 @@ impl Endpoint {
         self
     }
 
+    /// Documents a success status and the schema of its body.
     pub(crate) fn answers(mut self, status: u16, schema: Json) -> Self {
         self.success.push((status, Some(schema)));
         self
@@ -255,11 +258,13 @@ impl Endpoint {
         self
     }
 
+    /// Documents the error statuses.
     pub(crate) fn refuses(mut self, statuses: &[u16]) -> Self {
         self.errors.extend(statuses);
         self
     }
 
+    /// Exempts the route from the request timeout, because it may wait for an operation.
     pub(crate) fn patient(mut self) -> Self {
         self.pace = Pace::Patient;
         self

@@ -58,7 +58,7 @@ pub trait Extension: Send + Sync + std::fmt::Debug {
     fn answer(&self, route: usize, call: Call) -> BoxFuture<'static, Result<Reply, Refusal>>;
 }
 
-/// What the router and the OpenAPI document know of an added route.
+/// The description of an added route, for the router and the OpenAPI document.
 #[derive(Clone, Debug)]
 pub struct RouteSpec {
     /// The method.
@@ -69,7 +69,7 @@ pub struct RouteSpec {
     pub operation_id: &'static str,
     /// The group that it is listed in.
     pub tag: &'static str,
-    /// What it does, in one line.
+    /// A one-line summary.
     pub summary: &'static str,
     /// The action that authorises it. The handler checks it.
     pub permission: Option<&'static str>,
@@ -116,7 +116,7 @@ impl Admission {
     }
 }
 
-/// What a handler passes to the handlers that it calls through [`dispatch`].
+/// A value that a handler passes to the handlers that it calls through [`dispatch`].
 #[derive(Clone)]
 pub struct Carried(pub Arc<dyn Any + Send + Sync>);
 
@@ -134,7 +134,7 @@ pub struct Call {
     pub body: Json,
     /// The body as it arrived; only for [`Admission::Stranger`].
     pub raw: Bytes,
-    /// What came with a request from this process.
+    /// The value that came with a request sent through [`dispatch`].
     pub carried: Option<Carried>,
 }
 
@@ -168,9 +168,9 @@ pub struct Refusal {
     pub status: u16,
     /// The code.
     pub code: String,
-    /// What to tell a person.
+    /// The message for the user.
     pub message: String,
-    /// Facts.
+    /// Structured details.
     pub meta: Option<Json>,
 }
 
@@ -241,9 +241,9 @@ async fn answer(app: App, position: usize, index: usize, request: Request) -> Re
             Ok((headers, file.content).into_response())
         }
         Reply::Events(events) => {
-            let place = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
+            let permit = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
             let events = events.map(move |data| {
-                let _held = &place;
+                let _held = &permit;
                 Ok::<_, Infallible>(Event::default().data(data))
             });
             Ok(Sse::new(events).keep_alive(KeepAlive::new().interval(app.options.heartbeat)).into_response())
@@ -297,7 +297,7 @@ pub struct Inner {
     pub uri: String,
     /// The body.
     pub body: Option<Json>,
-    /// What an added route gets as [`Call::carried`].
+    /// The value that an added route gets as [`Call::carried`].
     pub carried: Carried,
 }
 

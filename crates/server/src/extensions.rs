@@ -203,6 +203,6 @@ fn is_segment(segment: &str, may_be_wildcard: bool) -> bool {
     let Some(name) = segment.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) else {
         return !segment.starts_with([':', '*']) && !segment.contains(['{', '}']);
     };
-    let name = name.strip_prefix('*').filter(|_| may_be_wildcard).unwrap_or(name);
+    let name = if may_be_wildcard { name.strip_prefix('*').unwrap_or(name) } else { name };
     !name.is_empty() && !name.contains(['{', '}', '*'])
 }

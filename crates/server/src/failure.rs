@@ -1,4 +1,4 @@
-//! Errors as answers, in the one shape.
+//! The error type of all routes, and its conversion to an HTTP response with the standard error body.
 
 use crate::status::{status_of_name, status_of_registered};
 use crate::{context, status_of};
@@ -78,7 +78,7 @@ impl ApiFailure {
         Self::new(WireCode::InternalError, message)
     }
 
-    /// More at once than the server takes.
+    /// The error for a request beyond the limit on concurrent requests.
     pub(crate) fn busy() -> Self {
         Self::new(WireCode::RequestTimeout, "The server is busy. Try again later.")
     }
@@ -150,7 +150,7 @@ impl ApiFailure {
     pub(crate) fn into_public(self) -> (StatusCode, ErrorDetail) {
         let Self { status, mut body, .. } = self;
         if body.code == WireCode::InternalError.as_str() {
-            // What went wrong inside is nobody's business outside; the log has it under this id.
+            // Internal details are not sent to the client. They are logged under this id.
             let id = context::request_id();
             tracing::error!(message = body.message, meta = ?body.meta, "internal error");
             "Internal error. The server's log has it under the request id.".clone_into(&mut body.message);

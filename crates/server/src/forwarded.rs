@@ -1,5 +1,5 @@
-//! What proxies say of their clients: `Forwarded` (RFC 7239) and `X-Forwarded-For`. Only proxies
-//! that the operator trusts are believed, and each only as far as what it was told by the next.
+//! Finds a client's address behind reverse proxies, from `Forwarded` (RFC 7239) and `X-Forwarded-For`. The chain of
+//! hops is followed only through proxies that the operator trusts.
 
 use axum::http::header::FORWARDED;
 use axum::http::{HeaderMap, HeaderName};

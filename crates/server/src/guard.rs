@@ -1,4 +1,4 @@
-//! What every request passes before its route: authentication, the query, a place among the others.
+//! The middleware before every route: authentication, parsing of the query, and limits on concurrency and time.
 
 use crate::failure::ApiFailure;
 use crate::query::Query;
@@ -28,14 +28,14 @@ pub(crate) const KEY_ROTATED: &str = "The instance key was rotated; restart the 
 /// The routes that a server with a retired instance key still answers.
 const PROBES: [&str; 3] = ["/health", "/api/v1/health", "/ready"];
 
-/// How a route shares the server with others.
+/// Which concurrency pool and which timeout apply to a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pace {
     /// It answers soon: bounded in time.
     Prompt,
     /// It may wait for an operation: bounded in number, and by the life of its credential.
     Patient,
-    /// Strangers may write to it: bounded in time, and in number apart from everybody else's.
+    /// It accepts unauthenticated writes: bounded in time, and in number by a pool of its own.
     Stranger,
 }
 
@@ -179,26 +179,26 @@ pub(crate) async fn admit(
     let recorded = app.recorded.clone();
     match pace {
         Pace::Prompt => {
-            let places = app.prompt.clone();
+            let permits = app.prompt.clone();
             let prompt = |request| async move {
                 // The semaphore is never closed, so this only fails by taking too long.
-                let _place = places.acquire_owned().await;
+                let _permit = permits.acquire_owned().await;
                 recorded.run(request, next).await
             };
-            in_time(app.options.request_timeout, request, prompt).await
+            with_timeout(app.options.request_timeout, request, prompt).await
         }
         Pace::Stranger => {
             let Ok(place) = app.strangers.clone().try_acquire_owned() else {
                 return ApiFailure::busy().into_response();
             };
             let prompt = |request| async move {
-                let _place = place;
+                let _permit = place;
                 next.run(request).await
             };
-            in_time(app.options.stranger_timeout, request, prompt).await
+            with_timeout(app.options.stranger_timeout, request, prompt).await
         }
         Pace::Patient => match app.patient.clone().try_acquire_owned() {
-            Ok(_place) => match request.extensions_mut().remove::<Watch>() {
+            Ok(_permit) => match request.extensions_mut().remove::<Watch>() {
                 Some(watch) => watch.answer(recorded.run(request, next)).await,
                 None => next.run(request).await,
             },
@@ -212,7 +212,7 @@ fn reader_of_chosen_project(request: &Request, query: &Query) -> Option<Caller> 
     let is_chosen = request.method().is_safe()
         && query.text(PROJECT_ID).is_none()
         && matches!(Query::default_project(request.uri()), Ok(Some(_)));
-    request.extensions().get::<Caller>().filter(|_| is_chosen).cloned()
+    if is_chosen { request.extensions().get::<Caller>().cloned() } else { None }
 }
 
 /// Nothing has a name with U+0000 in it, and not every store can be asked for one.
@@ -225,7 +225,7 @@ fn path_without_nul(uri: &Uri) -> Result<(), ApiFailure> {
 
 /// Answers a request within a time. One that writes is carried on in a task of its own, with the
 /// place it has: a client that goes away, or has waited too long, does not stop it half-way.
-async fn in_time<F>(within: Duration, request: Request, answer: impl FnOnce(Request) -> F) -> Response
+async fn with_timeout<F>(within: Duration, request: Request, answer: impl FnOnce(Request) -> F) -> Response
 where
     F: Future<Output = Response> + Send + 'static,
 {
@@ -261,7 +261,7 @@ mod tests {
         let done = Arc::new(AtomicBool::new(false));
         let doing = Arc::clone(&done);
         let request = Request::builder().method(method).body(Body::empty());
-        let answer = in_time(within, request.expect("a request"), |_| async move {
+        let answer = with_timeout(within, request.expect("a request"), |_| async move {
             tokio::time::sleep(Duration::from_millis(20)).await;
             doing.store(true, Ordering::SeqCst);
             Response::default()
@@ -285,7 +285,7 @@ mod tests {
     async fn a_write_that_took_too_long_is_said_to_go_on() {
         for (method, goes_on) in [("POST", true), ("DELETE", true), ("GET", false)] {
             let request = Request::builder().method(method).body(Body::empty()).expect("a request");
-            let answer = in_time(Duration::from_millis(1), request, |_| async move {
+            let answer = with_timeout(Duration::from_millis(1), request, |_| async move {
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 Response::default()
             });
@@ -299,7 +299,7 @@ mod tests {
     #[tokio::test]
     async fn a_panic_in_a_task_of_its_own_is_an_opaque_error() {
         let request = Request::builder().method("POST").body(Body::empty()).expect("a request");
-        let answer = in_time(Duration::from_secs(1), request, |_| async { panic!("secret inside") });
+        let answer = with_timeout(Duration::from_secs(1), request, |_| async { panic!("secret inside") });
         assert_eq!(answer.await.status(), 500);
     }
 }

@@ -1,4 +1,4 @@
-//! The bounds of the edge.
+//! The server's settings: limits on sizes, times and concurrency, and its optional parts.
 
 use crate::{Extensions, Listening, RequestMonitor, Shutdown};
 use formwork_api::PluginSchema;
@@ -57,12 +57,11 @@ pub struct ServerOptions {
     pub poll: Duration,
     /// How long an event stream may live; a client opens it again where it ended.
     pub stream_lifetime: Duration,
-    /// What records metrics and traces. Without one, there is no `/metrics`.
+    /// Records metrics and traces. Without one, there is no `/metrics`.
     pub monitor: Option<Arc<dyn RequestMonitor>>,
     /// The schemas that clients can download.
     pub schemas: Option<Arc<dyn SchemaSource>>,
-    /// The proxies that are believed who their clients are; from any other address, what it says of
-    /// others counts for nothing.
+    /// The proxies whose `Forwarded` and `X-Forwarded-For` headers are trusted. Those of other peers are ignored.
     pub trusted_proxies: Vec<IpNet>,
     /// The client of identity providers, with the public URL. Without one, there is no sign-on.
     pub sign_on: Option<Arc<RelyingParty>>,

@@ -10,8 +10,8 @@ use axum::middleware::{Next, from_fn};
 use axum::response::Response;
 use std::net::IpAddr;
 
-/// Where a request comes from: the other end of its connection. Whoever takes a request off a
-/// connection says which that is; of a request that nobody says it of nothing is believed.
+/// The other end of a request's connection. The listener inserts it as an extension; a request without it is an error
+/// wherever the peer is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Peer {
     /// This process, or a Unix socket that only the data directory's owner can use.
@@ -30,7 +30,7 @@ impl Peer {
 /// The same routes for clients in this process, which act for the data directory's owner.
 pub(crate) fn of_owner(router: Router) -> Router {
     router.layer(from_fn(async |mut request: Request, next: Next| -> Response {
-        // What came over a socket stays what it is.
+        // A request that came over a socket keeps its peer.
         if request.extensions().get::<Peer>().is_none() {
             request.extensions_mut().insert(Peer::Owner);
         }
@@ -69,7 +69,7 @@ impl FromRequestParts<App> for Source {
 /// An address as it is counted and logged.
 fn counted(address: IpAddr) -> String {
     match address.to_canonical() {
-        // Whoever has one IPv6 address has a network of them.
+        // An IPv6 client usually controls a whole /64 network.
         IpAddr::V6(address) => {
             let [a, b, c, d, ..] = address.segments();
             format!("{a:x}:{b:x}:{c:x}:{d:x}::/64")

@@ -17,14 +17,14 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Nobody answers: what is written is the library's.
+/// No handler is responding, so anything written is the library's own response.
 const SILENT: u8 = 0;
 /// A request is being answered.
 const ANSWERING: u8 = 1;
 /// The whole answer is with the library, which may still be writing it.
 const ANSWERED: u8 = 2;
 
-/// Who speaks on a connection.
+/// Tracks whether a handler is responding on a connection.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Turn(Arc<AtomicU8>);
 
@@ -37,7 +37,7 @@ impl Turn {
     /// The answer, which ends the turn when the library has taken all of it.
     pub(crate) fn ending_with(&self, response: Response) -> Response {
         let turn = Self(Arc::clone(&self.0));
-        response.map(|body| Body::new(Spoken { body, turn }))
+        response.map(|body| Body::new(TrackedBody { body, turn }))
     }
 
     fn is_silent(&self) -> bool {
@@ -50,19 +50,19 @@ impl Turn {
     }
 }
 
-/// A body that tells when it is gone.
-struct Spoken {
+/// A response body that ends its turn when it is dropped.
+struct TrackedBody {
     body: Body,
     turn: Turn,
 }
 
-impl Drop for Spoken {
+impl Drop for TrackedBody {
     fn drop(&mut self) {
         self.turn.0.store(ANSWERED, Ordering::Relaxed);
     }
 }
 
-impl hyper::body::Body for Spoken {
+impl hyper::body::Body for TrackedBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -83,22 +83,22 @@ impl hyper::body::Body for Spoken {
 }
 
 /// A connection on which the library's own answers have a body.
-pub(crate) struct Worded<S> {
+pub(crate) struct ErrorBodyStream<S> {
     stream: S,
     turn: Turn,
-    /// What is written in place of the library's answer, as far as it has not left.
+    /// The unwritten rest of the response that replaces the library's.
     instead: Bytes,
     /// How many bytes of the library's answer it stands for.
     taken: usize,
 }
 
-impl<S> Worded<S> {
+impl<S> ErrorBodyStream<S> {
     pub(crate) fn new(stream: S, turn: Turn) -> Self {
         Self { stream, turn, instead: Bytes::new(), taken: 0 }
     }
 }
 
-impl<S: AsyncWrite + Unpin> Worded<S> {
+impl<S: AsyncWrite + Unpin> ErrorBodyStream<S> {
     /// Writes what stands for an answer of the library's, all of it.
     fn write_instead(&mut self, context: &mut Context<'_>) -> Poll<io::Result<usize>> {
         while !self.instead.is_empty() {
@@ -112,12 +112,12 @@ impl<S: AsyncWrite + Unpin> Worded<S> {
     }
 
     /// Whether these bytes are an answer of the library's, whose turn it then is.
-    fn takes(&mut self, bytes: &[u8]) -> bool {
+    fn intercepts(&mut self, bytes: &[u8]) -> bool {
         if self.taken == 0
             && self.turn.is_silent()
-            && let Some(worded) = worded(bytes)
+            && let Some(with_error_body) = with_error_body(bytes)
         {
-            self.instead = worded;
+            self.instead = with_error_body;
             self.taken = bytes.len();
         }
         self.taken > 0
@@ -125,7 +125,7 @@ impl<S: AsyncWrite + Unpin> Worded<S> {
 }
 
 /// The library's answer with a body; `None` for what is no error.
-fn worded(head: &[u8]) -> Option<Bytes> {
+fn with_error_body(head: &[u8]) -> Option<Bytes> {
     let status = head.strip_prefix(b"HTTP/1.1 ")?.get(..3)?;
     let status = StatusCode::from_bytes(status).ok().filter(StatusCode::is_client_error)?;
     let message = match status {
@@ -153,7 +153,7 @@ pub(crate) fn rejection(status: StatusCode, message: &str) -> Option<Bytes> {
     )))
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Worded<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for ErrorBodyStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -163,13 +163,13 @@ impl<S: AsyncRead + Unpin> AsyncRead for Worded<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Worded<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for ErrorBodyStream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        if self.takes(bytes) {
+        if self.intercepts(bytes) {
             return self.write_instead(context);
         }
         Pin::new(&mut self.stream).poll_write(context, bytes)
@@ -181,7 +181,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Worded<S> {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let first = slices.iter().find(|slice| !slice.is_empty());
-        if first.is_some_and(|first| self.takes(first)) {
+        if first.is_some_and(|first| self.intercepts(first)) {
             return self.write_instead(context);
         }
         Pin::new(&mut self.stream).poll_write_vectored(context, slices)

@@ -18,7 +18,7 @@ pub(crate) struct Query {
     pub(crate) project_rules: Arc<BTreeMap<String, String>>,
 }
 
-/// Which part of a list.
+/// The requested page of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Slice {
     pub(crate) limit: usize,

@@ -39,7 +39,7 @@ pub(crate) fn of_forma(query: &Query, forma: Option<&Json>) -> Result<RequestOpt
 }
 
 /// Fails if the options ask for a restore, and the request is not the apply of a forma or has another `on_failure`.
-pub(crate) fn demand_restorable(
+pub(crate) fn check_restorable(
     options: &RequestOptions,
     command: Option<&FormaCommand>,
 ) -> Result<(), ApiFailure> {

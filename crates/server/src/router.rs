@@ -13,7 +13,7 @@ use formwork_core_model::WireCode;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// What every handler has.
+/// The state that all handlers share. Each semaphore limits one kind of concurrent request.
 #[derive(Clone)]
 pub(crate) struct App {
     pub(crate) control: Arc<Control>,
@@ -23,7 +23,7 @@ pub(crate) struct App {
     pub(crate) strangers: Arc<Semaphore>,
     pub(crate) streams: Arc<Semaphore>,
     pub(crate) recorded: RecordedRequests,
-    /// The routes for whoever has no credential yet.
+    /// The routes that need no credential.
     pub(crate) open: Arc<[(Method, String)]>,
     /// The paths outside `/api` that have a route that requires a token.
     pub(crate) guarded: Arc<[String]>,

@@ -1,7 +1,7 @@
 //! Sockets: who may listen where, and how the server stops.
 
 use crate::peer::Peer;
-use crate::protocol_errors::{Turn, Worded};
+use crate::protocol_errors::{ErrorBodyStream, Turn};
 use crate::{Listening, ServerOptions, Shutdown, Tls, router};
 use axum::Router;
 use formwork_control::Control;
@@ -314,7 +314,7 @@ impl Serving {
             let turn = turn.clone();
             async move { answer.await.map(|response| turn.ending_with(response)) }
         });
-        let stream = Worded::new(stream, turn.clone());
+        let stream = ErrorBodyStream::new(stream, turn.clone());
         let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
         let ended = tokio::select! {
             ended = connection.as_mut() => ended,

@@ -51,7 +51,8 @@ pub(crate) fn of(options: &ServerOptions, headers: &HeaderMap) -> Result<PublicU
     }
     let listening = options.listening.ok_or_else(not_listening)?;
     let mut hosts = headers.get_all(header::HOST).iter();
-    let host = hosts.next().filter(|_| hosts.next().is_none());
+    let first = hosts.next();
+    let host = if hosts.next().is_none() { first } else { None };
     let host = host.and_then(|host| Authority::try_from(host.as_bytes()).ok());
     let host = host.filter(|host| listening.is_tls || cannot_be_rebound(host.host()));
     host.and_then(|host| PublicUrl::parse(&format!("{}://{host}", listening.scheme()))).ok_or_else(|| {

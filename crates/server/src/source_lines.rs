@@ -35,7 +35,10 @@ impl SentTemplate {
 
     /// Adds the lines to the errors and warnings of a response.
     pub(crate) async fn quote(&self, app: &App, answer: &mut Json) {
-        let Some(text) = self.0.as_deref().filter(|_| has_places(answer)) else { return };
+        let Some(text) = self.0.as_deref() else { return };
+        if !has_places(answer) {
+            return;
+        }
         let Some(source) = app.control.templates().masked_source(text).await else { return };
         for list in LISTS {
             for detail in answer.get_mut(list).and_then(Json::as_array_mut).into_iter().flatten() {

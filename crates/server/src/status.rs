@@ -102,7 +102,7 @@ mod tests {
     fn a_code_has_the_status_of_the_one_that_it_refines() {
         for code in ErrorCode::ALL {
             assert_eq!(
-                status_of_name(code.sent_as()).map_or(code.status(), |it| it.as_u16()),
+                status_of_name(code.sent_as()).map_or(code.status(), |status| status.as_u16()),
                 code.status(),
                 "{code}"
             );

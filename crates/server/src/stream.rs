@@ -29,11 +29,11 @@ pub(crate) async fn follow(
     operation: OperationId,
     after: u64,
 ) -> Result<Response, ApiFailure> {
-    let place = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
+    let permit = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
     // Whether it is there, and theirs, is answered before the stream begins.
     app.control.operations().events(&principal, &operation, after, 1).await?;
     let now = Instant::now();
-    let follower = Follower {
+    let stream = EventStream {
         signal: app.control.operations().event_signal(),
         heartbeat_at: now + app.options.heartbeat,
         ends_at: now + app.options.stream_lifetime,
@@ -44,16 +44,16 @@ pub(crate) async fn follow(
         may_be_over: true,
         ended: false,
         app,
-        _place: place,
+        _permit: permit,
     };
-    let events = futures_util::stream::unfold(follower, |mut follower| async move {
-        let event = follower.next().await?;
-        Some((Ok::<_, Infallible>(event), follower))
+    let events = futures_util::stream::unfold(stream, |mut stream| async move {
+        let event = stream.next().await?;
+        Some((Ok::<_, Infallible>(event), stream))
     });
     Ok(Sse::new(events).into_response())
 }
 
-struct Follower {
+struct EventStream {
     app: App,
     principal: Principal,
     operation: OperationId,
@@ -65,10 +65,10 @@ struct Follower {
     /// Whether to look at the operation itself once there are no more events.
     may_be_over: bool,
     ended: bool,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
-impl Follower {
+impl EventStream {
     async fn next(&mut self) -> Option<Event> {
         loop {
             if let Some(event) = self.queue.pop_front() {

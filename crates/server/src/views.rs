@@ -1,5 +1,5 @@
-//! From what `control` answers to what the wire shows, and from what the wire asks to what
-//! `control` takes. No rule: each function renames and leaves out.
+//! Converts between the types of `formwork-control` and the API's request and response types (`wire`). Each function
+//! only renames and omits fields.
 
 use crate::failure::ApiFailure;
 use formwork_api as wire;
@@ -12,7 +12,7 @@ use formwork_engine_core::{Waiting, WaitsFor};
 use formwork_platform::TraceContentMode;
 use std::sync::Arc;
 
-/// What messages call a template that came as text.
+/// The file name that messages give a template that was sent as text.
 const TEMPLATE_NAME: &str = "template";
 
 /// A template as a body holds it: text keeps its places.
@@ -91,7 +91,7 @@ pub(crate) fn update(
     })
 }
 
-/// What a person decided, by logical id.
+/// The user's decisions on unknown outcomes, by logical id: the object to adopt, if any.
 pub(crate) fn decisions(named: impl IntoIterator<Item = (String, Option<String>)>) -> control::Decisions {
     named.into_iter().map(|(label, adopt)| (label, adopt.map(NativeId::new))).collect()
 }
@@ -343,7 +343,7 @@ fn formation_event(event: &Event) -> Option<wire::FormationEvent> {
         status,
         physical_resource_id: event.native_id.as_ref().map(ToString::to_string),
         error: event.failure.as_ref().map(|failure| failure.message.clone()),
-        note: event.note.clone().filter(|_| kept || event.action == EventAction::Decide),
+        note: if kept || event.action == EventAction::Decide { event.note.clone() } else { None },
     })
 }
 

@@ -56,8 +56,9 @@ async fn call(
     let (head, body) = sender.send_request(request).await?.into_parts();
     let body = Limited::new(body, most).collect().await?;
     // A failure may consist of headers alone.
-    let status = body.trailers().and_then(|it| it.get(STATUS)).or_else(|| head.headers.get(STATUS));
-    match status.and_then(|it| it.to_str().ok()?.parse::<u8>().ok()) {
+    let status =
+        body.trailers().and_then(|trailers| trailers.get(STATUS)).or_else(|| head.headers.get(STATUS));
+    match status.and_then(|value| value.to_str().ok()?.parse::<u8>().ok()) {
         Some(0) => Ok(()),
         Some(code) => Err(format!("it responded with gRPC status {code}").into()),
         None => Err(format!("it responded with {}, and without a gRPC status", head.status).into()),
@@ -103,6 +104,6 @@ mod tests {
     async fn an_export_succeeds_only_with_status_zero() {
         assert_eq!(outcome(Some("0")).await, None);
         assert_eq!(outcome(Some("16")).await.as_deref(), Some("it responded with gRPC status 16"));
-        assert!(outcome(None).await.is_some_and(|it| it.contains("without a gRPC status")));
+        assert!(outcome(None).await.is_some_and(|message| message.contains("without a gRPC status")));
     }
 }

@@ -24,7 +24,7 @@ pub(crate) fn label(name: &'static str, value: impl Into<Cow<'static, str>>) -> 
     (name, value.into())
 }
 
-/// What is counted as it happens.
+/// The counters and histograms, which are updated as events happen.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     registry: Registry,
@@ -94,7 +94,7 @@ impl Metrics {
     }
 }
 
-/// What is read at each scrape.
+/// The metrics that are computed afresh for each scrape.
 fn snapshot(vitals: &Vitals) -> Registry {
     let mut registry = Registry::with_prefix(PREFIX);
     let queued = vitals.waiting.iter().filter(|on| matches!(on, WaitsFor::Permit)).count();

@@ -61,10 +61,14 @@ impl Monitored {
                 KeyValue::new("formwork.plugin", Arc::clone(&self.namespace)),
                 KeyValue::new("formwork.attempt", i64::from(context.attempt)),
             ];
-            attributes
-                .extend(resource_type.map(|it| KeyValue::new("formwork.resource.type", it.to_string())));
             attributes.extend(
-                context.label.as_ref().map(|it| KeyValue::new("formwork.resource.label", it.to_string())),
+                resource_type.map(|type_name| KeyValue::new("formwork.resource.type", type_name.to_string())),
+            );
+            attributes.extend(
+                context
+                    .label
+                    .as_ref()
+                    .map(|label| KeyValue::new("formwork.resource.label", label.to_string())),
             );
             traces.start(format!("{}/{name}", self.namespace), SpanKind::Client, Some(parent), attributes)
         });
@@ -276,7 +280,9 @@ impl ResourcePlugin for Monitored {
         request: CreateRequest,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
         let (call, context) = self.begin("create", context, Some(&request.resource_type));
-        call.end(self.inner.create_with_private(&context, request).await, |it| progress(&it.result))
+        call.end(self.inner.create_with_private(&context, request).await, |response| {
+            progress(&response.result)
+        })
     }
 
     async fn read_with_private(
@@ -286,7 +292,9 @@ impl ResourcePlugin for Monitored {
         private: Option<Private>,
     ) -> Result<WithPrivate<ReadResult>, PluginError> {
         let (call, context) = self.begin("read", context, Some(&request.resource_type));
-        call.end(self.inner.read_with_private(&context, request, private).await, |it| found(&it.result))
+        call.end(self.inner.read_with_private(&context, request, private).await, |response| {
+            found(&response.result)
+        })
     }
 
     async fn update_with_private(
@@ -296,7 +304,9 @@ impl ResourcePlugin for Monitored {
         private: Option<Private>,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
         let (call, context) = self.begin("update", context, Some(&request.resource_type));
-        call.end(self.inner.update_with_private(&context, request, private).await, |it| progress(&it.result))
+        call.end(self.inner.update_with_private(&context, request, private).await, |response| {
+            progress(&response.result)
+        })
     }
 
     async fn delete_with_private(
@@ -306,7 +316,9 @@ impl ResourcePlugin for Monitored {
         private: Option<Private>,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
         let (call, context) = self.begin("delete", context, Some(&request.resource_type));
-        call.end(self.inner.delete_with_private(&context, request, private).await, |it| progress(&it.result))
+        call.end(self.inner.delete_with_private(&context, request, private).await, |response| {
+            progress(&response.result)
+        })
     }
 
     async fn status_with_private(
@@ -315,7 +327,9 @@ impl ResourcePlugin for Monitored {
         request: StatusRequest,
     ) -> Result<WithPrivate<ProgressResult>, PluginError> {
         let (call, context) = self.begin("status", context, Some(&request.resource_type));
-        call.end(self.inner.status_with_private(&context, request).await, |it| progress(&it.result))
+        call.end(self.inner.status_with_private(&context, request).await, |response| {
+            progress(&response.result)
+        })
     }
 
     async fn plan_change(

@@ -26,7 +26,8 @@ impl RequestMonitor for Telemetry {
     fn arrived(&self, method: &str, route: &str, traceparent: Option<&str>) -> Box<dyn OpenRequest> {
         let method = METHODS.into_iter().find(|known| *known == method).unwrap_or("_OTHER");
         let route = if route.is_empty() { "unmatched" } else { route };
-        let span = self.0.traces.as_ref().filter(|_| !UNTRACED.contains(&route)).map(|traces| {
+        let traces = if UNTRACED.contains(&route) { None } else { self.0.traces.as_ref() };
+        let span = traces.map(|traces| {
             let attributes = vec![
                 KeyValue::new("http.request.method", method),
                 KeyValue::new("http.route", route.to_owned()),

@@ -74,8 +74,10 @@ impl Traces {
         parent: Option<&str>,
         attributes: Vec<KeyValue>,
     ) -> Span {
-        let carrier: HashMap<_, _> =
-            parent.map(|it| ("traceparent".to_owned(), it.to_owned())).into_iter().collect();
+        let carrier: HashMap<_, _> = parent
+            .map(|traceparent| ("traceparent".to_owned(), traceparent.to_owned()))
+            .into_iter()
+            .collect();
         let parent = TraceContextPropagator::new().extract_with_context(&Context::new(), &carrier);
         let builder = SpanBuilder::from_name(name).with_kind(kind).with_attributes(attributes);
         Span(builder.start_with_context(&self.tracer, &parent))

@@ -290,7 +290,9 @@ impl Call<'_> {
         if let Some(traceparent) = &self.client.traceparent {
             request = request.header("traceparent", traceparent);
         }
-        if let Some(source) = self.client.source.as_ref().filter(|_| self.method != HttpMethod::Get) {
+        if self.method != HttpMethod::Get
+            && let Some(source) = &self.client.source
+        {
             request = request.header(crate::SOURCE_HEADER, source);
         }
         if let Some(versions) = &self.client.provider_versions {

@@ -90,7 +90,8 @@ impl ServerUrl {
     /// The value of the `Host` header.
     pub(super) fn authority(&self) -> String {
         let authority = self.endpoint.authority();
-        authority.strip_suffix(":443").filter(|_| self.tls).unwrap_or(&authority).to_owned()
+        let without_default_port = if self.tls { authority.strip_suffix(":443") } else { None };
+        without_default_port.unwrap_or(&authority).to_owned()
     }
 
     /// The scheme, host and port of requests.

@@ -176,7 +176,8 @@ async fn what_may_have_an_effect_is_sent_once() {
 
 #[tokio::test]
 async fn only_a_server_on_another_machine_is_reached_through_the_proxy() {
-    let ((proxy, proxied), (server, direct)) = (breaking(&[]), breaking(&[]));
+    let (proxy, proxied) = breaking(&[]);
+    let (server, direct) = breaking(&[]);
     let proxies = Proxies::fixed(&format!("http://{}", proxy.authority), &[]).expect("a proxy");
     for (authority, expected) in [(server.authority.as_str(), (1, 0)), ("agent.invalid", (1, 1))] {
         let url = format!("http://{authority}").parse().expect("a URL");
@@ -230,8 +231,11 @@ async fn a_broken_stream_goes_on_where_it_broke_off() {
     }
     assert_eq!(seen, ["1", "2", "3", "waiting", "end"]);
     assert_eq!(stream.after(), 3);
-    let cursors: Vec<_> =
-        script.seen().iter().filter_map(|it| it.split("last-event-id=").nth(1).map(str::to_owned)).collect();
+    let cursors: Vec<_> = script
+        .seen()
+        .iter()
+        .filter_map(|request| request.split("last-event-id=").nth(1).map(str::to_owned))
+        .collect();
     assert_eq!(cursors, ["0", "2", "2"]);
 }
 

@@ -90,7 +90,7 @@ impl Authenticator {
         let mut policies = Vec::new();
         for rule in &rules {
             let mut granted = self.policies(&rule.doc.policy_ids).await?;
-            let confined = rule.doc.project.as_ref().filter(|_| scope.is_none());
+            let confined = if scope.is_none() { rule.doc.project.as_ref() } else { None };
             if rule.doc.role == Role::Admin {
                 granted.push(allowing_all(rule));
                 if confined.is_none() {

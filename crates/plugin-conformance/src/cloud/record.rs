@@ -1,4 +1,4 @@
-//! The record: objects, remembered tokens, unfinished calls, and the log. No I/O in here.
+//! The fake cloud's state: objects, remembered tokens, unfinished calls, and the log. No I/O in here.
 
 use super::log::{LogLine, Moment};
 use super::script::{Behaviour, Outcome, Rule, behaviour};
@@ -47,7 +47,7 @@ pub(super) struct Record {
     minted: u64,
 }
 
-/// What a client token stands for.
+/// The outcome of the first call with a client token.
 #[derive(Clone, Debug)]
 enum Remembered {
     Done(Box<ProgressResult>),
@@ -59,6 +59,17 @@ struct Unfinished {
     polls: u32,
     native_id: Option<NativeId>,
     then: ProgressResult,
+}
+
+/// The arguments of an update.
+#[derive(Clone, Copy)]
+struct UpdateInput<'a> {
+    /// The object to update.
+    native_id: &'a NativeId,
+    /// Its new properties.
+    desired: &'a Json,
+    /// The properties that keep their values if `desired` leaves them out.
+    kept: &'a [String],
 }
 
 /// A failure before it is given an operation.
@@ -123,10 +134,13 @@ impl Record {
         match &ask.what {
             What::Read { native_id } => Some(Reply::Read(self.read(&kind, ask, native_id, behaviour))),
             What::Status { request_id } => Some(Reply::Progress(self.status(request_id, behaviour))),
-            What::List { page_token, page_size, list_parameters } => {
-                let page = (page_token.as_deref(), *page_size);
-                Some(Reply::List(self.list(&kind, page, list_parameters, behaviour)))
-            }
+            What::List { page_token, page_size, list_parameters } => Some(Reply::List(self.list(
+                &kind,
+                page_token.as_deref(),
+                *page_size,
+                list_parameters,
+                behaviour,
+            ))),
             What::Create { .. } | What::Update { .. } | What::Delete { .. } => {
                 if kind.honours_deadline && now > ask.deadline {
                     self.note(now, call, ask, Moment::Expired);
@@ -153,7 +167,7 @@ impl Record {
             let message = format!("there is no type `{}`", kind.name);
             return ProgressResult::failure(operation, OperationErrorCode::InvalidRequest, message);
         }
-        let token = ask.token.filter(|_| kind.tokens).map(|token| token.to_string());
+        let token = if kind.tokens { ask.token.map(|token| token.to_string()) } else { None };
         if let Some(known) = token.as_ref().and_then(|token| self.remembered.get(token)).cloned() {
             self.note(now, call, ask, Moment::Repeated);
             return self.repeat(operation, known);
@@ -162,7 +176,7 @@ impl Record {
             Ok(done) => done,
             Err((code, message)) => return ProgressResult::failure(operation, code, message),
         };
-        let result = dressed(done, operation, &behaviour.outcome);
+        let result = scripted_result(done, operation, &behaviour.outcome);
         self.answer_or_go_on(kind, behaviour, token, operation, result)
     }
 
@@ -219,7 +233,7 @@ impl Record {
         match &ask.what {
             What::Create { properties } => self.create(kind, call, ask, properties, now),
             What::Update { native_id, desired, kept } => {
-                self.update(kind, call, ask, (native_id, desired, kept), now)
+                self.update(kind, call, ask, UpdateInput { native_id, desired, kept }, now)
             }
             What::Delete { native_id } => Ok(self.delete(kind, call, ask, native_id, now)),
             What::Read { .. } | What::Status { .. } | What::List { .. } => {
@@ -236,7 +250,7 @@ impl Record {
         sent: &Json,
         now: Timestamp,
     ) -> Result<ProgressResult, Refusal> {
-        let properties = filled(kind, sent)?;
+        let properties = with_defaults(kind, sent)?;
         let native_id = match &kind.named_by {
             Some(property) => match properties.get(property).and_then(Json::as_str) {
                 Some(name) => NativeId::from(name),
@@ -247,7 +261,7 @@ impl Record {
         if self.objects.contains_key(&native_id) {
             return Err((OperationErrorCode::AlreadyExists, format!("`{native_id}` exists already")));
         }
-        self.refuse_twin(kind, None, &properties)?;
+        self.check_unique(kind, None, &properties)?;
         let properties = Json::Object(properties);
         let object = CloudObject {
             type_name: kind.name.clone(),
@@ -265,14 +279,14 @@ impl Record {
         kind: &CloudType,
         call: u64,
         ask: &Ask,
-        (native_id, desired, kept): (&NativeId, &Json, &[String]),
+        UpdateInput { native_id, desired, kept }: UpdateInput<'_>,
         now: Timestamp,
     ) -> Result<ProgressResult, Refusal> {
         let Some(object) = self.objects.get(native_id).filter(|object| object.type_name == kind.name) else {
             return Err((OperationErrorCode::NotFound, format!("`{native_id}` does not exist")));
         };
         let before = object.properties.clone();
-        let mut properties = filled(kind, desired)?;
+        let mut properties = with_defaults(kind, desired)?;
         for property in kind.write_only.iter().chain(kept) {
             if let (false, Some(own)) = (properties.contains_key(property), before.get(property)) {
                 properties.insert(property.clone(), own.clone());
@@ -283,7 +297,7 @@ impl Record {
             return Err(invalid(format!("`{property}` cannot be changed")));
         }
         let replaced = kind.replaces.iter().any(changed);
-        self.refuse_twin(kind, Some(native_id), &properties)?;
+        self.check_unique(kind, Some(native_id), &properties)?;
         let properties = Json::Object(properties);
         let shown = shown(kind, &properties);
         let id = if replaced { self.mint(kind) } else { native_id.clone() };
@@ -351,7 +365,8 @@ impl Record {
     fn list(
         &self,
         kind: &CloudType,
-        (page_token, page_size): (Option<&str>, u32),
+        page_token: Option<&str>,
+        page_size: u32,
         parameters: &BTreeMap<String, Json>,
         behaviour: &Behaviour,
     ) -> ListResult {
@@ -373,11 +388,11 @@ impl Record {
         let rest: Vec<_> = ids.skip(start.map_or(0, |at| at + 1)).map(|(id, _)| id.clone()).collect();
         let more = rest.len() > size;
         let native_ids: Vec<_> = rest.into_iter().take(size).collect();
-        let next_page_token = native_ids.last().filter(|_| more).map(ToString::to_string);
+        let next_page_token = if more { native_ids.last().map(ToString::to_string) } else { None };
         ListResult::page(native_ids, next_page_token)
     }
 
-    fn refuse_twin(
+    fn check_unique(
         &self,
         kind: &CloudType,
         own: Option<&NativeId>,
@@ -413,18 +428,18 @@ impl Record {
 }
 
 /// The result of an effect as the script wants it told.
-fn dressed(done: ProgressResult, operation: Operation, outcome: &Outcome) -> ProgressResult {
+fn scripted_result(done: ProgressResult, operation: Operation, outcome: &Outcome) -> ProgressResult {
     match outcome {
         Outcome::Usual | Outcome::Refused { .. } => done,
         Outcome::Half { code, message } => {
-            let native_id = done.native_id.filter(|_| operation == Operation::Create);
+            let native_id = if operation == Operation::Create { done.native_id } else { None };
             ProgressResult { native_id, ..ProgressResult::failure(operation, *code, message) }
         }
         Outcome::DoneButDenied { code, message } => ProgressResult::failure(operation, *code, message),
     }
 }
 
-fn filled(kind: &CloudType, sent: &Json) -> Result<Map<String, Json>, Refusal> {
+fn with_defaults(kind: &CloudType, sent: &Json) -> Result<Map<String, Json>, Refusal> {
     let Json::Object(sent) = sent else { return Err(invalid("the properties must be an object".to_owned())) };
     let mut properties = sent.clone();
     for (name, value) in &kind.defaults {

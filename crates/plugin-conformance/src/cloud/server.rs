@@ -213,7 +213,7 @@ fn serve(connection: &UnixStream, shared: &Shared) {
     if !shared.pause(behaviour.after) {
         return;
     }
-    let answer = reply.filter(|_| behaviour.answering == Answering::Answer);
+    let answer = if behaviour.answering == Answering::Answer { reply } else { None };
     let moment = match answer {
         Some(reply) if send(connection, &reply).is_ok() => Moment::Answered { code: code_of(&reply) },
         _ => Moment::Unanswered,

@@ -1,4 +1,4 @@
-//! One object's life, with a check at every turn.
+//! Takes one object through create, read, update, list and delete, and checks a contract at each step.
 
 use super::caller::Caller;
 use super::report::because;
@@ -12,24 +12,25 @@ use std::collections::BTreeSet;
 /// The most pages of a list that are asked for: a plugin whose pages never end must not hang us.
 const MOST_PAGES: usize = 1000;
 
-pub(super) struct Life<'a> {
+/// The run of one case against a plugin.
+pub(super) struct CaseRun<'a> {
     pub(super) caller: Caller<'a>,
     pub(super) case: &'a Case,
     report: &'a mut Report,
-    /// What became of something already.
+    /// The contracts that already have a verdict.
     noted: BTreeSet<Contract>,
-    /// What there is to delete at the end.
+    /// The objects to delete at the end.
     pub(super) made: Vec<NativeId>,
 }
 
-impl<'a> Life<'a> {
+impl<'a> CaseRun<'a> {
     pub(super) fn new(plugin: &'a dyn ResourcePlugin, case: &'a Case, report: &'a mut Report) -> Self {
         Self { caller: Caller::new(plugin, case), case, report, noted: BTreeSet::new(), made: Vec::new() }
     }
 
     /// The whole life. Whatever becomes of it, what was made is deleted, and every contract has a verdict.
     pub(super) async fn live(mut self) {
-        let why = match self.whole_life().await {
+        let why = match self.run_steps().await {
             Some(()) => because::NOTHING_GOES_ON,
             None => "nothing could be created",
         };
@@ -42,7 +43,7 @@ impl<'a> Life<'a> {
         }
     }
 
-    async fn whole_life(&mut self) -> Option<()> {
+    async fn run_steps(&mut self) -> Option<()> {
         let token = self.case.tokens.then(|| ClientToken(random_bytes()));
         let (native_id, shown) = self.create(token).await?;
         match token {
@@ -50,15 +51,15 @@ impl<'a> Life<'a> {
             None => self.not_tried(Contract::TokenRepeats, because::NO_TOKENS),
         }
         self.read_back(Contract::ReadAfterCreate, &native_id, &self.case.create).await;
-        self.withhold(&native_id, &shown).await;
-        self.side_by_side(&native_id).await;
+        self.check_id_and_write_only(&native_id, &shown).await;
+        self.check_concurrent_reads(&native_id).await;
         let native_id = self.update(native_id, &shown).await;
-        self.give_up(&native_id, &shown).await;
+        self.check_cancelled_call(&native_id, &shown).await;
         self.list(&native_id).await;
         self.delete(&native_id).await;
-        self.ask_for_what_is_gone(&native_id).await;
-        self.strain().await;
-        self.keep_secrets().await;
+        self.check_deleted_object(&native_id).await;
+        self.check_long_and_unicode_text().await;
+        self.check_no_secret_is_written().await;
         Some(())
     }
 
@@ -73,7 +74,7 @@ impl<'a> Life<'a> {
     async fn create(&mut self, token: Option<ClientToken>) -> Option<(NativeId, Json)> {
         let ended = self.caller.create(&self.case.create, token).await;
         self.remember(&ended);
-        let result = self.over(Contract::CreateAnswers, ended)?;
+        let result = self.expect_success(Contract::CreateAnswers, ended)?;
         let (Some(native_id), Some(shown)) = (result.native_id, result.resource_properties) else {
             self.broken(
                 Contract::CreateAnswers,
@@ -91,7 +92,7 @@ impl<'a> Life<'a> {
     async fn repeat(&mut self, native_id: &NativeId, token: ClientToken) {
         let again = self.caller.create(&self.case.create, Some(token)).await;
         self.remember(&again);
-        let Some(result) = self.over(Contract::TokenRepeats, again) else { return };
+        let Some(result) = self.expect_success(Contract::TokenRepeats, again) else { return };
         match result.native_id {
             Some(id) if id == *native_id => self.kept(Contract::TokenRepeats),
             Some(id) => {
@@ -128,7 +129,7 @@ impl<'a> Life<'a> {
         };
         let ended = self.caller.update(&native_id, prior, desired).await;
         self.remember(&ended);
-        let Some(result) = self.over(Contract::UpdateAnswers, ended) else {
+        let Some(result) = self.expect_success(Contract::UpdateAnswers, ended) else {
             self.not_tried(Contract::ReadAfterUpdate, "the update failed");
             return native_id;
         };
@@ -152,7 +153,7 @@ impl<'a> Life<'a> {
         for sibling in &self.case.siblings {
             let ended = self.caller.create(sibling, None).await;
             self.remember(&ended);
-            let Some(result) = self.over(Contract::ListIsComplete, ended) else { return };
+            let Some(result) = self.expect_success(Contract::ListIsComplete, ended) else { return };
             expected.extend(result.native_id);
         }
         match self.all_pages().await {
@@ -191,12 +192,12 @@ impl<'a> Life<'a> {
 
     async fn delete(&mut self, native_id: &NativeId) {
         let ended = self.caller.delete(native_id).await;
-        if self.over(Contract::DeleteAnswers, ended).is_some() {
+        if self.expect_success(Contract::DeleteAnswers, ended).is_some() {
             self.kept(Contract::DeleteAnswers);
         }
     }
 
-    async fn ask_for_what_is_gone(&mut self, native_id: &NativeId) {
+    async fn check_deleted_object(&mut self, native_id: &NativeId) {
         match self.caller.read(native_id).await {
             Err(instead) => self.broken(Contract::NotFoundIsACode, instead),
             Ok(found) => match found.error_code {
@@ -206,13 +207,13 @@ impl<'a> Life<'a> {
             },
         }
         let again = self.caller.delete(native_id).await;
-        if self.over(Contract::DeleteIsIdempotent, again).is_some() {
+        if self.expect_success(Contract::DeleteIsIdempotent, again).is_some() {
             self.kept(Contract::DeleteIsIdempotent);
         }
-        self.update_nothing(native_id).await;
+        self.check_update_of_missing_object(native_id).await;
     }
 
-    async fn update_nothing(&mut self, native_id: &NativeId) {
+    async fn check_update_of_missing_object(&mut self, native_id: &NativeId) {
         let contract = Contract::UpdateOfNothingFails;
         let Some(desired) = &self.case.update else {
             return self.not_tried(contract, because::NO_UPDATE);
@@ -235,7 +236,7 @@ impl<'a> Life<'a> {
     }
 
     /// The result of a call that should succeed; what is wrong with it is reported.
-    fn over(&mut self, contract: Contract, ended: Result<Ended, String>) -> Option<ProgressResult> {
+    fn expect_success(&mut self, contract: Contract, ended: Result<Ended, String>) -> Option<ProgressResult> {
         let ended = match ended {
             Ok(ended) => ended,
             Err(instead) => {
@@ -264,7 +265,7 @@ impl<'a> Life<'a> {
         }
     }
 
-    /// What of a declaration is not in what the plugin shows.
+    /// Describes the first declared property that the plugin's response lacks or has with another value.
     pub(super) fn difference(&self, declared: &Json, shown: &Json) -> Option<String> {
         let Some(declared) = declared.as_object() else {
             return Some("the case is not an object".to_owned());
@@ -302,7 +303,7 @@ fn same_elements(one: &Json, other: &Json) -> bool {
     let (Some(one), Some(other)) = (one.as_array(), other.as_array()) else { return false };
     let mut left: Vec<&Json> = other.iter().collect();
     let taken = |wanted: &Json| {
-        let place = left.iter().position(|it| same(wanted, it));
+        let place = left.iter().position(|element| same(wanted, element));
         place.map(|place| left.swap_remove(place)).is_some()
     };
     one.len() == other.len() && one.iter().all(taken)

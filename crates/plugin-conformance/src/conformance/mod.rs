@@ -14,7 +14,7 @@ mod secrecy;
 pub use listener::{Ear, Listener};
 pub use report::{Contract, Finding, Report, Verdict};
 
-use checks::Life;
+use checks::CaseRun;
 use formwork_model::{Json, TypeName};
 use formwork_plugin::ResourcePlugin;
 use futures_util::future::BoxFuture;
@@ -194,6 +194,6 @@ fn run_one_boxed<'a>(
     report: &'a mut Report,
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
-        Life::new(plugin, case, report).live().await;
+        CaseRun::new(plugin, case, report).live().await;
     })
 }

@@ -1,4 +1,4 @@
-//! What the suite found.
+//! The contracts that every plugin must keep, and the report of which ones it does.
 
 use formwork_model::TypeName;
 use serde::Serialize;
@@ -266,7 +266,7 @@ mod tests {
             for verdict in tries {
                 report.note("T::A::B".into(), Contract::CreateAnswers, verdict);
             }
-            assert_eq!(report.findings.iter().map(|it| &it.verdict).collect::<Vec<_>>(), [&joined]);
+            assert_eq!(report.findings.iter().map(|finding| &finding.verdict).collect::<Vec<_>>(), [&joined]);
             report.note("T::A::C".into(), Contract::CreateAnswers, Verdict::Kept);
             assert_eq!(report.findings.len(), 2);
         }

@@ -1,7 +1,7 @@
-//! What a plugin must bear: nonsense, size, strange text, many calls at once, callers who leave.
+//! Robustness checks: invalid requests, long and non-ASCII text, concurrent reads and cancelled calls.
 
 use super::Contract;
-use super::checks::Life;
+use super::checks::CaseRun;
 use super::report::because;
 use crate::calls::Ended;
 use formwork_model::{Json, NativeId, OperationErrorCode, TypeName, same};
@@ -15,9 +15,9 @@ const LONG: usize = 1 << 20;
 /// Letters of several scripts, a picture of two code points, a combining accent, quotes, escapes.
 const STRANGE: &str = "Grüße, 世界 👩‍🚀 e\u{301} \"two\" 'one' \\ $1 %s {{x}} <b> tab\tend";
 
-impl Life<'_> {
+impl CaseRun<'_> {
     /// That the answers name one object, and that none shows what is never read back.
-    pub(super) async fn withhold(&mut self, native_id: &NativeId, created: &Json) {
+    pub(super) async fn check_id_and_write_only(&mut self, native_id: &NativeId, created: &Json) {
         let read = match self.caller.read(native_id).await {
             Ok(read) => read,
             Err(instead) => {
@@ -77,7 +77,7 @@ impl Life<'_> {
     }
 
     /// That many reads at once answer as one does.
-    pub(super) async fn side_by_side(&mut self, native_id: &NativeId) {
+    pub(super) async fn check_concurrent_reads(&mut self, native_id: &NativeId) {
         let reads = join_all((0..AT_ONCE).map(|_| self.caller.read(native_id))).await;
         let first = match &reads[0] {
             Ok(first) => first.clone(),
@@ -95,7 +95,7 @@ impl Life<'_> {
     }
 
     /// That the plugin still answers after a caller left in the middle of a call.
-    pub(super) async fn give_up(&mut self, native_id: &NativeId, prior: &Json) {
+    pub(super) async fn check_cancelled_call(&mut self, native_id: &NativeId, prior: &Json) {
         let contract = Contract::GivenUpCallsLeaveItAble;
         let Some(desired) = &self.case.update else {
             return self.not_tried(contract, because::NO_UPDATE);
@@ -160,7 +160,7 @@ impl Life<'_> {
     }
 
     /// That long and strange texts come back as they were, or are refused.
-    pub(super) async fn strain(&mut self) {
+    pub(super) async fn check_long_and_unicode_text(&mut self) {
         for (contract, text) in [
             (Contract::LargeIsKeptOrRefused, "x".repeat(LONG)),
             (Contract::UnicodeIsKeptOrRefused, STRANGE.to_owned()),

@@ -1,16 +1,15 @@
-//! That no secret is in what a plugin's process writes: an object is taken through a life of its own with secrets
-//! that nobody else knows.
+//! Checks that a plugin's process writes no secret to its output, by sending it random secrets and listening for them.
 
 use super::Contract;
-use super::checks::Life;
+use super::checks::CaseRun;
 use super::report::because;
 use formwork_model::Json;
 use formwork_plugin::OperationStatus;
 use formwork_secret::{Secret, hex, random_bytes};
 
-impl Life<'_> {
+impl CaseRun<'_> {
     /// That none of what is secret is written, whether the plugin takes it or refuses it.
-    pub(super) async fn keep_secrets(&mut self) {
+    pub(super) async fn check_no_secret_is_written(&mut self) {
         let contract = Contract::SecretsAreNotWritten;
         let Some(listener) = &self.case.listener else {
             return self.not_tried(contract, because::NOBODY_LISTENS);
@@ -44,7 +43,7 @@ impl Life<'_> {
                 if let Some(update) = &secrets.update {
                     let updated = self.caller.update(&native_id, &shown, update).await;
                     self.remember(&updated);
-                    latest = updated.ok().and_then(|it| it.result.native_id).unwrap_or(latest);
+                    latest = updated.ok().and_then(|ended| ended.result.native_id).unwrap_or(latest);
                 }
                 let _ = self.caller.delete(&latest).await;
             }
@@ -61,7 +60,7 @@ impl Life<'_> {
     }
 }
 
-/// What a case sends, with a secret wherever there may be one; `None` if there is no such place.
+/// The inputs of a case, with a secret wherever there may be one; `None` if there is no such place.
 struct Secrets {
     create: Option<Json>,
     update: Option<Json>,
@@ -69,7 +68,7 @@ struct Secrets {
 }
 
 impl Secrets {
-    fn of(life: &Life<'_>, secret: &str) -> Self {
+    fn of(life: &CaseRun<'_>, secret: &str) -> Self {
         let case = life.case;
         let hidden: Vec<&String> = case.write_only.iter().chain(&case.opaque).collect();
         let config: Vec<&String> = case.secret_config.iter().collect();

@@ -1,4 +1,4 @@
-//! What a template declares of its resources, as far as it says so outright.
+//! Reads the resources of a template, and compares their literal properties with live objects.
 
 use formwork_model::{Json, TARGET_TYPE, same};
 
@@ -6,7 +6,9 @@ use formwork_model::{Json, TARGET_TYPE, same};
 pub fn resources(template: &Json) -> impl Iterator<Item = (&str, &Json)> {
     let members = template.get("resources").and_then(Json::as_object).into_iter().flatten();
     let is_target = |declaration: &Json| declaration.get("type").and_then(Json::as_str) == Some(TARGET_TYPE);
-    members.filter(move |(_, declaration)| !is_target(declaration)).map(|(label, it)| (label.as_str(), it))
+    members
+        .filter(move |(_, declaration)| !is_target(declaration))
+        .map(|(label, declaration)| (label.as_str(), declaration))
 }
 
 /// A template without a resource.
@@ -32,8 +34,7 @@ pub(super) fn is_mentioned(template: &Json, label: &str) -> bool {
     ["resources", "outputs"].iter().any(|part| rest.get(part).is_some_and(|part| names(part, label)))
 }
 
-/// What of a declaration is otherwise at the object: the first property. What is known only when the
-/// template is deployed, and what no answer shows, are passed over.
+/// Describes the first declared property that differs at the object. Expressions and hidden properties are skipped.
 pub(super) fn difference(declaration: &Json, shown: &Json, hidden: &dyn Fn(&str) -> bool) -> Option<String> {
     let properties = declaration.get("properties").and_then(Json::as_object).into_iter().flatten();
     properties.filter(|(name, value)| !hidden(name) && is_plain(value)).find_map(|(name, value)| match shown

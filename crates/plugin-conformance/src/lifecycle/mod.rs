@@ -119,6 +119,6 @@ fn run_into_boxed<'a>(
     report: &'a mut ScenarioReport,
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
-        phases::Course::new(deployer, scenario, report).run().await;
+        phases::ScenarioRun::new(deployer, scenario, report).run().await;
     })
 }

@@ -6,50 +6,50 @@ use crate::conformance::Verdict;
 use formwork_model::{Json, NativeId, TypeName};
 use std::collections::BTreeMap;
 
-/// What becomes of a phase: kept, or what happened instead, or why it isn't tried.
-enum Outcome {
+/// Whether a phase passed, failed or was skipped.
+enum PhaseOutcome {
     Kept,
     Broken(String),
     NotTried(&'static str),
 }
 
-impl From<Result<(), String>> for Outcome {
+impl From<Result<(), String>> for PhaseOutcome {
     fn from(result: Result<(), String>) -> Self {
         result.map_or_else(Self::Broken, |()| Self::Kept)
     }
 }
 
-/// A scenario on its way.
-pub(super) struct Course<'a> {
+/// The run of one scenario.
+pub(super) struct ScenarioRun<'a> {
     deployer: &'a dyn Deployer,
     scenario: &'a Scenario,
     report: &'a mut ScenarioReport,
     /// Whether objects show what is declared: if not, that is told once.
-    shows: bool,
+    matches_declaration: bool,
     /// Whether what stands stays as it is: if not, that is told once.
-    rests: bool,
+    is_stable: bool,
 }
 
-impl<'a> Course<'a> {
+impl<'a> ScenarioRun<'a> {
     pub(super) fn new(
         deployer: &'a dyn Deployer,
         scenario: &'a Scenario,
         report: &'a mut ScenarioReport,
     ) -> Self {
-        Self { deployer, scenario, report, shows: true, rests: true }
+        Self { deployer, scenario, report, matches_declaration: true, is_stable: true }
     }
 
     pub(super) async fn run(mut self) {
         let create = &self.scenario.create;
-        let created = Outcome::from(self.deployer.deploy(create).await);
-        let stands = matches!(created, Outcome::Kept);
+        let created = PhaseOutcome::from(self.deployer.deploy(create).await);
+        let stands = matches!(created, PhaseOutcome::Kept);
         self.note(Phase::Create, created);
         if stands {
             let verified = self.verify(create).await;
-            self.shows = verified.is_ok();
+            self.matches_declaration = verified.is_ok();
             self.note(Phase::Verify, verified.into());
             let synced = self.sync().await;
-            self.rests = synced.is_ok();
+            self.is_stable = synced.is_ok();
             self.note(Phase::Sync, synced.into());
             let again = self.again().await;
             self.note(Phase::ReApply, again);
@@ -59,14 +59,14 @@ impl<'a> Course<'a> {
             self.note(Phase::Update, updated);
             let replaced = self.replace().await;
             self.note(Phase::Replace, replaced);
-            let made_again = self.lost().await.into();
+            let made_again = self.check_out_of_band_delete().await.into();
             self.note(Phase::OutOfBandDelete, made_again);
         }
         let destroyed = self.destroy().await.into();
         self.note(Phase::Destroy, destroyed);
         for phase in Phase::ALL {
             if self.report.findings.iter().all(|finding| finding.phase != phase) {
-                self.note(phase, Outcome::NotTried("nothing could be created"));
+                self.note(phase, PhaseOutcome::NotTried("nothing could be created"));
             }
         }
         self.report.findings.sort_by_key(|finding| finding.phase);
@@ -85,12 +85,12 @@ impl<'a> Course<'a> {
         Ok(())
     }
 
-    async fn again(&mut self) -> Outcome {
-        if !self.rests {
-            return Outcome::NotTried("it drifts");
+    async fn again(&mut self) -> PhaseOutcome {
+        if !self.is_stable {
+            return PhaseOutcome::NotTried("it drifts");
         }
         let again = self.nothing_to_do(&self.scenario.create).await;
-        self.rests = again.is_ok();
+        self.is_stable = again.is_ok();
         again.into()
     }
 
@@ -115,21 +115,23 @@ impl<'a> Course<'a> {
 
     /// That an object which somebody else made is found, that one alone, and none of those that are deployed. Such a
     /// one is the object of a declared resource that is left out for so long.
-    async fn discover(&self) -> Outcome {
+    async fn discover(&self) -> PhaseOutcome {
         let template = &self.scenario.create;
         let labels: Vec<&str> = resources(template).map(|(label, _)| label).collect();
         let deployed = match self.deployer.resources().await {
             Ok(deployed) => deployed,
-            Err(instead) => return Outcome::Broken(instead),
+            Err(instead) => return PhaseOutcome::Broken(instead),
         };
         let is_meant = |label: &&&str| {
             let is_discovered = |label: &str| {
-                deployed.get(label).is_some_and(|it| self.deployer.is_discovered(&it.type_name))
+                deployed.get(label).is_some_and(|resource| self.deployer.is_discovered(&resource.type_name))
             };
             is_discovered(label) && !is_mentioned(template, label)
         };
         let Some(label) = labels.iter().rev().find(is_meant) else {
-            return Outcome::NotTried("it has no discoverable resource that no other resource depends on");
+            return PhaseOutcome::NotTried(
+                "it has no discoverable resource that no other resource depends on",
+            );
         };
         let found = self.found_beside(template, label).await;
         // Whatever was found, the next phase begins with all of it.
@@ -146,10 +148,13 @@ impl<'a> Course<'a> {
         self.deployer.delete_outside(label, &other).await?;
         let found = found?;
         let managed = managed?;
-        let is_of = |one: &Deployed, (kind, id): &(TypeName, NativeId)| {
+        let is_of = |one: &Deployed, discovered: &(TypeName, NativeId)| {
+            let (kind, id) = discovered;
             one.type_name == *kind && one.native_id == *id
         };
-        if let Some((label, one)) = managed.iter().find(|(_, one)| found.iter().any(|it| is_of(one, it))) {
+        if let Some((label, one)) =
+            managed.iter().find(|(_, one)| found.iter().any(|object| is_of(one, object)))
+        {
             return Err(format!("`{}` of `{label}` is reported as unmanaged", one.native_id));
         }
         // What is of another type may have come with it.
@@ -164,16 +169,16 @@ impl<'a> Course<'a> {
         }
     }
 
-    async fn update(&self) -> Outcome {
+    async fn update(&self) -> PhaseOutcome {
         let Some(template) = &self.scenario.update else {
-            return Outcome::NotTried("the scenario has no update");
+            return PhaseOutcome::NotTried("the scenario has no update");
         };
         self.change(template, false).await.into()
     }
 
-    async fn replace(&self) -> Outcome {
+    async fn replace(&self) -> PhaseOutcome {
         let Some(template) = &self.scenario.replace else {
-            return Outcome::NotTried("the scenario has no replacement");
+            return PhaseOutcome::NotTried("the scenario has no replacement");
         };
         self.change(template, true).await.into()
     }
@@ -199,17 +204,17 @@ impl<'a> Course<'a> {
 
     /// That what was deployed shows what is declared and stays as it is, as far as that was so before.
     async fn stands(&self, template: &Json) -> Result<(), String> {
-        if self.shows {
+        if self.matches_declaration {
             self.verify(template).await?;
         }
-        if self.rests {
+        if self.is_stable {
             self.nothing_to_do(template).await?;
         }
         Ok(())
     }
 
     /// Deletes the last declared resource outside, which must be noticed; then deploys again.
-    async fn lost(&self) -> Result<(), String> {
+    async fn check_out_of_band_delete(&self) -> Result<(), String> {
         let template = &self.scenario.create;
         self.deployer.deploy(template).await?;
         let labels: Vec<&str> = resources(template).map(|(label, _)| label).collect();
@@ -237,11 +242,11 @@ impl<'a> Course<'a> {
         Ok(())
     }
 
-    fn note(&mut self, phase: Phase, outcome: Outcome) {
+    fn note(&mut self, phase: Phase, outcome: PhaseOutcome) {
         let verdict = match outcome {
-            Outcome::Kept => Verdict::Kept,
-            Outcome::Broken(instead) => Verdict::Broken { instead },
-            Outcome::NotTried(because) => Verdict::NotTried { because },
+            PhaseOutcome::Kept => Verdict::Kept,
+            PhaseOutcome::Broken(instead) => Verdict::Broken { instead },
+            PhaseOutcome::NotTried(because) => Verdict::NotTried { because },
         };
         self.report.findings.push(PhaseFinding { phase, verdict });
     }

@@ -154,11 +154,13 @@ async fn search(State(app): State<App>, Caller(principal): Caller, query: Query)
     let mut total = 0;
     let mut truncated = false;
     if SEARCH.iter().any(|filter| query.text(filter.name).is_some()) {
-        let is_meant = search_filter(&query)?;
+        let matches_filter = search_filter(&query)?;
         for offset in (0..SEARCHED).step_by(AT_ONCE) {
             let page = log.entries(&principal, project.as_ref(), AT_ONCE, offset).await?;
-            for entry in page.items.into_iter().filter(&is_meant) {
-                found.extend((total >= slice.offset && found.len() < slice.limit).then_some(entry));
+            for entry in page.items.into_iter().filter(&matches_filter) {
+                if total >= slice.offset && found.len() < slice.limit {
+                    found.push(entry);
+                }
                 total += 1;
             }
             truncated = page.total > offset + AT_ONCE;

@@ -191,7 +191,7 @@ async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query,
 /// Applies or destroys, as the body says.
 pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand, query: &Query) -> Answer {
     let options = request_options::of_forma(query, body.forma.as_ref())?;
-    request_options::demand_restorable(&options, Some(&body))?;
+    request_options::check_restorable(&options, Some(&body))?;
     match body.command {
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
             (true, false, None) => apply(&app, principal, body, options).await,

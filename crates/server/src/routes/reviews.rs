@@ -154,7 +154,7 @@ fn proposal(
     query: &Query,
 ) -> Result<Proposal, ApiFailure> {
     let options = request_options::of_query(query)?;
-    request_options::demand_restorable(&options, body.command.as_ref())?;
+    request_options::check_restorable(&options, body.command.as_ref())?;
     let is_apply =
         body.command.as_ref().is_some_and(|command| command.command == wire::FormaCommandKind::Apply);
     if !is_apply && !options.decisions.is_empty() {

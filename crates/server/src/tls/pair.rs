@@ -53,7 +53,7 @@ pub enum TlsError {
 }
 
 impl TlsError {
-    /// What the person who sees the error can do, to print after `hint:`.
+    /// The remedy, to print after `hint:`.
     pub fn hint(&self) -> Option<&'static str> {
         Some(match self {
             Self::Read { .. } => return None,

@@ -77,7 +77,7 @@ async fn a_refused_read_names_its_action_and_is_audited_once() {
     let log = world.get("/audit").await.body;
     let entries = log["data"].as_array().expect("a page").iter();
     let refusals: Vec<_> =
-        entries.filter(|it| it["allowed"] == false).map(|it| it["action"].clone()).collect();
+        entries.filter(|entry| entry["allowed"] == false).map(|entry| entry["action"].clone()).collect();
     assert_eq!(refusals, [json!("stacks:PlanStack")]);
 }
 
@@ -95,7 +95,10 @@ async fn commands_are_found_by_queries_and_in_their_project_alone() {
         let found = world.get(&format!("/commands/status?query={query}")).await;
         assert_eq!(found.status, 200, "{}", found.text);
         let commands = found.body["Commands"].as_array().expect("a list").clone();
-        commands.iter().map(|it| it["CommandId"].as_str().expect("an id").to_owned()).collect::<Vec<_>>()
+        commands
+            .iter()
+            .map(|command| command["CommandId"].as_str().expect("an id").to_owned())
+            .collect::<Vec<_>>()
     };
     assert_eq!(listed("").await.len(), 2);
     assert_eq!(listed("stack:s").await.len(), 1);
@@ -188,7 +191,7 @@ async fn a_command_is_found_however_many_came_after_it() {
         .as_array()
         .expect("a list")
         .iter()
-        .filter_map(|it| it["Stacks"][0].as_str())
+        .filter_map(|command| command["Stacks"][0].as_str())
         .collect();
     assert_eq!((stacks.len(), stacks.first(), stacks.last()), (130, Some(&"s129"), Some(&"s0")));
     assert_eq!(found("max_results=129").await["More"], json!(true));

@@ -62,7 +62,8 @@ async fn a_new_password_ends_all_logins_and_names_the_keys_that_go_on() {
 #[tokio::test]
 async fn a_role_changes_at_once_and_the_last_admin_stays() {
     let world = World::new().await;
-    let ((ada_path, ada), (bob_path, bob)) = (admin(&world, "ada").await, admin(&world, "bob").await);
+    let (ada_path, ada) = admin(&world, "ada").await;
+    let (bob_path, bob) = admin(&world, "bob").await;
     let bobs_token = with(&world, &bob.post("/tokens", json!({ "name": "t" })).await);
     assert_eq!(patch(&ada, &bob_path, json!({ "role": "user" })).await.body["role"], "user");
     assert!(!works(&bob).await);

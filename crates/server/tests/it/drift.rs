@@ -65,7 +65,8 @@ async fn a_change_by_a_resources_own_route_is_shown_planned_and_healed() {
     assert_eq!(world.store.writes(), before, "looking stores nothing");
 
     let plan = world.post("/formations/plan", json!({ "formation_id": formation })).await.body;
-    let planned = plan["changes"].as_array().expect("changes").iter().find(|it| it["logical_id"] == "Kb");
+    let planned =
+        plan["changes"].as_array().expect("changes").iter().find(|change| change["logical_id"] == "Kb");
     let planned = planned.expect("the memory's");
     assert_eq!(
         (&planned["action"], &planned["cause"][0]["text"]),

@@ -52,8 +52,12 @@ async fn a_token_is_a_parameter_a_resource_or_what_a_tool_fills_in_when_it_is_ca
     assert_eq!(tool["description"], json!(format!("of the parameter, {store}")), "a parameter comes first");
     assert_eq!(made.body["outputs"]["where"], json!(format!("h.test/{store}")));
     let events = world.get(&format!("/formations/{}/events", made.id())).await.body;
-    let order: Vec<_> =
-        events["data"][0]["events"].as_array().expect("events").iter().map(|it| &it["logical_id"]).collect();
+    let order: Vec<_> = events["data"][0]["events"]
+        .as_array()
+        .expect("events")
+        .iter()
+        .map(|event| &event["logical_id"])
+        .collect();
     assert_eq!(order, ["Kb", "Store", "Ask"], "a resource's id in a text is a dependency");
 }
 

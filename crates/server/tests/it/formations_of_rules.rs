@@ -123,7 +123,7 @@ async fn what_is_wrong_with_a_graph_is_told_before_anything_is_made() {
     broken["resources"]["Desk"]["properties"]["states"][0]["initial"] = json!(false);
     let found = world.post("/formations/validate", json!({ "template": broken })).await.body;
     let errors: Vec<_> =
-        found["errors"].as_array().expect("errors").iter().map(|it| &it["message"]).collect();
+        found["errors"].as_array().expect("errors").iter().map(|error| &error["message"]).collect();
     assert_eq!(
         errors,
         [

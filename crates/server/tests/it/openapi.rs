@@ -32,8 +32,10 @@ fn it_is_a_well_formed_openapi_3_1_document() {
     let mut used = BTreeSet::new();
     each_object(&document, &mut |object| {
         if let Some(reference) = object.get("$ref") {
-            let name =
-                reference.as_str().and_then(|it| it.strip_prefix("#/components/schemas/")).expect("local");
+            let name = reference
+                .as_str()
+                .and_then(|target| target.strip_prefix("#/components/schemas/"))
+                .expect("local");
             assert!(schemas.contains_key(name), "no schema `{name}`");
             used.insert(name);
         }
@@ -90,13 +92,13 @@ async fn every_documented_route_exists_and_every_route_is_documented() {
     insta::assert_snapshot!(
         endpoints()
             .iter()
-            .map(|it| format!(
+            .map(|endpoint| format!(
                 "{} {} {} {} [{}]",
-                it.method,
-                it.path,
-                it.operation_id,
-                it.permission.as_deref().unwrap_or("-"),
-                it.query.join(" ")
+                endpoint.method,
+                endpoint.path,
+                endpoint.operation_id,
+                endpoint.permission.as_deref().unwrap_or("-"),
+                endpoint.query.join(" ")
             ))
             .collect::<Vec<_>>()
             .join("\n")

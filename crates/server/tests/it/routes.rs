@@ -25,8 +25,12 @@ async fn a_formation_lives_and_dies() {
     let cleared = world.send("PUT", &path, Some(&json!({ "metadata": null }))).await;
     assert_eq!(cleared.body["metadata"], Value::Null);
     let operations = world.get(&format!("{path}/events")).await.body;
-    let kinds: Vec<_> =
-        operations["data"].as_array().expect("a list").iter().map(|it| &it["operation_type"]).collect();
+    let kinds: Vec<_> = operations["data"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|operation| &operation["operation_type"])
+        .collect();
     assert_eq!(kinds, ["create", "update", "update"]);
     let deleted = world.send("DELETE", &path, None).await;
     assert_eq!((deleted.status, deleted.body), (200, json!({ "success": true })));
@@ -66,13 +70,13 @@ async fn a_plan_is_what_the_deploy_then_does() {
     let world = World::new().await;
     let planned = world.post("/formations/plan", json!({ "template": agent() })).await;
     let actions: Vec<_> =
-        planned.body["changes"].as_array().expect("changes").iter().map(|it| &it["action"]).collect();
+        planned.body["changes"].as_array().expect("changes").iter().map(|change| &change["action"]).collect();
     assert_eq!(actions, ["create", "create"]);
     assert!(planned.body.get("unauthorized_actions").is_none());
     let id = world.made("/formations", json!({ "name": "s", "template": agent() })).await;
     let again = world.post("/formations/plan", json!({ "formation_id": id, "template": agent() })).await;
     let actions: Vec<_> =
-        again.body["changes"].as_array().expect("changes").iter().map(|it| &it["action"]).collect();
+        again.body["changes"].as_array().expect("changes").iter().map(|change| &change["action"]).collect();
     assert_eq!(actions, ["no-op", "no-op"]);
     let body = json!({ "template": agent(), "plan_hash": again.body["plan_hash"] });
     let applied = world.send("PUT", &format!("/formations/{id}"), Some(&body)).await;
@@ -257,7 +261,7 @@ async fn every_platform_type_is_made_read_changed_and_deleted() {
         assert_eq!(world.get(&item).await.body, shown, "{}", route.type_name);
         let listed = world.get(&path).await.body;
         assert!(
-            listed["data"].as_array().is_some_and(|all| all.iter().any(|it| it["id"] == made.body["id"]))
+            listed["data"].as_array().is_some_and(|all| all.iter().any(|item| item["id"] == made.body["id"]))
         );
         for mode in route.update_modes {
             let method = if *mode == UpdateMode::Put { "PUT" } else { "PATCH" };

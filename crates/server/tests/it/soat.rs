@@ -84,8 +84,11 @@ async fn a_fork_counts_from_zero_too_and_keeps_roles() {
     let path = format!("/sessions/{}/fork", session["id"].as_str().expect("an id"));
     let fork = world.post(&path, json!({ "fork_at_position": 1 })).await.body;
     let copied = world.get(&messages(&fork)).await.body;
-    let copied =
-        copied["data"].as_array().expect("a list").iter().map(|it| json!([it["role"], it["content"]]));
+    let copied = copied["data"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|message| json!([message["role"], message["content"]]));
     assert_eq!(copied.collect::<Json>(), json!([["user", "one"], ["assistant", "two"]]));
     assert_eq!(world.post(&path, json!({ "fork_at_position": 3 })).await.status, 400);
 }

@@ -59,7 +59,8 @@ async fn an_apply_its_command_and_the_inventory_are_read() {
     assert_eq!(read::<Vec<StateEntry>>(world.get("/state").await)[0].status, "created");
 
     let mut update = command("apply", "site", &json!("second"));
-    (update["simulate"], update["plan_out"]) = (json!(true), json!(true));
+    update["simulate"] = json!(true);
+    update["plan_out"] = json!(true);
     update["forma"]["Stacks"][0]["Description"] = json!("Another");
     let FormaResult { plan, plan_file, .. } = read(world.post("/commands", update).await);
     assert!(plan_file.is_some());

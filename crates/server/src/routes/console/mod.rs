@@ -105,7 +105,7 @@ async fn login(State(app): State<App>, Source(source): Source, request: Request)
     };
     // Another site must not sign the browser in to an account of its choice.
     let site = site::of(&app.options, &headers)?;
-    cookies::demand_own_origin(&site, &headers)?;
+    cookies::check_same_origin(&site, &headers)?;
     let token = match username {
         Some(username) => app.control.users().login(&username, secret, &source).await?.token,
         None => app.control.sign_in().redeem_link(&secret, &source).await?.token,

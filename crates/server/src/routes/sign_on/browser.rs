@@ -171,7 +171,7 @@ async fn activate(State(app): State<App>, Source(source): Source, request: Reque
     let (head, body) = request.into_parts();
     let answer: Answer = async {
         let site = party(&app)?.public_url();
-        cookies::demand_own_origin(site, &head.headers)?;
+        cookies::check_same_origin(site, &head.headers)?;
         let secret = ACTIVATION.read(site, &head.headers).unwrap_or_else(|| Secret::new(String::new()));
         let form = form(&app, body).await?;
         let code = form.text("user_code").unwrap_or_default();

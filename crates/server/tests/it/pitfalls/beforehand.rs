@@ -239,7 +239,7 @@ async fn parameters_can_be_validated_along_and_need_not_be() {
     let structure = world.post("/formations/validate", json!({ "template": template })).await.body;
     assert_eq!(structure["valid"], true, "{structure}");
     let warned: Vec<_> =
-        structure["warnings"].as_array().expect("a list").iter().map(|it| &it["path"]).collect();
+        structure["warnings"].as_array().expect("a list").iter().map(|warning| &warning["path"]).collect();
     assert_eq!(warned, ["parameters.Name", "parameters.Kept"]);
     let none = json!({ "template": template, "parameters": {} });
     let none = world.post("/formations/validate", none).await.body;

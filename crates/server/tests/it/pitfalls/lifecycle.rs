@@ -277,7 +277,7 @@ async fn an_operation_keeps_the_plan_that_it_carried_out() {
     world.redeploy(&formation, &memories(2)).await;
     let operations = world.get(&format!("/formations/{formation}/events")).await.body;
     let steps = operations["data"][1]["plan"]["steps"].as_array().expect("a plan").iter();
-    let actions: Vec<_> = steps.map(|it| (it["logical_id"].clone(), it["action"].clone())).collect();
+    let actions: Vec<_> = steps.map(|step| (step["logical_id"].clone(), step["action"].clone())).collect();
     assert_eq!(actions, [(json!("M0"), json!("no-op")), (json!("M1"), json!("create"))]);
 }
 

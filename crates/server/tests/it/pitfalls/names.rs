@@ -283,7 +283,7 @@ async fn a_template_comes_back_with_every_key_as_it_was_written() {
         assert_eq!(
             shown["outputs"]
                 .as_object()
-                .map(|it| it.keys().cloned().collect::<Vec<_>>())
+                .map(|outputs| outputs.keys().cloned().collect::<Vec<_>>())
                 .unwrap_or_default()
                 .len(),
             2

@@ -62,7 +62,10 @@ impl Story {
                 offset: 0,
             };
             let page = self.world.store.reader().objects(&query).await.expect("read");
-            let entries = page.items.into_iter().map(|it| (it.id, (it.type_name, it.version, it.doc)));
+            let entries = page
+                .items
+                .into_iter()
+                .map(|object| (object.id, (object.type_name, object.version, object.doc)));
             found.extend(entries);
         }
         found
@@ -130,7 +133,8 @@ impl Story {
         let rows = self.rows().await;
         // Updates keep their new state, and so does what was replaced.
         let replaced = |id: &str| planned.contains(&(id.to_owned(), "replace".to_owned()));
-        let retained = |id: &str| next.resources.get(id).is_some_and(|it| it["deletion_policy"] == "retain");
+        let retained =
+            |id: &str| next.resources.get(id).is_some_and(|resource| resource["deletion_policy"] == "retain");
         let kept = rows.iter().filter(|(logical_id, _)| replaced(logical_id) || retained(logical_id));
         let kept: BTreeSet<_> = kept.map(|(_, physical)| physical.clone()).collect();
         let after = self.objects().await;

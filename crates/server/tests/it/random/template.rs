@@ -31,7 +31,9 @@ impl Template {
         self.next = given_up.next;
         self.ever_retained |= given_up.ever_retained;
         for (id, declared) in &mut self.resources {
-            if let Some(policy) = given_up.resources.get(id).and_then(|it| it.get("deletion_policy")) {
+            if let Some(policy) =
+                given_up.resources.get(id).and_then(|resource| resource.get("deletion_policy"))
+            {
                 declared["deletion_policy"] = policy.clone();
             }
         }
@@ -142,7 +144,8 @@ impl Template {
         let mut gone = vec![self.resources.keys().nth(place).expect("it is there").clone()];
         while let Some(id) = gone.pop() {
             self.resources.shift_remove(&id);
-            let dependents = self.resources.iter().filter(|(_, it)| mentions(&it.to_string(), &id));
+            let dependents =
+                self.resources.iter().filter(|(_, resource)| mentions(&resource.to_string(), &id));
             gone.extend(dependents.map(|(id, _)| id.clone()));
         }
     }

@@ -30,7 +30,8 @@ impl Company {
 
     /// Exchanges a token with a form, as any OAuth client would.
     async fn exchange(&self, token: &str) -> Reply {
-        let (grant, [kind, _]) = (TokenRequest::TOKEN_EXCHANGE, TokenRequest::SUBJECT_TOKEN_TYPES);
+        let grant = TokenRequest::TOKEN_EXCHANGE;
+        let [kind, _] = TokenRequest::SUBJECT_TOKEN_TYPES;
         let form =
             format!("grant_type={grant}&subject_token_type={kind}&subject_token={token}&client_id=ignored");
         self.browser().send("/api/v1/auth/token", Some(&form)).await
@@ -199,7 +200,10 @@ async fn tokens_that_match_no_rule_do_not_shut_their_repository_out() {
     }
     company.job(github("42", "push", "refs/heads/main")).await;
     assert_eq!(company.exchange(&unmatched).await.status, 429);
-    assert_eq!(company.audited("logins:SignIn").await.iter().filter(|it| it["allowed"] == false).count(), 10);
+    assert_eq!(
+        company.audited("logins:SignIn").await.iter().filter(|entry| entry["allowed"] == false).count(),
+        10
+    );
 }
 
 #[tokio::test]

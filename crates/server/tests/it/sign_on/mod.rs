@@ -109,7 +109,13 @@ impl Company {
     /// The audit entries of an action, newest first.
     async fn audited(&self, action: &str) -> Vec<Json> {
         let log = self.first.get("/audit?limit=100").await.body;
-        log["data"].as_array().expect("a page").iter().filter(|it| it["action"] == action).cloned().collect()
+        log["data"]
+            .as_array()
+            .expect("a page")
+            .iter()
+            .filter(|entry| entry["action"] == action)
+            .cloned()
+            .collect()
     }
 }
 

@@ -64,7 +64,8 @@ async fn a_terminal_gets_its_login_once_after_a_person_has_confirmed_its_code() 
     let refusal = async |code: &Secret<String>| {
         second.poll_device_sign_in(code).await.expect_err("refused").to_string()
     };
-    let ((typed, code), mut browser) = (begin().await, company.browser());
+    let (typed, code) = begin().await;
+    let mut browser = company.browser();
     let confirmed = format!("{typed}&decision=confirm");
     browser.sign_in("/auth/start", "ada").await;
     assert_eq!(
@@ -133,7 +134,7 @@ async fn a_wrong_token_and_a_reused_code_are_refused() {
     let others = other.until_callback("/auth/start", "bob").await;
     assert_refused(&mut other, &callback, "another browser").await;
     let code = |callback: &str| {
-        callback.split(['?', '&']).find(|it| it.starts_with("code=")).expect("one").to_owned()
+        callback.split(['?', '&']).find(|pair| pair.starts_with("code=")).expect("one").to_owned()
     };
     let with_code_of = |own: &str, from: &str| own.replace(&code(own), &code(from));
     let unused = browser.until_callback("/auth/start", "ada").await;
