@@ -90,7 +90,12 @@ impl Hosted {
 
     /// The directory for its receipts; `None` if none of its types has receipts.
     fn receipts(&self) -> Option<&ReceiptsDirectory> {
-        self.report.description.abilities.values().any(|it| it.receipts).then_some(&self.receipts)
+        self.report
+            .description
+            .abilities
+            .values()
+            .any(|abilities| abilities.receipts)
+            .then_some(&self.receipts)
     }
 
     /// See [`Plugins::keep_receipts_in`](crate::Plugins::keep_receipts_in).
@@ -309,13 +314,13 @@ impl ResourcePlugin for Hosted {
     /// Falls back to the defaults if the process does not implement the call or does not respond.
     async fn call_limits(&self, resource_type: &TypeName) -> CallLimits {
         let message = pb::CallLimitsRequest { resource_type: resource_type.to_string() };
-        let send = async |mut client: Client, it| client.get_call_limits(it).await;
+        let send = async |mut client: Client, request| client.get_call_limits(request).await;
         let answered = self.call_within(self.supervisor.limits().validate, None, message, send).await;
         let mut limits: CallLimits = answered.map(|(limits, _)| limits.into()).unwrap_or_default();
         let set = self.supervisor.limits();
         limits.max_attempts = set.attempts.or(limits.max_attempts);
         limits.poll_limit_millis =
-            set.poll.map(|it| it.as_secs().saturating_mul(1_000)).or(limits.poll_limit_millis);
+            set.poll.map(|limit| limit.as_secs().saturating_mul(1_000)).or(limits.poll_limit_millis);
         limits
     }
 
@@ -333,7 +338,7 @@ impl ResourcePlugin for Hosted {
 
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
         let message = pb::ScopeRequest::from((context, request));
-        let send = async |mut client: Client, it| match client.scope(it).await {
+        let send = async |mut client: Client, request| match client.scope(request).await {
             // The call is optional, and plugins built before it existed do not know it.
             Err(status) if status.code() == Code::Unimplemented => {
                 Ok(Response::new(pb::ScopeResponse::from(Ok(Scope::default()))))
@@ -352,7 +357,7 @@ impl ResourcePlugin for Hosted {
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let type_name = request.resource_type.clone();
         let message = pb::CreateRequest::from((context, request));
-        match self.call(context, message, async |mut client, it| client.create(it).await).await {
+        match self.call(context, message, async |mut client, request| client.create(request).await).await {
             Ok((answer, millis)) => {
                 Ok(self.identifiers.complete(&type_name, answer.into_outcome(&self.plugin_name(), millis)?))
             }
@@ -362,7 +367,8 @@ impl ResourcePlugin for Hosted {
 
     async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let message = pb::ReadRequest::from((context, request));
-        let answered = self.call(context, message, async |mut client, it| client.read(it).await).await;
+        let answered =
+            self.call(context, message, async |mut client, request| client.read(request).await).await;
         let (answer, millis) = answered.map_err(CallError::into_error)?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
@@ -374,7 +380,7 @@ impl ResourcePlugin for Hosted {
     ) -> Result<ProgressResult, PluginError> {
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.desired_properties.expose());
         let message = pb::UpdateRequest::from((context, request));
-        match self.call(context, message, async |mut client, it| client.update(it).await).await {
+        match self.call(context, message, async |mut client, request| client.update(request).await).await {
             Ok((answer, millis)) => answer.into_outcome(&self.plugin_name(), millis),
             Err(error) => error.into_progress(Operation::Update),
         }
@@ -386,7 +392,7 @@ impl ResourcePlugin for Hosted {
         request: DeleteRequest,
     ) -> Result<ProgressResult, PluginError> {
         let message = pb::DeleteRequest::from((context, request));
-        match self.call(context, message, async |mut client, it| client.delete(it).await).await {
+        match self.call(context, message, async |mut client, request| client.delete(request).await).await {
             Ok((answer, millis)) => answer.into_outcome(&self.plugin_name(), millis),
             Err(error) => error.into_progress(Operation::Delete),
         }
@@ -432,7 +438,8 @@ impl ResourcePlugin for Hosted {
         let type_name = request.resource_type.clone();
         let is_named = request.native_id.is_some();
         let message = pb::StatusRequest::from((context, request));
-        let answered = self.call(context, message, async |mut client, it| client.status(it).await).await;
+        let answered =
+            self.call(context, message, async |mut client, request| client.status(request).await).await;
         let (answer, millis) = answered.map_err(CallError::into_error)?;
         let result = answer.into_outcome(&self.plugin_name(), millis)?;
         Ok(if is_named { result } else { self.identifiers.complete(&type_name, result) })
@@ -440,7 +447,8 @@ impl ResourcePlugin for Hosted {
 
     async fn list(&self, context: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let message = pb::ListRequest::from((context, request));
-        let answered = self.call(context, message, async |mut client, it| client.list(it).await).await;
+        let answered =
+            self.call(context, message, async |mut client, request| client.list(request).await).await;
         let (answer, millis) = answered.map_err(CallError::into_error)?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
@@ -451,8 +459,9 @@ impl ResourcePlugin for Hosted {
         objects: &[(TypeName, NativeId)],
     ) -> Result<Vec<DeleteBlocker>, PluginError> {
         let message = pb::DeleteBlockersRequest::from((context, objects));
-        let answered =
-            self.call(context, message, async |mut client, it| client.delete_blockers(it).await).await;
+        let answered = self
+            .call(context, message, async |mut client, request| client.delete_blockers(request).await)
+            .await;
         let (answer, millis) = answered.map_err(CallError::into_error)?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
@@ -535,7 +544,8 @@ impl ResourcePlugin for Hosted {
     ) -> Result<Opinion, PluginError> {
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let message = pb::PlanChangeRequest::from((context, request));
-        let answered = self.call(context, message, async |mut client, it| client.plan_change(it).await).await;
+        let answered =
+            self.call(context, message, async |mut client, request| client.plan_change(request).await).await;
         let (answer, millis) = answered.map_err(CallError::into_error)?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
@@ -546,7 +556,8 @@ impl ResourcePlugin for Hosted {
         request: ImportRequest,
     ) -> Result<Option<Imported>, PluginError> {
         let message = pb::ImportRequest::from((context, request));
-        let answered = self.call(context, message, async |mut client, it| client.import(it).await).await;
+        let answered =
+            self.call(context, message, async |mut client, request| client.import(request).await).await;
         let (answer, millis) = answered.map_err(CallError::into_error)?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
@@ -558,14 +569,15 @@ impl ResourcePlugin for Hosted {
     ) -> Result<DataResult, PluginError> {
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let message = pb::DataRequest::from((context, request));
-        let answered = self.call(context, message, async |mut client, it| client.read_data(it).await).await;
+        let answered =
+            self.call(context, message, async |mut client, request| client.read_data(request).await).await;
         let (answer, millis) = answered.map_err(CallError::into_error)?;
         answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn release_receipts(&self, tokens: &[ClientToken]) {
         let message = pb::ReleaseReceiptsRequest::from(tokens);
-        let send = async |mut client: Client, it| client.release_receipts(it).await;
+        let send = async |mut client: Client, request| client.release_receipts(request).await;
         if self.call_within(self.supervisor.limits().validate, None, message, send).await.is_err() {
             tracing::debug!(plugin = self.supervisor.name(), "cannot release receipts");
         }
@@ -573,7 +585,11 @@ impl ResourcePlugin for Hosted {
 
     async fn cancel(&self, context: &CallContext, request: CancelRequest) {
         let message = pb::CancelRequest::from((context, request));
-        if self.call(context, message, async |mut client, it| client.cancel(it).await).await.is_err() {
+        if self
+            .call(context, message, async |mut client, request| client.cancel(request).await)
+            .await
+            .is_err()
+        {
             tracing::warn!(plugin = self.supervisor.name(), "cannot stop an unfinished call");
         }
     }

@@ -172,7 +172,9 @@ pub(crate) fn evaluate(installed: &Installed, packages: &PackageSource) -> Resul
     let described =
         pkl::describe(&installed.schema(), packages).map_err(|reason| InstallError::Schema { reason })?;
     let namespace = manifest.namespace.clone().unwrap_or_default();
-    if let Some(foreign) = described.resources.iter().find(|it| !is_in_namespace(&it.type_name, &namespace)) {
+    if let Some(foreign) =
+        described.resources.iter().find(|resource| !is_in_namespace(&resource.type_name, &namespace))
+    {
         return Err(InstallError::ForeignType { type_name: foreign.type_name.clone(), namespace });
     }
     let resources = formwork_forma::versions::merged(described.resources).into_iter().map(Arc::new).collect();

@@ -31,7 +31,9 @@ pub(crate) struct Installed {
 
 impl Installed {
     pub(crate) fn program(&self) -> PathBuf {
-        self.built_in.as_ref().map_or_else(|| self.directory.join(&self.name), |it| it.program.clone())
+        self.built_in
+            .as_ref()
+            .map_or_else(|| self.directory.join(&self.name), |built_in| built_in.program.clone())
     }
 
     pub(crate) fn manifest(&self) -> PathBuf {
@@ -155,7 +157,7 @@ fn entries(directory: &Path) -> io::Result<Vec<String>> {
 /// Whether this is a valid plugin name.
 pub(crate) fn is_name(name: &str) -> bool {
     name.starts_with(|letter: char| letter.is_ascii_lowercase())
-        && name.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-')
+        && name.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-')
 }
 
 #[cfg(test)]

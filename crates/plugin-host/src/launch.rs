@@ -91,7 +91,9 @@ impl Launch {
             _ = stopping.wait_for(|stopping| *stopping) => Err(HandshakeFailure::Failed(LaunchError::Stopping)),
         };
         match started {
-            Ok((client, said)) => Ok(Running::new(client, said, handle, last_words)),
+            Ok((client, (announcement, description))) => {
+                Ok(Running::new(client, announcement, description, handle, last_words))
+            }
             Err(failure) => Err(self.failed(failure, &handle, &last_words).await),
         }
     }

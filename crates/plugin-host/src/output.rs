@@ -71,12 +71,12 @@ pub(crate) async fn log(writer: Writer, stream: Stream, mut from: impl AsyncRead
         if let Some(hear) = &mut hearing {
             hear(&chunk[..read]);
         }
-        lines.feed(&chunk[..read], &mut |line, whole| log_line(&writer, stream, (line, whole), &mut limiter));
+        lines.feed(&chunk[..read], &mut |line, whole| log_line(&writer, stream, line, whole, &mut limiter));
     }
-    lines.end(&mut |line, whole| log_line(&writer, stream, (line, whole), &mut limiter));
+    lines.end(&mut |line, whole| log_line(&writer, stream, line, whole, &mut limiter));
 }
 
-fn log_line(writer: &Writer, stream: Stream, (line, whole): (&str, bool), limiter: &mut LineLimiter) {
+fn log_line(writer: &Writer, stream: Stream, line: &str, whole: bool, limiter: &mut LineLimiter) {
     if line.trim().is_empty() {
         return;
     }

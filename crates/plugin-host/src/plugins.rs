@@ -102,16 +102,19 @@ impl Plugins {
             let mut scratch = Vec::new();
             let mut found = Vec::new();
             let mut built_in = Vec::new();
-            for it in
-                options.built_in.plugins.iter().filter(|it| !plugins.iter().any(|plugin| plugin.hides(it)))
+            for candidate in options
+                .built_in
+                .plugins
+                .iter()
+                .filter(|candidate| !plugins.iter().any(|plugin| plugin.hides(candidate)))
             {
-                match Generated::new(it, &options) {
+                match Generated::new(candidate, &options) {
                     Some(generated) => {
-                        if let Some(own) = modules::options_of(it, &plugins, &options) {
+                        if let Some(own) = modules::options_of(candidate, &plugins, &options) {
                             built_in.push(load_generated(generated, own, &options).await);
                         }
                     }
-                    None => found.push(options.built_in.find(it, &options.sockets, &mut scratch)),
+                    None => found.push(options.built_in.find(candidate, &options.sockets, &mut scratch)),
                 }
             }
             built_in.extend(load_all(found, &options).await);
@@ -189,8 +192,10 @@ impl Catalog for Plugins {
     /// resolves to a placeholder type that reports the fault.
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
         if let Some(rules) = self.types.get(name) {
-            let plugin =
-                self.installed.iter().find(|it| it.built_in && is_in_namespace(name.as_str(), &it.namespace));
+            let plugin = self
+                .installed
+                .iter()
+                .find(|plugin| plugin.built_in && is_in_namespace(name.as_str(), &plugin.namespace));
             return Some(plugin.map_or_else(|| Arc::clone(rules), |plugin| plugin.completed(rules)));
         }
         if let Some(rules) = self.indexed_type(name) {
@@ -338,7 +343,7 @@ async fn load_all(found: Vec<installed::Located>, options: &Arc<HostOptions>) ->
 
 /// The directory that caches a plugin's evaluated schema.
 fn cache<'a>(installed: &'a Installed, options: &'a HostOptions) -> Option<&'a Path> {
-    installed.built_in.as_ref().map(|it| it.cache.as_path()).or(options.cache.as_deref())
+    installed.built_in.as_ref().map(|built_in| built_in.cache.as_path()).or(options.cache.as_deref())
 }
 
 /// Loads one plugin; `None` if it is not a resource plugin.
@@ -459,12 +464,16 @@ async fn load_inspected(
         };
         let is_silent = matches!(failed, Some(LaunchError::Silent { .. }));
         fault = failed.map(Fault::from);
-        inspected.silence =
-            fault.as_ref().filter(|_| is_silent).map(|fault| HandshakeTimeout::now(fault.to_string()));
+        inspected.silence = if is_silent {
+            fault.as_ref().map(|fault| HandshakeTimeout::now(fault.to_string()))
+        } else {
+            None
+        };
         inspected.announcement = announcement;
         // Of the failures, only a timeout is cached. The others are quick to reproduce.
-        if let Some((cache, files)) =
-            cache(&installed, options).zip(files).filter(|_| is_silent || fault.is_none())
+        if (is_silent || fault.is_none())
+            && let Some(cache) = cache(&installed, options)
+            && let Some(files) = files
         {
             files.write_cache(cache, &installed, &inspected);
         }
@@ -507,7 +516,7 @@ impl Plugin {
     ) {
         let served: BTreeMap<&str, &PluginType> = announcement
             .iter()
-            .flat_map(|said| &said.types)
+            .flat_map(|announced| &announced.types)
             .map(|served| (served.name.as_str(), served))
             .collect();
         let is_broken = fault.is_some();
@@ -522,8 +531,11 @@ impl Plugin {
                 }
             };
             let capabilities = known
-                .map_or_else(formwork_core_model::TypeCapabilities::of_plugin, |it| it.capabilities.clone());
-            let label = announcement.and_then(|said| label_query(&said.label_config, &resource.type_name));
+                .map_or_else(formwork_core_model::TypeCapabilities::of_plugin, |served_type| {
+                    served_type.capabilities.clone()
+                });
+            let label =
+                announcement.and_then(|announced| label_query(&announced.label_config, &resource.type_name));
             let rules = PluginTypeRules::new(Arc::clone(resource), capabilities, label, unavailable)
                 .unwrap_or_else(|fault| {
                     let why = self.cannot_serve(fault);
@@ -534,7 +546,7 @@ impl Plugin {
                 None => rules,
             }));
         }
-        let declared: BTreeSet<&str> = resources.iter().map(|it| it.type_name.as_str()).collect();
+        let declared: BTreeSet<&str> = resources.iter().map(|resource| resource.type_name.as_str()).collect();
         for name in served.keys().filter(|name| !declared.contains(**name)) {
             match &self.hosted {
                 Some(hosted)
@@ -579,7 +591,7 @@ fn launch(
     Launch {
         name: installed.name.as_str().into(),
         program: installed.program(),
-        subcommand: installed.built_in.as_ref().map(|it| it.subcommand),
+        subcommand: installed.built_in.as_ref().map(|built_in| built_in.subcommand),
         server: None,
         // A built-in plugin reads none of its files, and must start even if they have been deleted.
         directory: if installed.built_in.is_some() { "/".into() } else { installed.directory.clone() },

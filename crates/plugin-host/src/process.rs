@@ -40,7 +40,8 @@ pub(crate) enum KillReason {
 impl Running {
     pub(crate) fn new(
         client: Client,
-        (announcement, description): (Announcement, Description),
+        announcement: Announcement,
+        description: Description,
         handle: ProcessHandle,
         last_words: StderrTail,
     ) -> Self {
@@ -58,7 +59,11 @@ impl Running {
     /// Stops it gracefully. A process with receipts may be waiting for a create whose id would be lost, so it
     /// is left to finish.
     pub(crate) async fn stop(&self) {
-        self.handle.order(if self.attached.initialized() { Order::Leave } else { Order::Stop });
+        self.handle.order(if self.attached.initialized() {
+            ShutdownRequest::Leave
+        } else {
+            ShutdownRequest::Stop
+        });
         self.handle.ended().await;
     }
 
@@ -96,7 +101,7 @@ impl fmt::Display for Ended {
 
 /// A shutdown request, in order of severity. A request can be escalated but never withdrawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Order {
+enum ShutdownRequest {
     /// Keep running.
     Live,
     /// Finish the work in progress and exit, as after the host's death. The process is not killed if that
@@ -113,18 +118,18 @@ enum Order {
 /// [spared](Self::spare).
 pub(crate) struct ProcessHandle {
     is_spared: Arc<AtomicBool>,
-    orders: watch::Sender<Order>,
+    orders: watch::Sender<ShutdownRequest>,
     ended: watch::Receiver<Option<Ended>>,
 }
 
 impl ProcessHandle {
     /// Monitors a process in a background task. `place` is removed once the process has exited.
     pub(crate) fn new(mut child: Child, place: TempDir, grace: Duration) -> Self {
-        let (orders, ordered) = watch::channel(Order::Live);
+        let (orders, ordered) = watch::channel(ShutdownRequest::Live);
         let (end, ended) = watch::channel(None);
         let input = child.stdin.take();
         let is_spared = Arc::new(AtomicBool::new(false));
-        let watched = Watched { child: Some(child), is_spared: Arc::clone(&is_spared) };
+        let watched = KillOnDrop { child: Some(child), is_spared: Arc::clone(&is_spared) };
         tokio::spawn(async move {
             let how = monitor(watched, input, ordered, grace).await;
             drop(place);
@@ -157,10 +162,10 @@ impl ProcessHandle {
 
     /// Kills it immediately.
     pub(crate) fn kill(&self) {
-        self.order(Order::Kill);
+        self.order(ShutdownRequest::Kill);
     }
 
-    fn order(&self, order: Order) {
+    fn order(&self, order: ShutdownRequest) {
         self.orders.send_if_modified(|given| {
             let more = order > *given;
             *given = order.max(*given);
@@ -170,12 +175,12 @@ impl ProcessHandle {
 }
 
 /// A process that is killed when this is dropped, unless it is spared.
-struct Watched {
+struct KillOnDrop {
     child: Option<Child>,
     is_spared: Arc<AtomicBool>,
 }
 
-impl Drop for Watched {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         if self.is_spared.load(Ordering::SeqCst) {
             std::mem::forget(self.child.take());
@@ -184,15 +189,15 @@ impl Drop for Watched {
 }
 
 async fn monitor(
-    mut watched: Watched,
+    mut watched: KillOnDrop,
     input: Option<ChildStdin>,
-    ordered: watch::Receiver<Order>,
+    ordered: watch::Receiver<ShutdownRequest>,
     grace: Duration,
 ) -> Ended {
     let Some(child) = &mut watched.child else { return Ended(None) };
     // The process id is also its group's id, and cannot be reused until the process is reaped.
     let group = child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-    let Some(how) = ended(child, group, input, (ordered, &watched.is_spared), grace).await else {
+    let Some(how) = ended(child, group, input, ordered, &watched.is_spared, grace).await else {
         // Dropping it would kill it. The host is about to exit, and the process ends its own group.
         std::mem::forget(watched.child.take());
         return Ended(None);
@@ -209,19 +214,20 @@ async fn ended(
     child: &mut Child,
     group: Option<Pid>,
     input: Option<ChildStdin>,
-    (mut ordered, is_spared): (watch::Receiver<Order>, &AtomicBool),
+    mut ordered: watch::Receiver<ShutdownRequest>,
+    is_spared: &AtomicBool,
     grace: Duration,
 ) -> Option<Ended> {
     let order = tokio::select! {
         status = child.wait() => return Some(Ended(status.ok())),
-        order = escalation_beyond(Order::Live, &mut ordered) => order,
+        order = escalation_beyond(ShutdownRequest::Live, &mut ordered) => order,
     };
-    let is_dropped = *ordered.borrow() == Order::Live;
-    if order == Order::Leave || is_dropped && is_spared.load(Ordering::SeqCst) {
+    let is_dropped = *ordered.borrow() == ShutdownRequest::Live;
+    if order == ShutdownRequest::Leave || is_dropped && is_spared.load(Ordering::SeqCst) {
         drop(input);
         return tokio::time::timeout(grace, child.wait()).await.ok().map(|status| Ended(status.ok()));
     }
-    if order == Order::Stop {
+    if order == ShutdownRequest::Stop {
         close_input(input).await;
         if let Some(how) = wait_for_exit(child, &mut ordered, grace / 2).await {
             return Some(how);
@@ -250,20 +256,23 @@ async fn close_input(input: Option<ChildStdin>) {
 /// Waits up to `time` for a process to exit. Returns `None` on timeout, or as soon as a kill is requested.
 async fn wait_for_exit(
     child: &mut Child,
-    ordered: &mut watch::Receiver<Order>,
+    ordered: &mut watch::Receiver<ShutdownRequest>,
     time: Duration,
 ) -> Option<Ended> {
     tokio::select! {
         status = child.wait() => Some(Ended(status.ok())),
-        _ = escalation_beyond(Order::Stop, ordered) => None,
+        _ = escalation_beyond(ShutdownRequest::Stop, ordered) => None,
         () = tokio::time::sleep(time) => None,
     }
 }
 
 /// Waits for a request more severe than `order`. A dropped handle counts as a kill, since the process has no
 /// callers left.
-async fn escalation_beyond(order: Order, ordered: &mut watch::Receiver<Order>) -> Order {
-    ordered.wait_for(|given| *given > order).await.map_or(Order::Kill, |given| *given)
+async fn escalation_beyond(
+    order: ShutdownRequest,
+    ordered: &mut watch::Receiver<ShutdownRequest>,
+) -> ShutdownRequest {
+    ordered.wait_for(|given| *given > order).await.map_or(ShutdownRequest::Kill, |given| *given)
 }
 
 fn signal(group: Option<Pid>, signal: Signal) {

@@ -43,17 +43,17 @@ impl InstalledSchema {
 
     /// The schemas with these names that a project can depend on. No process is started and nothing is evaluated.
     pub fn named(options: &HostOptions, names: &[&str]) -> Vec<Self> {
-        let of = |it: Installed, scratch| Self {
-            index: PluginIndex::read(&it.directory).ok().flatten(),
-            directory: it.schema(),
-            name: it.name,
-            version: it.version,
+        let of = |installed: Installed, scratch| Self {
+            index: PluginIndex::read(&installed.directory).ok().flatten(),
+            directory: installed.schema(),
+            name: installed.name,
+            version: installed.version,
             scratch,
         };
         let found = installed::find_chosen(options).into_iter().flatten();
-        let found = found.filter(|it| names.contains(&it.name.as_str()));
-        let mut schemas: Vec<Self> = found.map(|it| of(it, Vec::new())).collect();
-        for plugin in options.built_in.plugins.iter().filter(|it| names.contains(&it.name)) {
+        let found = found.filter(|installed| names.contains(&installed.name.as_str()));
+        let mut schemas: Vec<Self> = found.map(|installed| of(installed, Vec::new())).collect();
+        for plugin in options.built_in.plugins.iter().filter(|built_in| names.contains(&built_in.name)) {
             if schemas.iter().all(|schema| schema.name != plugin.name) {
                 let mut scratch = Vec::new();
                 match options.built_in.find(plugin, &options.sockets, &mut scratch) {
@@ -141,7 +141,9 @@ impl Plugins {
         let packages = self.every_version().filter_map(|plugin| {
             let files = match &plugin.generated {
                 Some(generated) => Files::Generated(Arc::clone(generated)),
-                None => Files::In(Some(plugin.directory.as_ref()?.join(SCHEMA)).filter(|it| it.is_dir())?),
+                None => {
+                    Files::In(Some(plugin.directory.as_ref()?.join(SCHEMA)).filter(|path| path.is_dir())?)
+                }
             };
             let name = plugin.name.clone();
             let namespace = plugin.namespace.clone();
@@ -164,25 +166,28 @@ impl SchemaPackages {
     pub fn versioned(options: &HostOptions) -> Self {
         let found: Vec<Installed> = installed::find(&options.directories).into_iter().flatten().collect();
         let is_enabled = |name: &str| options.plugins.get(name).is_none_or(|said| !said.disabled);
-        let enabled = found.iter().filter(|it| is_enabled(&it.name));
-        let enabled = enabled.filter(|it| matches!(PluginIndex::read(&it.directory), Ok(None)));
-        let packages = enabled.filter(|it| versions(&it.schema()).is_some()).filter_map(|it| {
-            Some(Package {
-                namespace: Manifest::read(it).ok()?.namespace?,
-                files: Files::In(it.schema()),
-                name: it.name.clone(),
-                version: it.version.clone(),
-                source: options.packages.clone(),
-                indexed: None,
-                shapes: Mutex::default(),
-            })
-        });
+        let enabled = found.iter().filter(|installed| is_enabled(&installed.name));
+        let enabled = enabled.filter(|installed| matches!(PluginIndex::read(&installed.directory), Ok(None)));
+        let packages =
+            enabled.filter(|installed| versions(&installed.schema()).is_some()).filter_map(|installed| {
+                Some(Package {
+                    namespace: Manifest::read(installed).ok()?.namespace?,
+                    files: Files::In(installed.schema()),
+                    name: installed.name.clone(),
+                    version: installed.version.clone(),
+                    source: options.packages.clone(),
+                    indexed: None,
+                    shapes: Mutex::default(),
+                })
+            });
         let mut packages: Vec<Package> = packages.collect();
-        for plugin in options.built_in.plugins.iter().filter(|it| is_enabled(it.name)) {
-            let is_hidden = found.iter().any(|it| it.name == plugin.name)
-                || packages.iter().any(|it| it.namespace.eq_ignore_ascii_case(plugin.namespace));
-            packages.extend(Generated::new(plugin, options).filter(|_| !is_hidden).map(|generated| {
-                Package {
+        for plugin in options.built_in.plugins.iter().filter(|built_in| is_enabled(built_in.name)) {
+            let is_hidden = found.iter().any(|installed| installed.name == plugin.name)
+                || packages.iter().any(|package| package.namespace.eq_ignore_ascii_case(plugin.namespace));
+            if let Some(generated) = Generated::new(plugin, options)
+                && !is_hidden
+            {
+                packages.push(Package {
                     name: plugin.name.to_owned(),
                     version: plugin.version.to_owned(),
                     namespace: plugin.namespace.to_owned(),
@@ -190,8 +195,8 @@ impl SchemaPackages {
                     indexed: None,
                     source: options.packages.clone(),
                     shapes: Mutex::default(),
-                }
-            }));
+                });
+            }
         }
         Self { packages, versions: ChosenVersions::default() }
     }
@@ -207,9 +212,10 @@ impl SchemaPackages {
 
     /// Returns an evaluator in which an extract can import `@formae` and the packages with these names.
     pub fn evaluator(&self, names: &[String]) -> pkl_core::EvaluatorBuilder {
-        let named = self.chosen().filter(|it| names.contains(&it.name));
-        let source = self.packages.first().map(|it| it.source.clone()).unwrap_or_default();
-        let named: Vec<_> = named.filter_map(|it| Some((it.name.as_str(), it.directory().ok()?))).collect();
+        let named = self.chosen().filter(|package| names.contains(&package.name));
+        let source = self.packages.first().map(|package| package.source.clone()).unwrap_or_default();
+        let named: Vec<_> =
+            named.filter_map(|package| Some((package.name.as_str(), package.directory().ok()?))).collect();
         source.joined(named.iter().map(|(name, directory)| (*name, directory.as_path())))
     }
 
@@ -222,15 +228,15 @@ impl Schemas for SchemaPackages {
     fn versions(&self) -> BTreeMap<String, SchemaManifest> {
         self.packages
             .iter()
-            .filter(|it| it.indexed.is_none())
-            .filter_map(|it| Some((it.namespace.clone(), it.versions()?)))
+            .filter(|package| package.indexed.is_none())
+            .filter_map(|package| Some((package.namespace.clone(), package.versions()?)))
             .collect()
     }
 
     fn shapes(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<PackageShapes>, String> {
-        let shapes = self.of(namespace).map(|it| {
-            let classes = it.shapes(narrowing).map_err(|reason| it.unreadable(&reason))?;
-            Ok(PackageShapes { name: it.name.clone(), prefix: format!("@{}/", it.name), classes })
+        let shapes = self.of(namespace).map(|package| {
+            let classes = package.shapes(narrowing).map_err(|reason| package.unreadable(&reason))?;
+            Ok(PackageShapes { name: package.name.clone(), prefix: format!("@{}/", package.name), classes })
         });
         shapes.collect()
     }
@@ -248,8 +254,8 @@ impl Schemas for SchemaPackages {
     }
 
     fn adding_command(&self, namespace: &str) -> Option<String> {
-        let is_extensible = |it: &&Package| matches!(&it.files, Files::Generated(it) if it.is_extensible());
-        self.of(namespace).find(is_extensible).map(|it| format!("formwork schema add {}", it.name))
+        let is_extensible = |package: &&Package| matches!(&package.files, Files::Generated(generated) if generated.is_extensible());
+        self.of(namespace).find(is_extensible).map(|package| format!("formwork schema add {}", package.name))
     }
 
     fn published(&self, name: &str) -> Result<String, String> {

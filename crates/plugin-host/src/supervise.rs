@@ -22,13 +22,13 @@ pub(crate) struct Supervisor {
 }
 
 /// The result of a start, once it has finished.
-type Outcome = watch::Receiver<Option<Result<Arc<Running>, LaunchError>>>;
+type StartResult = watch::Receiver<Option<Result<Arc<Running>, LaunchError>>>;
 
 enum State {
     /// No process is running, and one may be started.
     Idle { failures: u32 },
     /// A process is starting, whether or not a caller still waits for it.
-    Starting { outcome: Outcome, failures: u32 },
+    Starting { outcome: StartResult, failures: u32 },
     /// A process is running, or has exited without being noticed yet.
     Running { process: Arc<Running>, failures: u32 },
     /// No process is running, and none is started before `until`.
@@ -41,7 +41,7 @@ enum State {
 enum Next {
     Take(Arc<Running>),
     GiveUp(LaunchError),
-    Await(Outcome),
+    Await(StartResult),
     /// Wait for this killed process to exit.
     AwaitExit(Arc<Running>),
     Pause(Duration),
@@ -129,7 +129,7 @@ impl Supervisor {
     }
 
     /// Starts a process in a separate task, because the caller may time out before the start finishes.
-    fn start(self: &Arc<Self>, failures: u32) -> Outcome {
+    fn start(self: &Arc<Self>, failures: u32) -> StartResult {
         let (tell, outcome) = watch::channel(None);
         let own = Arc::clone(self);
         tokio::spawn(async move {
@@ -202,7 +202,7 @@ impl Supervisor {
 }
 
 /// Waits for the result of a start; `None` if its task ended without sending one.
-async fn wait_for_start(mut outcome: Outcome) -> Option<Result<Arc<Running>, LaunchError>> {
+async fn wait_for_start(mut outcome: StartResult) -> Option<Result<Arc<Running>, LaunchError>> {
     outcome.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone())
 }
 

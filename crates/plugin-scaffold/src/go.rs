@@ -56,7 +56,7 @@ pub fn go_sdk_modules(directory: &Path) -> [(String, PathBuf); 2] {
 pub fn go_files(name: &Name, source: &Source) -> Vec<File> {
     let shared = TUTORIAL.iter().filter(|(path, _)| !path.starts_with("src/") && !path.starts_with("tests/"));
     let own = [(".github/workflows/ci.yml", include_str!("go-ci.yml.txt")), (".gitignore", "/bin\n")];
-    let named = |(path, text): &(&str, &str)| File { path: name.put_into(path), text: name.put_into(text) };
+    let named = |(path, text): &(&str, &str)| File { path: name.apply_to(path), text: name.apply_to(text) };
     let mut files: Vec<File> = shared.chain(TEMPLATE).chain(&own).map(named).collect();
     // Go takes a replacement for a directory only if it begins with `./`, `../` or `/`.
     let sdk = match source {

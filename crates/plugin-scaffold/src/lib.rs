@@ -246,7 +246,7 @@ impl Name {
     }
 
     /// A text of the tutorial under this name.
-    fn put_into(&self, text: &str) -> String {
+    fn apply_to(&self, text: &str) -> String {
         // The longer ones first, since the others are within them.
         text.replace("formwork-plugin-notes", &format!("formwork-plugin-{}", self.name))
             .replace("formwork_plugin_notes", &format!("formwork_plugin_{}", self.snake()))
@@ -265,7 +265,7 @@ pub fn files(name: &Name, source: &Source) -> Vec<File> {
     let mut files: Vec<File> = TUTORIAL
         .iter()
         .chain(&OWN)
-        .map(|(path, text)| File { path: name.put_into(path), text: name.put_into(text) })
+        .map(|(path, text)| File { path: name.apply_to(path), text: name.apply_to(text) })
         .collect();
     for file in &mut files {
         file.text = with_source(&file.text, source);

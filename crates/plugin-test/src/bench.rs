@@ -1,4 +1,4 @@
-//! What deploys the scenarios: the use cases, over a store in memory.
+//! Deploys a plugin's test scenarios as formations, through the real use cases and a store in memory.
 
 use crate::calls;
 use crate::served::Served;
@@ -91,14 +91,14 @@ impl Bench {
     }
 
     /// Waits for the end of an operation.
-    async fn over(&self, deploy: &Deploy) -> Result<(), String> {
-        self.control.operations().wait(&deploy.operation).await.map_err(|error| told(&error))?;
+    async fn wait_for_success(&self, deploy: &Deploy) -> Result<(), String> {
+        self.control.operations().wait(&deploy.operation).await.map_err(|error| error_text(&error))?;
         let record = self
             .control
             .operations()
             .record(&self.principal, &deploy.operation)
             .await
-            .map_err(|error| told(&error))?;
+            .map_err(|error| error_text(&error))?;
         match (record.status, record.failure) {
             (OperationStatus::Succeeded, _) => Ok(()),
             (_, Some(failure)) => Err(format!("{}: {}", failure.code, failure.message)),
@@ -112,7 +112,7 @@ impl Bench {
             .formation_views()
             .get(&self.principal, &self.formation()?)
             .await
-            .map_err(|error| told(&error))?;
+            .map_err(|error| error_text(&error))?;
         Ok(view.resources.unwrap_or_default())
     }
 
@@ -130,13 +130,13 @@ fn target_config(template: &Json, label: &str) -> Json {
     config.cloned().unwrap_or_else(|| Json::Object(serde_json::Map::new()))
 }
 
-fn told(error: &ControlError) -> String {
+fn error_text(error: &ControlError) -> String {
     let details: Vec<String> =
         error.diagnostics.iter().map(|one| format!("{}: {}", one.path, one.message)).collect();
     if details.is_empty() { error.to_string() } else { details.join("; ") }
 }
 
-fn in_words(cause: &Cause) -> String {
+fn cause_text(cause: &Cause) -> String {
     cause.0.iter().map(|link| link.text.as_str()).collect::<Vec<_>>().join(" ← ")
 }
 
@@ -174,9 +174,9 @@ impl Deployer for Bench {
             };
             self.control.formations().create(&self.principal, request).await
         };
-        let deploy = deploy.map_err(|error| told(&error))?;
+        let deploy = deploy.map_err(|error| error_text(&error))?;
         self.state().formation = Some(deploy.formation.clone());
-        self.over(&deploy).await
+        self.wait_for_success(&deploy).await
     }
 
     async fn plan(&self, template: &Json) -> Result<Vec<Change>, String> {
@@ -190,14 +190,18 @@ impl Deployer for Bench {
             on_failure: OnFailure::Continue,
             options: RequestOptions::default(),
         };
-        let planned =
-            self.control.formations().plan(&self.principal, request).await.map_err(|error| told(&error))?;
+        let planned = self
+            .control
+            .formations()
+            .plan(&self.principal, request)
+            .await
+            .map_err(|error| error_text(&error))?;
         let changes = planned.changes.iter().filter(|change| change.action != "no-op");
         Ok(changes
             .map(|change| Change {
                 label: change.logical_id.clone(),
                 action: change.action.to_owned(),
-                detail: change.cause.as_ref().map(in_words).unwrap_or_default(),
+                detail: change.cause.as_ref().map(cause_text).unwrap_or_default(),
             })
             .collect())
     }
@@ -216,7 +220,7 @@ impl Deployer for Bench {
             .drift_reports()
             .formation(&self.principal, &self.formation()?)
             .await
-            .map_err(|error| told(&error))?;
+            .map_err(|error| error_text(&error))?;
         let kind = |found: &DriftFound| match found {
             DriftFound::Gone => Drift::Gone,
             DriftFound::Changed(_) => Drift::Changed,
@@ -229,7 +233,7 @@ impl Deployer for Bench {
         let formation = self.formation()?;
         let found =
             self.control.formations().discover(&self.principal, &formation, DiscoveryScope::Others).await;
-        let found = found.map_err(|error| told(&error))?;
+        let found = found.map_err(|error| error_text(&error))?;
         if let Some(left_out) = found.left_out.first() {
             return Err(format!(
                 "`{}` cannot be discovered: {}",
@@ -289,6 +293,6 @@ impl Deployer for Bench {
     async fn destroy(&self) -> Result<(), String> {
         let Some(id) = self.state().formation.take() else { return Ok(()) };
         let deploy = self.control.formations().delete(&self.principal, &id, &RequestOptions::default()).await;
-        self.over(&deploy.map_err(|error| told(&error))?).await
+        self.wait_for_success(&deploy.map_err(|error| error_text(&error))?).await
     }
 }

@@ -1,4 +1,4 @@
-//! Calls to a plugin beside any formation, to their end.
+//! Direct calls to a plugin, outside any formation, which are polled until they end.
 
 use formwork_core_model::{Json, NativeId, OperationErrorCode, TypeName};
 use formwork_plugin::ResourcePlugin;
@@ -20,7 +20,7 @@ pub(crate) fn to<'a>(
 }
 
 /// What came of a create.
-pub(crate) struct Made {
+pub(crate) struct CreateOutcome {
     /// The object that is there now, also if it failed.
     pub(crate) left: Option<NativeId>,
     /// Whether it failed, and why.
@@ -28,15 +28,15 @@ pub(crate) struct Made {
 }
 
 /// Makes an object.
-pub(crate) async fn create(calls: Calls<'_>, properties: &Json) -> Made {
+pub(crate) async fn create(calls: Calls<'_>, properties: &Json) -> CreateOutcome {
     let ended = match calls.create(properties, None).await {
         Ok(ended) => ended,
-        Err(why) => return Made { left: None, failed: Err(why) },
+        Err(why) => return CreateOutcome { left: None, failed: Err(why) },
     };
     let left = ended.result.native_id.clone();
     let named =
         |native_id: Option<NativeId>| native_id.ok_or("its success response lacks the native id".to_owned());
-    Made { left, failed: ended.succeeded().and_then(|result| named(result.native_id)) }
+    CreateOutcome { left, failed: ended.succeeded().and_then(|result| named(result.native_id)) }
 }
 
 /// Deletes an object, or finds that it is gone.

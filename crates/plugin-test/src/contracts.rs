@@ -1,5 +1,5 @@
-//! The contracts of plugins, tried on the resources of scenarios: each type that a scenario declares is taken through
-//! a whole life by itself, beside whatever it refers to.
+//! Builds conformance cases from the resources of scenarios. Each type that a scenario declares is tested by itself,
+//! after the resources that it refers to have been created.
 
 use crate::calls;
 use crate::scenarios::ScenarioError;
@@ -34,7 +34,7 @@ struct SaidOfTarget {
 }
 
 /// What all attempts are made with.
-pub(crate) struct Tools<'a> {
+pub(crate) struct TrialTools<'a> {
     pub(crate) catalog: &'a dyn Catalog,
     /// How long a call may take.
     pub(crate) patience: Duration,
@@ -54,7 +54,7 @@ pub(crate) struct Attempt {
     siblings: Vec<Json>,
     /// What is secret of its target's configuration.
     secret_config: Vec<String>,
-    said: Said,
+    settings: Said,
 }
 
 /// The resources of scenarios to try the contracts on: of each type the first, and each that says how to.
@@ -66,12 +66,12 @@ pub(crate) fn attempts(scenarios: &[Scenario]) -> Result<Vec<Attempt>, ScenarioE
     let mut attempts = Vec::new();
     for scenario in scenarios {
         for (label, declaration) in resources(&scenario.create) {
-            let said = said::<Said>(scenario, label, declaration)?;
+            let settings = read_settings::<Said>(scenario, label, declaration)?;
             let is_new = seen.insert(type_of(declaration).to_owned());
-            if is_new || said.is_some() {
+            if is_new || settings.is_some() {
                 let secrets = secrets_of_target(scenario, declaration)?;
-                let said = said.unwrap_or_default();
-                attempts.push(Attempt::of(scenario, label, declaration, (said, secrets)));
+                let settings = settings.unwrap_or_default();
+                attempts.push(Attempt::of(scenario, label, declaration, settings, secrets));
             }
         }
     }
@@ -79,15 +79,15 @@ pub(crate) fn attempts(scenarios: &[Scenario]) -> Result<Vec<Attempt>, ScenarioE
 }
 
 /// What a resource's `metadata.contracts` says.
-fn said<S: for<'de> Deserialize<'de>>(
+fn read_settings<S: for<'de> Deserialize<'de>>(
     scenario: &Scenario,
     label: &str,
     declaration: &Json,
 ) -> Result<Option<S>, ScenarioError> {
-    let Some(said) = declaration.get("metadata").and_then(|metadata| metadata.get("contracts")) else {
+    let Some(settings) = declaration.get("metadata").and_then(|metadata| metadata.get("contracts")) else {
         return Ok(None);
     };
-    S::deserialize(said).map(Some).map_err(|source| ScenarioError::Contracts {
+    S::deserialize(settings).map(Some).map_err(|source| ScenarioError::Contracts {
         scenario: scenario.name.clone(),
         resource: label.to_owned(),
         source,
@@ -98,8 +98,8 @@ fn said<S: for<'de> Deserialize<'de>>(
 fn secrets_of_target(scenario: &Scenario, declaration: &Json) -> Result<Vec<String>, ScenarioError> {
     let Some(name) = declaration.get("target").and_then(Json::as_str) else { return Ok(Vec::new()) };
     let target = scenario.create.get("resources").and_then(|all| all.get(name));
-    let said = target.map(|target| said::<SaidOfTarget>(scenario, name, target)).transpose()?;
-    Ok(said.flatten().unwrap_or_default().secrets)
+    let settings = target.map(|target| read_settings::<SaidOfTarget>(scenario, name, target)).transpose()?;
+    Ok(settings.flatten().unwrap_or_default().secrets)
 }
 
 fn type_of(declaration: &Json) -> &str {
@@ -115,21 +115,23 @@ impl Attempt {
         scenario: &Scenario,
         label: &str,
         declaration: &Json,
-        (said, secret_config): (Said, Vec<String>),
+        settings: Said,
+        secret_config: Vec<String>,
     ) -> Self {
         let create = properties_of(declaration);
         let variant = scenario.update.as_ref().and_then(|update| update.get("resources")?.get(label));
         let update = variant.map(properties_of).filter(|update| *update != create);
         let template = &scenario.create;
-        let siblings = said.siblings.clone().unwrap_or_else(|| {
-            let needs = needs(template, label);
+        let siblings = settings.siblings.clone().unwrap_or_else(|| {
+            let dependencies = dependencies(template, label);
             let is_free = |other: &str| {
-                let all_there = self::needs(template, other).iter().all(|need| needs.contains(need));
-                other != label && !needs.iter().any(|need| need == other) && all_there
+                let all_there =
+                    self::dependencies(template, other).iter().all(|need| dependencies.contains(need));
+                other != label && !dependencies.iter().any(|need| need == other) && all_there
             };
             let others = resources(template)
-                .filter(|(other, it)| type_of(it) == type_of(declaration) && is_free(other));
-            others.map(|(_, it)| properties_of(it)).collect()
+                .filter(|(other, sibling)| type_of(sibling) == type_of(declaration) && is_free(other));
+            others.map(|(_, sibling)| properties_of(sibling)).collect()
         });
         Self {
             scenario: scenario.name.clone(),
@@ -139,7 +141,7 @@ impl Attempt {
             update,
             siblings,
             secret_config,
-            said,
+            settings,
         }
     }
 
@@ -153,11 +155,11 @@ impl Attempt {
     }
 
     /// Makes what the resource refers to, tries it, and deletes the rest again.
-    pub(crate) async fn run(&self, served: &Served, tools: &Tools<'_>, report: &mut Report) {
+    pub(crate) async fn run(&self, served: &Served, tools: &TrialTools<'_>, report: &mut Report) {
         let type_name = TypeName::from(self.type_name());
-        let mut world = World { attempt: self, served, made: Vec::new() };
-        let case = match world.prepare().await {
-            Ok(()) => self.case(&type_name, tools, &world),
+        let mut fixture = Fixture { attempt: self, served, made: Vec::new() };
+        let case = match fixture.prepare().await {
+            Ok(()) => self.case(&type_name, tools, &fixture),
             Err(why) => Err(why),
         };
         match case.and_then(|case| Ok((case, served.plugin(&type_name)?))) {
@@ -167,20 +169,25 @@ impl Attempt {
                 report.note(type_name, Contract::CreateAnswers, Verdict::Broken { instead });
             }
         }
-        world.clear().await;
+        fixture.clear().await;
     }
 
-    fn case(&self, type_name: &TypeName, tools: &Tools<'_>, world: &World<'_>) -> Result<Case, String> {
+    fn case(
+        &self,
+        type_name: &TypeName,
+        tools: &TrialTools<'_>,
+        fixture: &Fixture<'_>,
+    ) -> Result<Case, String> {
         let rules = tools.catalog.get(type_name).ok_or_else(|| format!("unknown type `{type_name}`"))?;
-        let create = world.filled(&self.create)?;
+        let create = fixture.filled(&self.create)?;
         let named = |is: &dyn Fn(&FieldHint) -> bool| -> Vec<String> {
             let properties = rules.schema().properties.iter();
-            properties.filter(|(_, it)| is(&it.hint)).map(|(name, _)| name.to_string()).collect()
+            properties.filter(|(_, property)| is(&property.hint)).map(|(name, _)| name.to_string()).collect()
         };
         let is_set = |property: &PropertySchema| {
             matches!(property.hint.update_method, UpdateMethod::Set | UpdateMethod::EntitySet(_))
         };
-        let sets = rules.schema().properties.iter().filter(|(_, it)| is_set(it));
+        let sets = rules.schema().properties.iter().filter(|(_, property)| is_set(property));
         let parent = rules.discovery().and_then(|found| found.parent.as_ref());
         let parameter = |parameter: &std::sync::Arc<str>| {
             Some((parameter.to_string(), create.get(&**parameter)?.clone()))
@@ -188,18 +195,22 @@ impl Attempt {
         let list_parameters = parent
             .into_iter()
             .flat_map(|parent| &parent.list_parameters)
-            .filter_map(|it| parameter(&it.parameter))
+            .filter_map(|mapping| parameter(&mapping.parameter))
             .collect();
         Ok(Case {
-            target_config: world.target_config(&self.label)?,
-            update: self.update.as_ref().map(|update| world.filled(update)).transpose()?,
-            siblings: self.siblings.iter().map(|it| world.filled(it)).collect::<Result<_, _>>()?,
+            target_config: fixture.target_config(&self.label)?,
+            update: self.update.as_ref().map(|update| fixture.filled(update)).transpose()?,
+            siblings: self
+                .siblings
+                .iter()
+                .map(|sibling| fixture.filled(sibling))
+                .collect::<Result<_, _>>()?,
             write_only: named(&|hint| hint.write_only),
             opaque: named(&|hint| hint.opaque && !hint.write_only),
             unordered: sets.map(|(name, _)| name.to_string()).collect(),
             secret_config: self.secret_config.clone(),
             listener: tools.listener.cloned(),
-            text: self.said.text.clone(),
+            text: self.settings.text.clone(),
             list_parameters,
             tokens: rules.capabilities().lookup == LookupRule::Token,
             patience: tools.patience,
@@ -209,17 +220,17 @@ impl Attempt {
 }
 
 /// The labels of what a resource refers to, directly or not, each after what it refers to itself.
-fn needs(template: &Json, label: &str) -> Vec<String> {
-    let mut needs = Vec::new();
-    gather(template, label, &mut BTreeSet::from([label.to_owned()]), &mut needs);
-    needs
+fn dependencies(template: &Json, label: &str) -> Vec<String> {
+    let mut dependencies = Vec::new();
+    gather(template, label, &mut BTreeSet::from([label.to_owned()]), &mut dependencies);
+    dependencies
 }
 
-fn gather(template: &Json, label: &str, seen: &mut BTreeSet<String>, needs: &mut Vec<String>) {
+fn gather(template: &Json, label: &str, seen: &mut BTreeSet<String>, dependencies: &mut Vec<String>) {
     for name in referred(template, label) {
         if seen.insert(name.clone()) {
-            gather(template, &name, seen, needs);
-            needs.push(name);
+            gather(template, &name, seen, dependencies);
+            dependencies.push(name);
         }
     }
 }
@@ -240,16 +251,16 @@ fn referred(template: &Json, label: &str) -> BTreeSet<String> {
 }
 
 /// What is there while a resource is tried.
-struct World<'a> {
+struct Fixture<'a> {
     attempt: &'a Attempt,
     served: &'a Served,
     /// Label and id, in the order in which they were made.
     made: Vec<(String, NativeId)>,
 }
 
-impl World<'_> {
+impl Fixture<'_> {
     async fn prepare(&mut self) -> Result<(), String> {
-        for label in needs(&self.attempt.template, &self.attempt.label) {
+        for label in dependencies(&self.attempt.template, &self.attempt.label) {
             let Some(declaration) = self.attempt.declaration(&label) else { continue };
             let type_name = TypeName::from(type_of(declaration));
             if type_name.as_str() == TARGET_TYPE {
@@ -274,7 +285,8 @@ impl World<'_> {
     }
 
     fn target_config(&self, label: &str) -> Result<Json, String> {
-        let target = self.attempt.declaration(label).and_then(|it| it.get("target")?.as_str());
+        let target =
+            self.attempt.declaration(label).and_then(|declaration| declaration.get("target")?.as_str());
         let target = target.and_then(|target| self.attempt.declaration(target));
         let config = target.and_then(|target| target.get("properties")?.get("config"));
         config.map_or_else(|| Ok(Json::Object(serde_json::Map::new())), |config| self.filled(config))

@@ -110,7 +110,7 @@ fn template(path: &Path, name: &str, values: &BTreeMap<String, String>) -> Resul
     })?;
     let mut template = document.value;
     let parameters = declared(&template, values);
-    put_in(&mut template, &parameters)
+    substitute_parameters(&mut template, &parameters)
         .map_err(|parameter| ScenarioError::Missing { parameter, scenario: name.to_owned() })?;
     if let Some(members) = template.as_object_mut() {
         members.shift_remove("parameters");
@@ -132,14 +132,17 @@ fn declared(template: &Json, values: &BTreeMap<String, String>) -> BTreeMap<Stri
 ///
 /// # Errors
 /// The name of a parameter that is used and has no value.
-fn put_in(value: &mut Json, parameters: &BTreeMap<String, Option<String>>) -> Result<(), String> {
+fn substitute_parameters(
+    value: &mut Json,
+    parameters: &BTreeMap<String, Option<String>>,
+) -> Result<(), String> {
     let of = |name: &str| match parameters.get(name) {
         Some(None) => Err(name.to_owned()),
         Some(Some(value)) => Ok(Some(value.clone())),
         None => Ok(None),
     };
     match value {
-        Json::Array(items) => items.iter_mut().try_for_each(|item| put_in(item, parameters)),
+        Json::Array(items) => items.iter_mut().try_for_each(|item| substitute_parameters(item, parameters)),
         Json::Object(members) => {
             if members.len() == 1
                 && let Some(name) = members.get("param").and_then(Json::as_str)
@@ -159,7 +162,7 @@ fn put_in(value: &mut Json, parameters: &BTreeMap<String, Option<String>>) -> Re
                 }
                 return Ok(());
             }
-            members.values_mut().try_for_each(|member| put_in(member, parameters))
+            members.values_mut().try_for_each(|member| substitute_parameters(member, parameters))
         }
         _ => Ok(()),
     }

@@ -2,7 +2,7 @@
 //! themselves.
 
 use crate::bench::{Bench, BenchError};
-use crate::contracts::{Attempt, Tools, attempts};
+use crate::contracts::{Attempt, TrialTools, attempts};
 use crate::scenarios::ScenarioError;
 use crate::served::Served;
 use formwork_core_model::{Catalog, PluginHints, TypeName};
@@ -94,7 +94,7 @@ impl Trial {
     async fn run_into(&self, limit: Duration, report: &mut TrialReport) -> Result<(), BenchError> {
         let patience = PATIENCE.min(limit / 2);
         for attempt in &self.attempts {
-            let tools = Tools { catalog: &*self.catalog, patience, listener: self.listener.as_ref() };
+            let tools = TrialTools { catalog: &*self.catalog, patience, listener: self.listener.as_ref() };
             attempt.run(&self.served, &tools, &mut report.contracts).await;
         }
         for scenario in &self.scenarios {

@@ -1,11 +1,11 @@
-//! Who calls, for what.
+//! The context that accompanies each call to a plugin: its actor, operation, resource and deadline.
 
 use formwork_model::{
     ActorId, ClientToken, Fence, Label, OperationId, ProjectId, RowId, StackId, StepId, Timestamp,
 };
 
-/// What a call belongs to. Nothing in it changes what the call does, but `token`: a plugin that
-/// knows client tokens answers a repeated token with the first outcome.
+/// The operation and the resource that a call belongs to. Only `token` changes what the call does: a plugin that
+/// supports client tokens answers a repeated token with the first outcome.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CallContext {
     /// The project whose object it is.

@@ -2,7 +2,7 @@
 
 use formwork_model::{Json, WireCode};
 
-/// The unexpected: unless it says otherwise, whether the call had an effect is not known.
+/// An unexpected failure of a call. Unless a variant says otherwise, the call may have had an effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PluginError {
     /// The plugin is not there: nothing was sent, so that the call certainly had no effect.

@@ -14,12 +14,12 @@ use utoipa::openapi::{RefOr, Schema};
 
 /// The fields of a body, from the same schema that the OpenAPI document shows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Shape {
+struct BodyFields {
     fields: BTreeSet<String>,
     required: Vec<String>,
 }
 
-impl Shape {
+impl BodyFields {
     fn of<T: PartialSchema>() -> Self {
         match T::schema() {
             RefOr::T(Schema::Object(object)) => {
@@ -32,12 +32,12 @@ impl Shape {
 
 /// A body that was refused, with what could be read of it.
 #[derive(Debug)]
-pub(crate) struct Refused {
+pub(crate) struct RejectedBody {
     pub(crate) failure: ApiFailure,
     pub(crate) read: Option<Json>,
 }
 
-impl From<ApiFailure> for Refused {
+impl From<ApiFailure> for RejectedBody {
     fn from(failure: ApiFailure) -> Self {
         Self { failure, read: None }
     }
@@ -56,14 +56,14 @@ pub(crate) async fn read_json(
     if bytes.is_empty() && optional {
         return Ok(Json::Object(serde_json::Map::new()));
     }
-    demand_json(headers)?;
+    check_json_content_type(headers)?;
     parse_json(&bytes)
 }
 
 /// Reads a body of at most `limit` bytes, if it arrives `within` a time.
 pub(crate) async fn read_bytes(body: Body, limit: usize, within: Duration) -> Result<Bytes, ApiFailure> {
     match tokio::time::timeout(within, axum::body::to_bytes(body, limit)).await {
-        Ok(read) => read.map_err(|error| unread(&error, limit)),
+        Ok(read) => read.map_err(|error| read_error(&error, limit)),
         Err(_) => Err(ApiFailure::rejected(StatusCode::REQUEST_TIMEOUT, "The body did not arrive in time")),
     }
 }
@@ -75,11 +75,11 @@ pub(crate) fn parse_json(bytes: &[u8]) -> Result<Json, ApiFailure> {
 
 /// Reads a body as the type that a route takes: unknown fields first, then missing ones, then
 /// values of the wrong type.
-pub(crate) fn shaped<T: DeserializeOwned + PartialSchema>(body: Json) -> Result<T, Refused> {
+pub(crate) fn shaped<T: DeserializeOwned + PartialSchema>(body: Json) -> Result<T, RejectedBody> {
     let Json::Object(members) = &body else {
         return Err(ApiFailure::validation("The body must be a JSON object").into());
     };
-    let shape = Shape::of::<T>();
+    let shape = BodyFields::of::<T>();
     let unknown: Vec<&str> =
         members.keys().map(String::as_str).filter(|name| !shape.fields.contains(*name)).collect();
     let missing: Vec<&str> = shape
@@ -89,15 +89,15 @@ pub(crate) fn shaped<T: DeserializeOwned + PartialSchema>(body: Json) -> Result<
         .filter(|name| members.get(*name).is_none_or(Json::is_null))
         .collect();
     if let Some(failure) = ApiFailure::of_fields(&unknown, &missing) {
-        return Err(Refused { failure, read: Some(body) });
+        return Err(RejectedBody { failure, read: Some(body) });
     }
     serde_path_to_error::deserialize(&body)
-        .map_err(|error| Refused { failure: mistyped(&error), read: Some(body) })
+        .map_err(|error| RejectedBody { failure: wrong_type_error(&error), read: Some(body) })
 }
 
 /// A value of the wrong type, by the name of its field. The value itself is not quoted: it may be
 /// a secret.
-fn mistyped(error: &serde_path_to_error::Error<serde_json::Error>) -> ApiFailure {
+fn wrong_type_error(error: &serde_path_to_error::Error<serde_json::Error>) -> ApiFailure {
     let path = error.path().to_string();
     let text = error.inner().to_string();
     let expected = text.rsplit_once(", expected ").map_or("something else", |(_, expected)| expected);
@@ -105,7 +105,7 @@ fn mistyped(error: &serde_path_to_error::Error<serde_json::Error>) -> ApiFailure
         .meta(serde_json::json!({ "details": [{ "path": path, "message": format!("must be {expected}") }] }))
 }
 
-fn demand_json(headers: &HeaderMap) -> Result<(), ApiFailure> {
+fn check_json_content_type(headers: &HeaderMap) -> Result<(), ApiFailure> {
     let Some(given) = headers.get(header::CONTENT_TYPE) else { return Ok(()) };
     let kind = given.to_str().unwrap_or_default().split(';').next().unwrap_or_default().trim();
     let kind = kind.to_ascii_lowercase();
@@ -126,7 +126,7 @@ fn malformed(error: &JsonError) -> ApiFailure {
     )
 }
 
-fn unread(error: &axum::Error, limit: usize) -> ApiFailure {
+fn read_error(error: &axum::Error, limit: usize) -> ApiFailure {
     // `to_bytes` wraps the limit's own error as the source of what it answers.
     let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(error);
     while let Some(error) = cause {
@@ -157,14 +157,14 @@ mod tests {
 
     #[test]
     fn the_fields_of_a_body_are_those_of_its_schema() {
-        let shape = Shape::of::<CreateFormation>();
+        let shape = BodyFields::of::<CreateFormation>();
         let fields: Vec<_> = shape.fields.iter().map(String::as_str).collect();
         assert_eq!(
             fields,
             ["metadata", "name", "on_failure", "parameters", "plan_hash", "project_id", "template"]
         );
         assert_eq!(shape.required, ["name", "template"]);
-        assert!(Shape::of::<UpdateFormation>().required.is_empty());
+        assert!(BodyFields::of::<UpdateFormation>().required.is_empty());
     }
 
     #[test]

@@ -115,9 +115,9 @@ impl<S: AsyncWrite + Unpin> ErrorBodyStream<S> {
     fn intercepts(&mut self, bytes: &[u8]) -> bool {
         if self.taken == 0
             && self.turn.is_silent()
-            && let Some(with_error_body) = with_error_body(bytes)
+            && let Some(replacement) = with_error_body(bytes)
         {
-            self.instead = with_error_body;
+            self.instead = replacement;
             self.taken = bytes.len();
         }
         self.taken > 0

@@ -64,13 +64,13 @@ pub enum ListenError {
     Io {
         /// The address or path.
         place: String,
-        /// What it said.
+        /// The operating system's error.
         source: io::Error,
     },
 }
 
 impl ListenError {
-    /// What the person who sees the error can do, to print after `hint:`.
+    /// The remedy, to print after `hint:`.
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::NotLoopback { .. } => Some(
@@ -194,16 +194,16 @@ pub fn serve(
     grace: Duration,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-        let serving = Serving { router, shutdown, grace, places };
+        let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+        let serving = ConnectionServer { router, shutdown, grace, permits };
         let mut accepting = JoinSet::new();
         for (listener, path) in listeners.unix {
             let serving = serving.clone();
             accepting.spawn(async move {
                 let accept = || async { listener.accept().await.map(|(stream, _)| (stream, Peer::Owner)) };
-                // First of all nobody finds it any more: a client shall not wait for an answer.
+                // The socket file is removed first, so that no new client waits for an answer.
                 let close = || drop(std::fs::remove_file(path));
-                serving.accept(accept, Serving::connection, close).await;
+                serving.accept(accept, ConnectionServer::connection, close).await;
             });
         }
         for (listener, tls) in listeners.tcp {
@@ -215,9 +215,12 @@ pub fn serve(
                     stream.set_nodelay(true)?;
                     Ok((stream, Peer::Address(address.ip())))
                 };
-                let Some(tls) = tls else { return serving.accept(accept, Serving::connection, || {}).await };
-                let secured =
-                    |serving: Serving, stream, peer, place| serving.secured(tls.clone(), stream, peer, place);
+                let Some(tls) = tls else {
+                    return serving.accept(accept, ConnectionServer::connection, || {}).await;
+                };
+                let secured = |serving: ConnectionServer, stream, peer, place| {
+                    serving.secured(tls.clone(), stream, peer, place)
+                };
                 tokio::select! {
                     () = serving.accept(accept, secured, || {}) => {}
                     () = tls.keep_current() => {}
@@ -228,15 +231,16 @@ pub fn serve(
     })
 }
 
+/// The state that the accept loops and their connections share.
 #[derive(Clone)]
-struct Serving {
+struct ConnectionServer {
     router: Router,
     shutdown: Shutdown,
     grace: Duration,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
-impl Serving {
+impl ConnectionServer {
     /// Accepts connections until the signal is given. Those that were on their way by then are
     /// served too.
     async fn accept<S, F, C>(
@@ -251,7 +255,7 @@ impl Serving {
         let mut connections = JoinSet::new();
         loop {
             let next = async {
-                let place = self.places.clone().acquire_owned().await;
+                let place = self.permits.clone().acquire_owned().await;
                 (accept().await, place)
             };
             tokio::select! {
@@ -271,7 +275,7 @@ impl Serving {
         }
         close();
         while let Ok(Ok((stream, peer))) = tokio::time::timeout(BACKLOG, accept()).await {
-            let Ok(place) = self.places.clone().try_acquire_owned() else { break };
+            let Ok(place) = self.permits.clone().try_acquire_owned() else { break };
             connections.spawn(connection(self.clone(), stream, peer, place));
         }
         let finished = async { while connections.join_next().await.is_some() {} };

@@ -136,7 +136,7 @@ impl Generated {
             let described = versions::merged(self.describe(name.as_str(), &Narrowing::none())).pop();
             described.map_or_else(
                 || Arc::clone(outline),
-                |it| Arc::new(outline.described_by(it, self.schema.hooks)),
+                |descriptor| Arc::new(outline.described_by(descriptor, self.schema.hooks)),
             )
         };
         let mut known = self.rules.lock().unwrap_or_else(PoisonError::into_inner);

@@ -39,7 +39,7 @@ impl Hosted {
             self.supervisor.log_redactor().learn_at(&request.secret_paths, desired.expose());
         }
         let message = pb::ReviewRequest::from((context, request));
-        let send = async |mut client: Client, it| match client.review_change(it).await {
+        let send = async |mut client: Client, request| match client.review_change(request).await {
             // The call is optional.
             Err(status) if status.code() == Code::Unimplemented => {
                 Ok(Response::new(Ok(Review::default()).into()))
@@ -59,7 +59,7 @@ impl Hosted {
     }
 
     pub(super) async fn validate_one(&self, message: pb::ValidateRequest) -> Validated {
-        let send = async |mut client: Client, it| client.validate(it).await;
+        let send = async |mut client: Client, request| client.validate(request).await;
         let (answer, millis) = self
             .call_within(self.time_to_validate(), None, message, send)
             .await

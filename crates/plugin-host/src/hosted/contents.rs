@@ -15,7 +15,7 @@ impl Hosted {
         request: ContentsRequest,
     ) -> Result<Vec<Contents>, PluginError> {
         let message = pb::ContentsRequest::from((context, request));
-        let send = async |mut client: Client, it| match client.list_contents(it).await {
+        let send = async |mut client: Client, request| match client.list_contents(request).await {
             Err(status) if status.code() == Code::Unimplemented => {
                 Ok(Response::new(pb::ContentsResponse::from(Ok(Vec::<Contents>::new()))))
             }
@@ -33,7 +33,7 @@ impl Hosted {
     ) -> Result<ProgressResult, PluginError> {
         let delete = request.delete.clone();
         let message = pb::DeleteReplacedRequest::from((context, request));
-        let send = async |mut client: Client, it| match client.delete_replaced(it).await {
+        let send = async |mut client: Client, request| match client.delete_replaced(request).await {
             Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
             answered => answered.map(|response| response.map(Some)),
         };

@@ -41,9 +41,9 @@ impl Hosted {
             Call::Status(_) => None,
         };
         let message =
-            pb::PrivateApplyRequest { call: Some(call), private: private.map(|it| it.expose().to_vec()) };
+            pb::PrivateApplyRequest { call: Some(call), private: private.map(|data| data.expose().to_vec()) };
         let answered =
-            self.call(context, message, async |mut client, it| client.apply_with_private(it).await);
+            self.call(context, message, async |mut client, request| client.apply_with_private(request).await);
         match (answered.await, operation) {
             (Ok((answer, millis)), _) => answer.into_outcome(&self.plugin_name(), millis),
             (Err(error), Some(operation)) => error.into_progress(operation).map(WithPrivate::from),
@@ -58,9 +58,10 @@ impl Hosted {
         private: Option<Private>,
     ) -> Result<WithPrivate<ReadResult>, PluginError> {
         let read = Some((context, request).into());
-        let private = private.map(|it| it.expose().to_vec());
+        let private = private.map(|data| data.expose().to_vec());
         let message = pb::PrivateReadRequest { read, private };
-        let answered = self.call(context, message, async |mut client, it| client.read_with_private(it).await);
+        let answered =
+            self.call(context, message, async |mut client, request| client.read_with_private(request).await);
         let (answer, millis) = answered.await.map_err(CallError::into_error)?;
         answer.into_outcome(&self.plugin_name(), millis)
     }

@@ -72,7 +72,10 @@ impl IndexedTypes {
     ) -> Self {
         let place = directory.clone();
         let report = SelfReport::once(move || {
-            match (server.inspect)(&place, options.settings.as_ref().map(|it| it.expose().as_str())) {
+            match (server.inspect)(
+                &place,
+                options.settings.as_ref().map(|settings| settings.expose().as_str()),
+            ) {
                 Ok(plugin) => {
                     let mut announcement = Announcement::of(&*plugin, "", "");
                     announcement.types.sort_by(|left, right| left.name.cmp(&right.name));

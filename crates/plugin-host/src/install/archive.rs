@@ -69,7 +69,8 @@ fn plugin_root(top: &Path) -> Option<PathBuf> {
     let only_directory = |parent: &PathBuf| {
         let paths = fs::read_dir(parent).ok()?.flatten().map(|entry| entry.path());
         let mut directories = paths.filter(|path| path.is_dir() && !path.ends_with("__MACOSX"));
-        directories.next().filter(|_| directories.next().is_none())
+        let first = directories.next()?;
+        directories.next().is_none().then_some(first)
     };
     std::iter::successors(Some(top.to_owned()), only_directory).find(|path| path.join(MANIFEST).is_file())
 }

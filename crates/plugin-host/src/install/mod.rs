@@ -208,7 +208,8 @@ pub fn installed_versions(plugins: &Path, name: &str) -> Vec<String> {
     let entries = fs::read_dir(plugins.join(name)).into_iter().flatten().flatten();
     let version = |entry: fs::DirEntry| {
         let text = entry.file_name().to_str()?.strip_prefix('v')?.to_owned();
-        Some((Version::parse(&text)?, text)).filter(|_| entry.path().is_dir())
+        let parsed = Version::parse(&text)?;
+        entry.path().is_dir().then_some((parsed, text))
     };
     let mut versions: Vec<_> = entries.filter_map(version).collect();
     versions.sort_by(|(left, _), (right, _)| left.precedence(right));

@@ -29,7 +29,7 @@ pub(super) fn options_of(
     }
     let surroundings = json!({
         "modules": modules.to_string_lossy(),
-        "directory": options.working_directory.as_ref().map(|it| it.to_string_lossy()),
+        "directory": options.working_directory.as_ref().map(|path| path.to_string_lossy()),
         "providers": providers,
     });
     own.environment.insert(SURROUNDINGS.to_owned(), Secret::new(surroundings.to_string()));

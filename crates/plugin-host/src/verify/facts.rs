@@ -73,7 +73,8 @@ impl SourceLocation {
 impl Facts {
     /// The types, sorted.
     pub(super) fn types(&self) -> Vec<String> {
-        let types: BTreeSet<&String> = self.classes.iter().filter_map(|it| it.type_name.as_ref()).collect();
+        let types: BTreeSet<&String> =
+            self.classes.iter().filter_map(|class| class.type_name.as_ref()).collect();
         types.into_iter().cloned().collect()
     }
 }

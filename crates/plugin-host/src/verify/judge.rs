@@ -119,7 +119,10 @@ impl<'a> ClassIndex<'a> {
 
     /// Checks that the identifier, a name or a JSONPath, is neither empty nor a misspelling of a property.
     fn check_identifier(&self, class: &ClassFacts, report: &mut dyn FnMut(String)) {
-        let Some(identifier) = class.identifier.as_deref().filter(|_| class.knows_fields) else { return };
+        if !class.knows_fields {
+            return;
+        }
+        let Some(identifier) = class.identifier.as_deref() else { return };
         let path = identifier.strip_prefix('$').unwrap_or(identifier);
         let path = path.strip_prefix('.').unwrap_or(path);
         let first = path.split(['.', '[']).next().unwrap_or_default();

@@ -125,7 +125,7 @@ async fn the_index_says_what_the_modules_say() {
     evaluated.sort_by(|left, right| left.type_name.cmp(&right.type_name));
     let indexed = schemas.types("TFDEMO", &Narrowing::none()).expect("read");
     assert_eq!(indexed, evaluated);
-    let deep = indexed.iter().find(|it| it.type_name == DEEP).expect("it is indexed");
+    let deep = indexed.iter().find(|descriptor| descriptor.type_name == DEEP).expect("it is indexed");
     assert_eq!(deep.schema.fields, ["and", "login", "login.password", "or", "depends_on", "lifecycle"]);
 }
 

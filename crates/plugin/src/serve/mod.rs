@@ -1,4 +1,4 @@
-//! Being a plugin's process: what the author's `main` calls.
+//! Runs a plugin as a process that serves gRPC calls on a Unix socket. A plugin's `main` calls [`run`].
 //!
 //! ```no_run
 //! # use formwork_plugin::{
@@ -58,8 +58,7 @@ const STREAM_WINDOW: u32 = 1024 * 1024;
 /// The same for all calls together.
 const CONNECTION_WINDOW: u32 = 8 * 1024 * 1024;
 
-/// What a plugin is called, as its manifest says: a program that says otherwise isn't used.
-/// [`about!`](crate::about) says what its `Cargo.toml` does.
+/// A plugin's name and version, which must match its manifest. [`about!`](crate::about) takes them from `Cargo.toml`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct About {
     /// Its name.
@@ -180,7 +179,7 @@ fn serve_shared(
 ) -> BoxFuture<'static, Result<(), ServeError>> {
     Box::pin(async move {
         let Launch { socket, token } = Launch::from_environment()?;
-        let (stop, orphaned) = stop::told_to_stop(options.finish_within)?;
+        let (stop, orphaned) = stop::stop_signal(options.finish_within)?;
         let served = serve_until(stop, &socket, Service::new(Arc::clone(&plugin), about, token)).await;
         plugin.shut_down().await;
         orphaned.end();
@@ -220,8 +219,8 @@ async fn serve_until(
     }
 }
 
-/// The whole `main` of a plugin: serves it on threads of its own, and says on standard error why it can't. What the plugin
-/// says with `tracing` goes there, too, a line each that begins with its level, unless it has its own subscriber.
+/// The whole `main` of a plugin: starts a runtime, serves the plugin, and prints any error to standard error. `tracing`
+/// events go there too, each on a line that begins with its level, unless the plugin has installed a subscriber.
 pub fn run(about: About, plugin: impl ResourcePlugin) -> ExitCode {
     run_with(about, ServeOptions::default(), plugin)
 }

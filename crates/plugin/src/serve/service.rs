@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status};
 pub(super) struct Service {
     plugin: Arc<dyn ResourcePlugin>,
     about: About,
-    /// Given away once.
+    /// The handshake token, which only the first `Announce` call gets.
     token: Mutex<Option<Secret<String>>>,
 }
 
@@ -63,7 +63,7 @@ impl Service {
     }
 }
 
-/// The outcome of a call. A panic in it is its own failure, and nobody else's.
+/// Awaits a call, and turns a panic into a failure of that call alone.
 async fn outcome<T>(
     plugin: &dyn ResourcePlugin,
     call: impl Future<Output = Result<T, PluginError>>,
@@ -307,7 +307,7 @@ impl pb::plugin_server::Plugin for Service {
     }
 }
 
-/// A request with who calls; the trace context is in the metadata.
+/// Decodes a request and its context. The trace context comes from the metadata.
 fn read<M, T>(request: Request<M>) -> Result<(CallContext, T), Status>
 where
     (CallContext, T): TryFrom<M, Error = WireError>,

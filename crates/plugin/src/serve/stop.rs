@@ -11,14 +11,14 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
 /// How long the process may take beyond [`GRACE`] to end by itself once its host is gone.
-const LAST: Duration = Duration::from_secs(5);
+const EXIT_MARGIN: Duration = Duration::from_secs(5);
 
 /// Whether the host is gone, as far as it is known.
 #[derive(Clone, Default)]
 pub(super) struct Orphaned(Arc<AtomicBool>);
 
 impl Orphaned {
-    /// Ends the process and all that it started, if nobody is left who would: once the host is gone, this doesn't return.
+    /// If the host is gone, kills this process's group, since the host cannot.
     pub(super) fn end(&self) {
         if self.0.load(Ordering::SeqCst) {
             end_group();
@@ -28,7 +28,7 @@ impl Orphaned {
 
 /// Waits for SIGTERM, or for the end of standard input: its other end is held by the host, so that it ends with it,
 /// however it ends.
-pub(super) fn told_to_stop(
+pub(super) fn stop_signal(
     finish_within: Duration,
 ) -> Result<(impl Future<Output = ()>, Orphaned), ServeError> {
     let system = |action| move |source| ServeError::System { action, source };
@@ -44,7 +44,7 @@ pub(super) fn told_to_stop(
         }
         known.0.store(true, Ordering::SeqCst);
         let _ = gone.send(());
-        std::thread::sleep((GRACE + LAST).saturating_add(finish_within));
+        std::thread::sleep((GRACE + EXIT_MARGIN).saturating_add(finish_within));
         end_group();
     };
     std::thread::Builder::new()

@@ -1,6 +1,6 @@
 //! What a plugin says of itself.
 
-use super::value::{WireError, present, said};
+use super::value::{WireError, non_empty, present};
 use super::{PROTOCOL, path, pb};
 use crate::{
     FilterCondition, LabelConfig, MatchFilter, PluginType, RateLimitConfig, RateLimitScope, ResourcePlugin,
@@ -73,7 +73,7 @@ impl TryFrom<pb::Announcement> for Announcement {
         let labels = message.label_config.unwrap_or_default();
         let limit = message.rate_limit.unwrap_or_default().max_requests_per_second_for_namespace;
         Ok(Self {
-            namespace: said("namespace", message.namespace)?,
+            namespace: non_empty("namespace", message.namespace)?,
             name: message.name,
             version: message.version,
             types: message.types.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
@@ -127,7 +127,7 @@ impl TryFrom<pb::PluginType> for PluginType {
 
     fn try_from(message: pb::PluginType) -> Result<Self, WireError> {
         let capabilities = message.capabilities.unwrap_or_default().try_into()?;
-        Ok(Self { name: said("types.name", message.name)?, capabilities })
+        Ok(Self { name: non_empty("types.name", message.name)?, capabilities })
     }
 }
 

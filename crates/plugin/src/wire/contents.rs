@@ -1,7 +1,9 @@
 //! The messages of `ListContents` and `DeleteReplaced`.
 
 use super::pb;
-use super::value::{WireError, may_say, optional, present, said, secret, secret_text, text, value};
+use super::value::{
+    WireError, non_empty, optional, optional_non_empty, present, secret, secret_text, text, value,
+};
 use crate::{
     CallContext, Contents, ContentsRequest, DeleteReplacedRequest, DeleteRequest, Fate, ManagedObject,
 };
@@ -39,8 +41,8 @@ impl TryFrom<pb::ManagedObject> for ManagedObject {
         let prior = optional("prior_properties", message.prior_properties.as_deref())?;
         let desired = optional("desired_properties", message.desired_properties.as_deref())?;
         Ok(Self {
-            resource_type: said("resource_type", message.resource_type)?,
-            native_id: may_say(message.native_id),
+            resource_type: non_empty("resource_type", message.resource_type)?,
+            native_id: optional_non_empty(message.native_id),
             fate,
             prior_properties: prior.unwrap_or_default(),
             desired_properties: desired.unwrap_or_default(),
@@ -94,12 +96,12 @@ impl TryFrom<pb::ContentsList> for Vec<Contents> {
             Contents {
                 deleted: empty.deleted,
                 managed: message.managed.into_iter().map(|index| index as usize).collect(),
-                relation: may_say(message.relation).unwrap_or(empty.relation),
+                relation: optional_non_empty(message.relation).unwrap_or(empty.relation),
                 unmanaged: message.unmanaged,
                 unnamed: message.unnamed as usize,
                 blocks: message.blocks,
                 warnings: message.warnings,
-                refusal: may_say(message.refusal),
+                refusal: optional_non_empty(message.refusal),
             }
         };
         Ok(message.contents.into_iter().map(contents).collect())

@@ -1,4 +1,4 @@
-//! Who calls, for what.
+//! Converts a [`CallContext`] to and from its protobuf message.
 
 use super::pb;
 use super::value::{WireError, present};

@@ -77,14 +77,14 @@ impl From<Description> for pb::Description {
 
 impl From<pb::Description> for Description {
     fn from(message: pb::Description) -> Self {
-        let entry = |(name, said): (String, pb::TypeAbilities)| {
+        let entry = |(name, announced): (String, pb::TypeAbilities)| {
             let mut abilities = TypeAbilities::default();
-            abilities.plans = said.plans;
-            abilities.dry_runs = said.dry_runs;
-            abilities.imports = said.imports;
-            abilities.data_source = said.data_source;
-            abilities.receipts = said.receipts;
-            abilities.reads_by_list = said.reads_by_list;
+            abilities.plans = announced.plans;
+            abilities.dry_runs = announced.dry_runs;
+            abilities.imports = announced.imports;
+            abilities.data_source = announced.data_source;
+            abilities.receipts = announced.receipts;
+            abilities.reads_by_list = announced.reads_by_list;
             (name.into(), abilities)
         };
         Self {

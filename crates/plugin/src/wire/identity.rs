@@ -1,7 +1,7 @@
 //! The messages of `IdentifyObjects`.
 
 use super::pb;
-use super::value::{WireError, said, text, value};
+use super::value::{WireError, non_empty, text, value};
 use crate::{
     AttributeRole, CallContext, IdentifyRequest, IdentifyingAttribute, ObjectIdentity, ResourceProperties,
 };
@@ -23,7 +23,7 @@ impl TryFrom<pb::IdentifyRequest> for (CallContext, IdentifyRequest) {
         let mut resources = Vec::new();
         for resource in message.resources {
             resources.push(ResourceProperties {
-                resource_type: said("resource_type", resource.resource_type)?,
+                resource_type: non_empty("resource_type", resource.resource_type)?,
                 properties: value("properties", &resource.properties)?,
             });
         }

@@ -1,7 +1,9 @@
 //! The messages of `Import`.
 
 use super::pb::import_request::Source;
-use super::value::{WireError, may_say, optional, present, said, secret, secret_text, text, value};
+use super::value::{
+    WireError, non_empty, optional, optional_non_empty, present, secret, secret_text, text, value,
+};
 use super::{path, pb, private};
 use crate::{CallContext, ImportRequest, ImportSource, Imported, Private};
 use formwork_model::Secret;
@@ -34,12 +36,12 @@ impl TryFrom<pb::ImportRequest> for (CallContext, ImportRequest) {
             Source::Identity(identity) => ImportSource::Identity(value("identity", &identity)?),
             Source::TerraformState(state) => ImportSource::TerraformState(secret("terraform_state", &state)?),
             Source::NativeId(id) => ImportSource::Known {
-                native_id: said("native_id", id)?,
+                native_id: non_empty("native_id", id)?,
                 private: message.private.map(Private::new),
             },
         };
         let request = ImportRequest {
-            resource_type: said("resource_type", message.resource_type)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
             target_config: secret("target_config", &message.target_config)?,
             source,
             wants_declaration: message.wants_declaration,
@@ -65,7 +67,7 @@ impl TryFrom<pb::ImportResult> for Option<Imported> {
     type Error = WireError;
 
     fn try_from(message: pb::ImportResult) -> Result<Self, WireError> {
-        let Some(native_id) = may_say(message.native_id) else { return Ok(None) };
+        let Some(native_id) = optional_non_empty(message.native_id) else { return Ok(None) };
         Ok(Some(Imported {
             native_id,
             properties: value("properties", &message.properties)?,

@@ -1,11 +1,12 @@
-//! Calls as messages: what a plugin's process and its host say to each other (`proto/plugin.proto`).
+//! The gRPC protocol between a plugin's process and its host (`proto/plugin.proto`): converts requests and results to
+//! and from protobuf messages.
 //!
 //! Values travel as the text of JSON, so that 64-bit integers, and the difference between `1` and `1.0`, survive.
-//! What is secret on one side is [`Secret`](formwork_model::Secret) on the other. The lease that a call is made
-//! under does not travel: it is checked in transactions of this process, which another has none of.
+//! A value that is secret on one side is a [`Secret`](formwork_model::Secret) on the other. A call's lease is not sent:
+//! it is checked in the host's own transactions, which a plugin's process has no part in.
 //!
-//! **Architecture invariant:** what comes from the other side is read, never believed: a message that doesn't say
-//! what it must is a [`WireError`], and nothing here panics or prints what it holds.
+//! **Architecture invariant:** messages from the other side are not trusted. An invalid one is a [`WireError`], and
+//! nothing here panics or prints a message's content.
 
 mod announcement;
 mod contents;

@@ -1,6 +1,6 @@
 //! The messages of `PlanChange` and `ReadData`.
 
-use super::value::{WireError, may_say, optional, said, secret, secret_text, text};
+use super::value::{WireError, non_empty, optional, optional_non_empty, secret, secret_text, text};
 use super::{path, pb, private};
 use crate::{CallContext, DataRequest, DataResult, Opinion, PlanChangeRequest, Private, PropertyChange};
 
@@ -26,12 +26,12 @@ impl TryFrom<pb::PlanChangeRequest> for (CallContext, PlanChangeRequest) {
 
     fn try_from(message: pb::PlanChangeRequest) -> Result<Self, WireError> {
         let request = PlanChangeRequest {
-            resource_type: said("resource_type", message.resource_type)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
             target_config: secret("target_config", &message.target_config)?,
             properties: secret("properties", &message.properties)?,
             unknown_paths: path::from_wire(message.unknown_paths)?,
             secret_paths: path::from_wire(message.secret_paths)?,
-            native_id: may_say(message.native_id),
+            native_id: optional_non_empty(message.native_id),
             prior_properties: optional("prior_properties", message.prior_properties.as_deref())?,
             private: message.private.map(Private::new),
             pending_dependencies: message.pending_dependencies,
@@ -103,7 +103,7 @@ impl TryFrom<pb::DataRequest> for (CallContext, DataRequest) {
 
     fn try_from(message: pb::DataRequest) -> Result<Self, WireError> {
         let request = DataRequest {
-            resource_type: said("resource_type", message.resource_type)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
             target_config: secret("target_config", &message.target_config)?,
             properties: secret("properties", &message.properties)?,
             secret_paths: path::from_wire(message.secret_paths)?,

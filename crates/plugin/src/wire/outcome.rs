@@ -1,6 +1,6 @@
-//! How calls go: results, and the unexpected.
+//! Converts the results and errors of calls to and from protobuf messages.
 
-use super::value::{WireError, may_say, optional, present, said, text, value};
+use super::value::{WireError, non_empty, optional, optional_non_empty, present, text, value};
 use super::{pb, request};
 use crate::{
     DeleteBlocker, ListResult, Operation, OperationStatus, PluginError, ProgressResult, PropertyProblem,
@@ -62,12 +62,12 @@ impl TryFrom<pb::ProgressResult> for ProgressResult {
         Ok(Self {
             operation: pb::Operation::read(message.operation)?,
             operation_status: pb::OperationStatus::read(message.operation_status)?,
-            request_id: may_say(message.request_id),
-            native_id: may_say(message.native_id),
+            request_id: optional_non_empty(message.request_id),
+            native_id: optional_non_empty(message.native_id),
             resource_properties: optional("resource_properties", message.resource_properties.as_deref())?,
             error_code: message.error_code.map(pb::OperationErrorCode::read).transpose()?,
-            status_message: may_say(message.status_message),
-            failure_code: may_say(message.failure_code),
+            status_message: optional_non_empty(message.status_message),
+            failure_code: optional_non_empty(message.failure_code),
             failure_meta: optional("failure_meta", message.failure_meta.as_deref())?,
             secret_digests: Vec::new(),
         })
@@ -91,11 +91,11 @@ impl TryFrom<pb::ReadResult> for ReadResult {
 
     fn try_from(message: pb::ReadResult) -> Result<Self, WireError> {
         Ok(Self {
-            resource_type: said("resource_type", message.resource_type)?,
-            native_id: said("native_id", message.native_id)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
+            native_id: non_empty("native_id", message.native_id)?,
             resource_properties: optional("resource_properties", message.resource_properties.as_deref())?,
             error_code: message.error_code.map(pb::OperationErrorCode::read).transpose()?,
-            status_message: may_say(message.status_message),
+            status_message: optional_non_empty(message.status_message),
             secret_digests: Vec::new(),
         })
     }
@@ -118,15 +118,15 @@ impl TryFrom<pb::ListResult> for ListResult {
     type Error = WireError;
 
     fn try_from(message: pb::ListResult) -> Result<Self, WireError> {
-        let ids = message.native_ids.into_iter().map(|id| said("native_ids", id));
+        let ids = message.native_ids.into_iter().map(|id| non_empty("native_ids", id));
         let properties = (message.resource_properties.into_iter())
             .map(|(id, json)| Ok((id.into(), value("resource_properties", &json)?)));
         Ok(Self {
             resource_properties: properties.collect::<Result<_, WireError>>()?,
             native_ids: ids.collect::<Result<_, _>>()?,
-            next_page_token: may_say(message.next_page_token),
+            next_page_token: optional_non_empty(message.next_page_token),
             error_code: message.error_code.map(pb::OperationErrorCode::read).transpose()?,
-            status_message: may_say(message.status_message),
+            status_message: optional_non_empty(message.status_message),
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Paths.
+//! Converts property paths to and from their protobuf messages.
 
 use super::pb::{self, segment::Step};
 use super::value::{WireError, present};

@@ -1,7 +1,7 @@
 //! The messages of `AttachReceipts`, `ReleaseReceipts` and `Cancel`.
 
 use super::pb;
-use super::value::{WireError, said, secret, secret_text};
+use super::value::{WireError, non_empty, secret, secret_text};
 use crate::{CallContext, CancelRequest, Receipts};
 use formwork_model::{ClientToken, InstanceKey};
 use std::ffi::OsString;
@@ -29,7 +29,7 @@ impl TryFrom<pb::AttachReceiptsRequest> for Receipts {
         Ok(Self::new(
             OsString::from_vec(message.directory).into(),
             key,
-            said("token_scope", message.token_scope)?,
+            non_empty("token_scope", message.token_scope)?,
         ))
     }
 }
@@ -66,8 +66,8 @@ impl TryFrom<pb::CancelRequest> for (CallContext, CancelRequest) {
 
     fn try_from(message: pb::CancelRequest) -> Result<Self, WireError> {
         let request = CancelRequest::new(
-            said("resource_type", message.resource_type)?,
-            said("request_id", message.request_id)?,
+            non_empty("resource_type", message.resource_type)?,
+            non_empty("request_id", message.request_id)?,
             secret("target_config", &message.target_config)?,
         );
         Ok((message.context.try_into()?, request))

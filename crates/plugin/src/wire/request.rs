@@ -1,6 +1,6 @@
-//! Requests, each with who calls.
+//! Converts the basic requests, each with its [`CallContext`], to and from protobuf messages.
 
-use super::value::{WireError, may_say, optional, said, secret, secret_text, text, value};
+use super::value::{WireError, non_empty, optional, optional_non_empty, secret, secret_text, text, value};
 use super::{path, pb};
 use crate::{
     CallContext, CreateRequest, DeleteRequest, ListRequest, ReadRequest, StatusRequest, UpdateRequest,
@@ -25,7 +25,7 @@ impl TryFrom<pb::CreateRequest> for (CallContext, CreateRequest) {
 
     fn try_from(message: pb::CreateRequest) -> Result<Self, WireError> {
         let request = CreateRequest {
-            resource_type: said("resource_type", message.resource_type)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
             properties: secret("properties", &message.properties)?,
             target_config: secret("target_config", &message.target_config)?,
             secret_paths: path::from_wire(message.secret_paths)?,
@@ -52,8 +52,8 @@ impl TryFrom<pb::ReadRequest> for (CallContext, ReadRequest) {
 
     fn try_from(message: pb::ReadRequest) -> Result<Self, WireError> {
         let request = ReadRequest {
-            resource_type: said("resource_type", message.resource_type)?,
-            native_id: said("native_id", message.native_id)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
+            native_id: non_empty("native_id", message.native_id)?,
             target_config: secret("target_config", &message.target_config)?,
             redact_sensitive: message.redact_sensitive,
             prior_properties: optional("prior_properties", message.prior_properties.as_deref())?,
@@ -83,8 +83,8 @@ impl TryFrom<pb::UpdateRequest> for (CallContext, UpdateRequest) {
 
     fn try_from(message: pb::UpdateRequest) -> Result<Self, WireError> {
         let request = UpdateRequest {
-            resource_type: said("resource_type", message.resource_type)?,
-            native_id: said("native_id", message.native_id)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
+            native_id: non_empty("native_id", message.native_id)?,
             prior_properties: value("prior_properties", &message.prior_properties)?,
             desired_properties: secret("desired_properties", &message.desired_properties)?,
             patch_document: secret("patch_document", &message.patch_document)?,
@@ -112,8 +112,8 @@ impl TryFrom<pb::DeleteRequest> for (CallContext, DeleteRequest) {
 
     fn try_from(message: pb::DeleteRequest) -> Result<Self, WireError> {
         let request = DeleteRequest {
-            resource_type: said("resource_type", message.resource_type)?,
-            native_id: said("native_id", message.native_id)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
+            native_id: non_empty("native_id", message.native_id)?,
             target_config: secret("target_config", &message.target_config)?,
         };
         Ok((message.context.try_into()?, request))
@@ -137,9 +137,9 @@ impl TryFrom<pb::StatusRequest> for (CallContext, StatusRequest) {
 
     fn try_from(message: pb::StatusRequest) -> Result<Self, WireError> {
         let request = StatusRequest {
-            resource_type: said("resource_type", message.resource_type)?,
-            request_id: said("request_id", message.request_id)?,
-            native_id: may_say(message.native_id),
+            resource_type: non_empty("resource_type", message.resource_type)?,
+            request_id: non_empty("request_id", message.request_id)?,
+            native_id: optional_non_empty(message.native_id),
             target_config: secret("target_config", &message.target_config)?,
         };
         Ok((message.context.try_into()?, request))
@@ -167,9 +167,9 @@ impl TryFrom<pb::ListRequest> for (CallContext, ListRequest) {
         let parameter = |(name, text): (String, Vec<u8>)| Ok((name, value("list_parameters", &text)?));
         let parameters: Result<_, WireError> = message.list_parameters.into_iter().map(parameter).collect();
         let request = ListRequest {
-            resource_type: said("resource_type", message.resource_type)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
             target_config: secret("target_config", &message.target_config)?,
-            page_token: may_say(message.page_token),
+            page_token: optional_non_empty(message.page_token),
             page_size: message.page_size,
             list_parameters: parameters?,
         };
@@ -198,7 +198,7 @@ fn object((resource_type, native_id): &(TypeName, NativeId)) -> pb::ObjectRef {
 
 /// The object that a message names.
 pub(super) fn named(object: pb::ObjectRef) -> Result<(TypeName, NativeId), WireError> {
-    Ok((said("resource_type", object.resource_type)?, said("native_id", object.native_id)?))
+    Ok((non_empty("resource_type", object.resource_type)?, non_empty("native_id", object.native_id)?))
 }
 
 impl From<ValidateRequest> for pb::ValidateRequest {
@@ -217,7 +217,7 @@ impl TryFrom<pb::ValidateRequest> for ValidateRequest {
 
     fn try_from(message: pb::ValidateRequest) -> Result<Self, WireError> {
         Ok(Self {
-            resource_type: said("resource_type", message.resource_type)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
             label: message.label.into(),
             properties: secret("properties", &message.properties)?,
             secret_paths: path::from_wire(message.secret_paths)?,

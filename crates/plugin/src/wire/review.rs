@@ -1,6 +1,6 @@
 //! The messages of `ReviewChange`.
 
-use super::value::{WireError, optional, said, secret, secret_text, text, value};
+use super::value::{WireError, non_empty, optional, secret, secret_text, text, value};
 use super::{path, pb};
 use crate::{CallContext, ChangeKind, Review, ReviewRequest};
 use formwork_model::Secret;
@@ -40,8 +40,8 @@ impl TryFrom<pb::ReviewRequest> for (CallContext, ReviewRequest) {
         let desired = optional("desired_properties", message.desired_properties.as_deref())?;
         let request = ReviewRequest {
             kind,
-            resource_type: said("resource_type", message.resource_type)?,
-            native_id: said("native_id", message.native_id)?,
+            resource_type: non_empty("resource_type", message.resource_type)?,
+            native_id: non_empty("native_id", message.native_id)?,
             target_config: secret("target_config", &message.target_config)?,
             prior_properties: value("prior_properties", &message.prior_properties)?,
             desired_properties: desired.map(Secret::new),

@@ -1,8 +1,8 @@
-//! Values, and what may be wrong with a message.
+//! Helpers that encode and decode the fields of protobuf messages, and the error for an invalid message.
 
 use formwork_model::{Json, Secret};
 
-/// Why a message says nothing. It never shows what stands in the message.
+/// Why a message is invalid. The error never quotes the message, which may hold secrets.
 #[derive(Debug, thiserror::Error)]
 pub enum WireError {
     /// A field that must be set is not.
@@ -84,12 +84,12 @@ pub(super) fn present<T>(field: &'static str, found: Option<T>) -> Result<T, Wir
     found.ok_or(WireError::Missing { field })
 }
 
-/// A text that must say something.
-pub(super) fn said<T: From<String>>(field: &'static str, text: String) -> Result<T, WireError> {
+/// A string field that must not be empty.
+pub(super) fn non_empty<T: From<String>>(field: &'static str, text: String) -> Result<T, WireError> {
     if text.is_empty() { Err(WireError::Missing { field }) } else { Ok(T::from(text)) }
 }
 
-/// A text that may say nothing: then it is as if it weren't there.
-pub(super) fn may_say<T: From<String>>(text: Option<String>) -> Option<T> {
+/// An optional string field. An empty string counts as absent.
+pub(super) fn optional_non_empty<T: From<String>>(text: Option<String>) -> Option<T> {
     text.filter(|text| !text.is_empty()).map(T::from)
 }

@@ -1,6 +1,6 @@
 //! `/audit`, `/audit/events` and SOAT's `/audit-log`: the decisions on writes.
 
-use super::{Answer, json, page};
+use super::{RouteResult, json, page};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -102,7 +102,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let found =
@@ -110,7 +110,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     page(found.items, found.total, slice, views::audit_entry)
 }
 
-async fn events(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn events(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let filter = AuditFilter {
         caller: query.text(CALLER.name).map(str::to_owned),
@@ -146,7 +146,7 @@ fn event_view(event: AuditEvent) -> wire::AuditEvent {
     view
 }
 
-async fn search(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn search(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let log = app.control.audit_log();
     let project = query.text(PROJECT.name).map(ProjectId::from);

@@ -1,7 +1,7 @@
 //! `POST /commands` as `multipart/form-data`, the way formae's clients send it.
 
-use super::{Answer, Reading, formae, json};
-use crate::body::{self, Refused};
+use super::{BodyReader, RouteResult, formae, json};
+use crate::body::{self, RejectedBody};
 use crate::failure::ApiFailure;
 use crate::query::Query;
 use crate::router::App;
@@ -69,13 +69,13 @@ pub(super) fn is_form(headers: &HeaderMap) -> bool {
 pub(super) async fn submit(
     app: &App,
     principal: Principal,
-    reading: &Reading,
+    reader: &BodyReader,
     request: Request,
     query: &Query,
-) -> Answer {
-    let command = match read(app, reading, request).await {
+) -> RouteResult {
+    let command = match read(app, reader, request).await {
         Ok(command) => command,
-        Err(refused) => return Err(reading.refusal(app, &principal, refused).await),
+        Err(refused) => return Err(reader.refusal(app, &principal, refused).await),
     };
     let (parts, body) = formae::run(app.clone(), principal, command, query).await?.into_parts();
     let bytes = axum::body::to_bytes(body, usize::MAX).await.ok();
@@ -93,9 +93,9 @@ pub(super) async fn submit(
     Ok(response)
 }
 
-async fn read(app: &App, reading: &Reading, request: Request) -> Result<wire::FormaCommand, Refused> {
+async fn read(app: &App, reader: &BodyReader, request: Request) -> Result<wire::FormaCommand, RejectedBody> {
     let (parts, body) = request.into_parts();
-    let bytes = body::read_bytes(body, reading.limit, app.options.body_timeout).await?;
+    let bytes = body::read_bytes(body, reader.limit, app.options.body_timeout).await?;
     body::shaped(Json::Object(fields(content_type(&parts.headers), bytes).await?))
 }
 

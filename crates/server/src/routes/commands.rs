@@ -1,6 +1,6 @@
 //! `/commands/…`: list commands, show their progress and cancel them.
 
-use super::{Answer, Id, Reading, json};
+use super::{BodyReader, Id, RouteResult, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -55,7 +55,7 @@ const BEFORE: Parameter = Parameter {
 const FILTERS: [Parameter; 5] = [SINCE, UNTIL, STACK, RESOURCE, BEFORE];
 
 /// How many commands a list shows, and the most.
-const SHOWN: usize = 50;
+const DEFAULT_RESULTS: usize = 50;
 const MOST: usize = 200;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -84,7 +84,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     if let Some(id) = query.text(ID.name) {
         if query.text(QUERY.name).is_some() {
             return Err(ApiFailure::validation("Pass either `id` or `query`, not both"));
@@ -95,12 +95,12 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         project_id: query.text(PROJECT.name).map(ProjectId::from),
         query: query.text(QUERY.name).map(str::to_owned),
     };
-    let most = match query.number(MAX_RESULTS.name)?.unwrap_or(SHOWN) {
+    let most = match query.number(MAX_RESULTS.name)?.unwrap_or(DEFAULT_RESULTS) {
         0 => MOST,
         most if most <= MOST => most,
         _ => return Err(ApiFailure::validation(format!("`max_results` must be between 0 and {MOST}"))),
     };
-    let found = if FILTERS.iter().any(|it| query.text(it.name).is_some()) {
+    let found = if FILTERS.iter().any(|parameter| query.text(parameter.name).is_some()) {
         app.control.history().commands(&principal, &asked, &filter(&query)?, most).await?
     } else {
         app.control.operations().commands(&principal, &asked, most).await?
@@ -118,12 +118,12 @@ fn filter(query: &Query) -> Result<HistoryFilter, ApiFailure> {
     })
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let command = app.control.operations().command(&principal, &id.into()).await?;
     statuses(&app, &principal, &[command], false).await
 }
 
-async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more: bool) -> Answer {
+async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more: bool) -> RouteResult {
     let commands = found.iter().map(views::command).collect();
     let mut answer = serde_json::json!(wire::CommandStatuses { commands, more });
     let records: Vec<_> = found.iter().map(|command| &command.record).collect();
@@ -137,9 +137,9 @@ async fn statuses(app: &App, principal: &Principal, found: &[CommandView], more:
     json(StatusCode::OK, &answer)
 }
 
-async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::open(app.options.body).or_empty();
-    let body: wire::CancelCommands = reading.read(&app, &principal, request).await?;
+async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::open(app.options.body).or_empty();
+    let body: wire::CancelCommands = reader.read(&app, &principal, request).await?;
     let which = match (body.command_id, body.query) {
         (Some(id), None) => CancelSelector::One(id.into()),
         (None, query) => {

@@ -1,7 +1,7 @@
 //! `/drift`, `/formations/{formation_id}/drift` and `/stacks/{stack}/drift`: what was changed out of band.
 
 use super::formae::PROJECT;
-use super::{Answer, Id, json};
+use super::{Id, RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::guard::Caller;
 use crate::openapi::reference;
@@ -63,7 +63,7 @@ fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endp
         .patient()
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let drift = app.control.drift_reports().formation(&principal, &id.into()).await?;
     json(StatusCode::OK, &view(drift))
 }
@@ -73,13 +73,13 @@ async fn show_stack(
     Caller(principal): Caller,
     Id(stack): Id,
     query: Query,
-) -> Answer {
+) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let drift = app.control.drift_reports().stack(&principal, project.as_ref(), &stack).await?;
     json(StatusCode::OK, &stack_view(drift))
 }
 
-async fn show_project(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn show_project(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let drift = app.control.drift_reports().project(&principal, project.as_ref()).await?;
     let is_unread = drift.stacks.iter().any(control::StackDrift::is_incomplete);

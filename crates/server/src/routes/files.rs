@@ -1,6 +1,6 @@
 //! The bytes of files: `/files/upload/base64`, `/files/{file_id}/download` and `…/download/base64`.
 
-use super::{Answer, Id, Reading, detached, json};
+use super::{BodyReader, Id, RouteResult, detached, json};
 use crate::endpoint::Endpoint;
 use crate::guard::Caller;
 use crate::openapi::reference;
@@ -18,7 +18,7 @@ use serde_json::{Map, json};
 /// The most bytes of an upload: base64 takes four for three, and the rest is small.
 const MOST_BODY: usize = MOST_FILE_BYTES / 3 * 4 + (64 << 10);
 
-/// What an upload takes.
+/// The fields of an upload's body.
 const FIELDS: [&str; 7] = ["project_id", "content", "prefix", "filename", "content_type", "metadata", "tags"];
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -72,7 +72,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// The schema of an upload.
 fn upload() -> Json {
-    // What any file has, with its bytes in place of their number.
+    // The fields' schemas are those of creating a file, except for `content`.
     let mut fields = openapi_schemas().shift_remove("file").map(|file| file.create["properties"].clone());
     let fields = FIELDS.map(|name| match (name, &mut fields) {
         ("content", _) | (_, None) => (name, text("Its bytes in base64.")),
@@ -90,16 +90,16 @@ fn text(doc: &str) -> Json {
     json!({ "type": "string", "description": doc })
 }
 
-async fn upload_base64(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::UploadFile, MOST_BODY);
-    let members = reading.read_fields(&app, &principal, request, (&FIELDS, &["content"])).await?;
+async fn upload_base64(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::UploadFile, MOST_BODY);
+    let members = reader.read_fields(&app, &principal, request, &FIELDS, &["content"]).await?;
     let control = app.control.clone();
     let made = detached(async move { control.resources().upload_file(&principal, members).await }).await?;
     json(StatusCode::CREATED, &made)
 }
 
-/// Whatever the bytes are, a browser is to keep them and not to run them.
-async fn download(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+/// Serves the file as an attachment, so that a browser saves it and never runs it.
+async fn download(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let file = app.control.resources().download_file(&principal, &id).await?;
     let mut headers = HeaderMap::new();
     let is_type =
@@ -119,7 +119,7 @@ fn in_header(character: char) -> char {
     if character.is_ascii_alphanumeric() || "._- ".contains(character) { character } else { '_' }
 }
 
-async fn download_base64(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn download_base64(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let file = app.control.resources().download_file(&principal, &id).await?;
     let told = json!({
         "content": BASE64_STANDARD.encode(&file.bytes),

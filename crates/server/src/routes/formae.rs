@@ -1,6 +1,8 @@
 //! `/commands`, `/extract`, `/admin/discover`: the routes of the forma workflow.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. Clients evaluate it and send it as JSON.
 
-use super::{Answer, Reading, command_form, detached, json, large_answer};
+use super::{BodyReader, RouteResult, command_form, detached, json, large_answer};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -179,17 +181,27 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
+async fn submit(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
     if command_form::is_form(request.headers()) {
-        return command_form::submit(&app, principal, &reading, request, &query).await;
+        return command_form::submit(&app, principal, &reader, request, &query).await;
     }
-    let body = reading.read(&app, &principal, request).await?;
+    let body = reader.read(&app, &principal, request).await?;
     run(app, principal, body, &query).await
 }
 
 /// Applies or destroys, as the body says.
-pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand, query: &Query) -> Answer {
+pub(super) async fn run(
+    app: App,
+    principal: Principal,
+    body: wire::FormaCommand,
+    query: &Query,
+) -> RouteResult {
     let options = request_options::of_forma(query, body.forma.as_ref())?;
     request_options::check_restorable(&options, Some(&body))?;
     match body.command {
@@ -236,7 +248,12 @@ pub(super) fn apply_request(
     })
 }
 
-async fn apply(app: &App, principal: Principal, body: wire::FormaCommand, options: RequestOptions) -> Answer {
+async fn apply(
+    app: &App,
+    principal: Principal,
+    body: wire::FormaCommand,
+    options: RequestOptions,
+) -> RouteResult {
     let wanted = (body.simulate, body.plan_out);
     let apply = apply_request(app, &principal, body, options)?;
     match wanted {
@@ -260,9 +277,9 @@ fn decisions_in_plan_file() -> ApiFailure {
     ApiFailure::validation("A plan file cannot include `unknown_outcomes`: send them with `plan`")
 }
 
-async fn discover(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body).or_empty();
-    let body: wire::Discover = reading.read(&app, &principal, request).await?;
+async fn discover(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body).or_empty();
+    let body: wire::Discover = reader.read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let control = app.control.clone();
     let found = detached(async move {
@@ -280,17 +297,17 @@ async fn discover(State(app): State<App>, Caller(principal): Caller, request: Re
         found: found.into_iter().map(view).collect(),
         left_out: left_out
             .into_iter()
-            .map(|(target, it)| wire::LeftOut {
-                type_name: it.type_name.to_string(),
+            .map(|(target, skipped)| wire::LeftOut {
+                type_name: skipped.type_name.to_string(),
                 target,
-                reason: it.failure.message,
+                reason: skipped.failure.message,
             })
             .collect(),
     };
     json(StatusCode::OK, &super::drift::covering(&answer, !answer.left_out.is_empty()))
 }
 
-/// What a parameter chooses; the default if it is not given.
+/// The choice that a query parameter names; the default if it is not given.
 fn chosen<T: Copy + Default>(
     query: &Query,
     parameter: &Parameter,
@@ -303,7 +320,7 @@ fn chosen<T: Copy + Default>(
     })
 }
 
-async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let control::InventoryQuery { project_id, query: wanted } = asked(&query);
     let formats = [
         ("pkl", ExtractFormat::Pkl),
@@ -329,7 +346,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query
     extracted(detached(async move { control.extractor().extract(&principal, wanted).await }).await?)
 }
 
-pub(super) fn extracted(written: control::ExtractedForma) -> Answer {
+pub(super) fn extracted(written: control::ExtractedForma) -> RouteResult {
     let control::ExtractedForma { forma, packages, published, provider_versions } = written;
     let file = |file: ExtractedFile| wire::ExtractedFile { path: file.path, text: file.text };
     let answer = wire::ExtractedForma {
@@ -360,7 +377,7 @@ async fn apply_plan(
     principal: Principal,
     body: wire::FormaCommand,
     options: RequestOptions,
-) -> Answer {
+) -> RouteResult {
     let request = control::ApplyPlanFile {
         project_id: body.project_id.map(ProjectId::from),
         text: body.plan.unwrap_or_default(),
@@ -401,7 +418,7 @@ async fn destroy(
     principal: Principal,
     body: wire::FormaCommand,
     options: RequestOptions,
-) -> Answer {
+) -> RouteResult {
     let is_saved = body.simulate && body.plan_out;
     let destroy = destroy_request(app, &principal, body, options)?;
     if is_saved {
@@ -415,11 +432,16 @@ async fn destroy(
     applied(detached(async move { control.formae().destroy(&principal, &destroy).await }).await?)
 }
 
-async fn graph(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
+async fn graph(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> RouteResult {
     let validate = query.flag(VALIDATE.name, false)?;
     let providers = query.flag(PROVIDERS.name, false)?;
-    let reading = Reading::in_project(Gate::PlanForma, app.options.forma_body);
-    let body: wire::GraphForma = reading.read(&app, &principal, request).await?;
+    let reader = BodyReader::in_project(Gate::PlanForma, app.options.forma_body);
+    let body: wire::GraphForma = reader.read(&app, &principal, request).await?;
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.projects().named(&principal, named.as_ref())?;
     let forma = forma(body.forma, body.places, &project)?;
@@ -454,11 +476,15 @@ fn forma(json: Json, places: Option<Json>, project: &ProjectId) -> Result<Arc<Fo
     Ok(Arc::new(forma))
 }
 
-pub(super) fn applied(applied: control::AppliedForma) -> Answer {
+pub(super) fn applied(applied: control::AppliedForma) -> RouteResult {
     answer(applied.operation.map(|id| id.to_string()), applied.planned, None)
 }
 
-fn answer(command_id: Option<String>, planned: control::PlannedForma, plan_file: Option<String>) -> Answer {
+fn answer(
+    command_id: Option<String>,
+    planned: control::PlannedForma,
+    plan_file: Option<String>,
+) -> RouteResult {
     let status = if command_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     large_answer::of(status, document(command_id, planned, plan_file))
 }

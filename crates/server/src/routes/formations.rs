@@ -1,7 +1,9 @@
 //! `/formations`: the routes of the template workflow.
+//!
+//! A *formation* is one named deployment of a *template*, which is a YAML or JSON document.
 
 use super::formae::{PROVIDERS, SOURCE_ENVIRONMENT};
-use super::{Answer, Id, Reading, detached, json, page};
+use super::{BodyReader, Id, RouteResult, detached, json, page};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -183,14 +185,14 @@ async fn validate(
     Caller(principal): Caller,
     query: Query,
     request: Request,
-) -> Answer {
+) -> RouteResult {
     let offline = query.flag(OFFLINE.name, false)?;
     let providers = query.flag(PROVIDERS.name, false)?;
     if providers && !offline {
         return Err(ApiFailure::validation("`providers` requires `offline`"));
     }
-    let reading = Reading::open(app.options.formation_body);
-    let body: ValidateFormation = reading.read(&app, &principal, request).await?;
+    let reader = BodyReader::open(app.options.formation_body);
+    let body: ValidateFormation = reader.read(&app, &principal, request).await?;
     let sent = SentTemplate::of(Some(&body.template));
     let request = views::validate(body);
     let validation = if providers {
@@ -206,24 +208,29 @@ async fn validate(
     json(StatusCode::OK, &answer)
 }
 
-async fn graph(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::open(app.options.formation_body);
-    let body: GraphFormation = reading.read(&app, &principal, request).await?;
+async fn graph(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::open(app.options.formation_body);
+    let body: GraphFormation = reader.read(&app, &principal, request).await?;
     let sent = SentTemplate::of(Some(&body.template));
     let graph = app.control.templates().graph(&views::template(body.template)).await;
     json(StatusCode::OK, &views::graph(sent.quoted_in_failure(&app, graph).await?))
 }
 
-async fn schema(State(app): State<App>, Caller(_): Caller) -> Answer {
+async fn schema(State(app): State<App>, Caller(_): Caller) -> RouteResult {
     json(StatusCode::OK, &app.control.templates().schema())
 }
 
-async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
+async fn plan(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> RouteResult {
     let strict = query.flag(STRICT.name, false)?;
     let destroy = query.flag(DESTROY.name, false)?;
 
-    let reading = Reading::in_project(Gate::PlanFormation, app.options.formation_body);
-    let body: PlanFormation = reading.read(&app, &principal, request).await?;
+    let reader = BodyReader::in_project(Gate::PlanFormation, app.options.formation_body);
+    let body: PlanFormation = reader.read(&app, &principal, request).await?;
     let options = request_options::of_query(&query)?;
     let formations = app.control.formations();
     if destroy {
@@ -261,15 +268,20 @@ fn formation_to_delete(mut body: PlanFormation) -> Result<StackId, ApiFailure> {
     }
 }
 
-async fn create(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
+async fn create(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> RouteResult {
     let wait = query.flag(WAIT.name, true)?;
-    let reading = Reading::in_project(Gate::CreateFormation, app.options.formation_body);
-    let body: CreateFormation = reading.read(&app, &principal, request).await?;
+    let reader = BodyReader::in_project(Gate::CreateFormation, app.options.formation_body);
+    let body: CreateFormation = reader.read(&app, &principal, request).await?;
     let sent = SentTemplate::of(Some(&body.template));
     let create = views::create(body, request_options::of_query(&query)?)?;
     let control = app.control.clone();
-    let asking = principal.clone();
-    let deploy = detached(async move { control.formations().create(&asking, create).await }).await;
+    let caller = principal.clone();
+    let deploy = detached(async move { control.formations().create(&caller, create).await }).await;
     let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::CREATED).await
 }
@@ -280,16 +292,16 @@ async fn update(
     Id(id): Id,
     query: Query,
     request: Request,
-) -> Answer {
+) -> RouteResult {
     let wait = query.flag(WAIT.name, true)?;
     let id = StackId::from(id);
-    let reading = Reading::new(Gate::UpdateFormation(id.clone()), app.options.formation_body);
-    let body: UpdateFormation = reading.read(&app, &principal, request).await?;
+    let reader = BodyReader::new(Gate::UpdateFormation(id.clone()), app.options.formation_body);
+    let body: UpdateFormation = reader.read(&app, &principal, request).await?;
     let sent = SentTemplate::of(body.template.as_ref());
     let update = views::update(body, request_options::of_query(&query)?)?;
     let control = app.control.clone();
-    let asking = principal.clone();
-    let deploy = detached(async move { control.formations().update(&asking, &id, update).await }).await;
+    let caller = principal.clone();
+    let deploy = detached(async move { control.formations().update(&caller, &id, update).await }).await;
     let deploy = sent.quoted_in_failure(&app, deploy).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }
@@ -302,7 +314,7 @@ pub(super) async fn deployed(
     deploy: Deploy,
     wait: bool,
     status: StatusCode,
-) -> Answer {
+) -> RouteResult {
     if !wait {
         return accepted(&deploy);
     }
@@ -310,12 +322,12 @@ pub(super) async fn deployed(
     json(status, &views::formation(app.control.formation_views().deployed(principal, &deploy).await?))
 }
 
-fn accepted(deploy: &Deploy) -> Answer {
+fn accepted(deploy: &Deploy) -> RouteResult {
     let accepted = OperationAccepted::new(deploy.operation.to_string(), deploy.formation.to_string());
     json(StatusCode::ACCEPTED, &accepted)
 }
 
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
+async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
     let wait = query.flag(WAIT.name, true)?;
     let options = RequestOptions {
         decisions: decisions(&query)?,
@@ -323,9 +335,9 @@ async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, 
         ..request_options::of_query(&query)?
     };
     let control = app.control.clone();
-    let asking = principal.clone();
+    let caller = principal.clone();
     let deploy =
-        detached(async move { control.formations().delete(&asking, &id.into(), &options).await }).await?;
+        detached(async move { control.formations().delete(&caller, &id.into(), &options).await }).await?;
     if !wait {
         return accepted(&deploy);
     }
@@ -356,7 +368,7 @@ fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
     Ok(views::decisions(adopted.chain(discarded).collect::<Result<Vec<_>, ApiFailure>>()?))
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
     if let Some(name) = query.text(NAME.name) {
@@ -369,11 +381,16 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     page(found.items, found.total, slice, views::formation)
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &views::formation(app.control.formation_views().get(&principal, &id.into()).await?))
 }
 
-async fn operations(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
+async fn operations(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    query: Query,
+) -> RouteResult {
     let slice = query.slice()?;
     let found =
         app.control.formation_views().operations(&principal, &id.into(), slice.limit, slice.offset).await?;

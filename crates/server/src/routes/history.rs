@@ -3,7 +3,7 @@
 use super::formae::{
     PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES, applied, shown,
 };
-use super::{Answer, Id, Reading, detached, json, large_answer};
+use super::{BodyReader, Id, RouteResult, detached, json, large_answer};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -81,11 +81,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn plan(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn plan(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     large_answer::of(StatusCode::OK, shown(app.control.history().plan(&principal, &id.into()).await?))
 }
 
-async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn blame(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let address = query.text(ADDRESS.name).ok_or_else(|| ApiFailure::validation("`address` is required"))?;
     let asked = control::BlameQuery {
         project_id: query.text(PROJECT.name).map(ProjectId::from),
@@ -126,8 +126,9 @@ async fn roll_back(
     Caller(principal): Caller,
     query: Query,
     request: Request,
-) -> Answer {
-    let body = Reading::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
+) -> RouteResult {
+    let body =
+        BodyReader::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
     let request = rollback(body, &query)?;
     let control = app.control.clone();
     applied(detached(async move { control.formae().roll_back(&principal, &request).await }).await?)
@@ -150,8 +151,14 @@ pub(super) fn rollback(body: wire::Rollback, query: &Query) -> Result<control::R
     })
 }
 
-async fn rotate(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
-    let body = Reading::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
+async fn rotate(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> RouteResult {
+    let body =
+        BodyReader::in_project(Gate::PlanForma, app.options.body).read(&app, &principal, request).await?;
     let request = rotation(body, &query)?;
     let control = app.control.clone();
     applied(detached(async move { control.formae().rotate(&principal, &request).await }).await?)

@@ -1,7 +1,7 @@
 //! `/stacks`, `/targets`, `/resources`, `/stats`, `/plugins`: the inventory.
 
 use super::formae::{PROJECT, QUERY, asked};
-use super::{Answer, Id, json};
+use super::{Id, RouteResult, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -99,7 +99,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let found = app.control.inventory().stacks(&principal, &asked(&query)).await?;
     let view = |stack: control::InventoryStack| wire::FormaStack {
         id: stack.id,
@@ -112,7 +112,7 @@ async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query)
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let found = app.control.inventory().targets(&principal, &asked(&query)).await?;
     let view = |target: control::InventoryTarget| wire::FormaTarget {
         label: target.label,
@@ -127,7 +127,7 @@ async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn policies(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn policies(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let found = app.control.inventory().policies(&principal, &asked(&query)).await?;
     let view = |policy: control::InventoryPolicy| wire::FormaPolicy {
         label: policy.label,
@@ -149,18 +149,23 @@ async fn sliced_resources(
     Ok(found.into_iter().skip(offset.unwrap_or(0)).take(limit.unwrap_or(usize::MAX)).collect())
 }
 
-async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let found = sliced_resources(&app, &principal, &query).await?;
     json(StatusCode::OK, &found.into_iter().map(resource_view).collect::<Vec<_>>())
 }
 
-async fn summary(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn summary(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let found = sliced_resources(&app, &principal, &query).await?;
     let view = |resource| wire::FormaResource { properties: None, ..resource_view(resource) };
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn resource(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
+async fn resource(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    query: Query,
+) -> RouteResult {
     let found = app.control.inventory().resource(&principal, asked(&query).project_id, &id).await?;
     json(StatusCode::OK, &resource_view(found))
 }
@@ -179,7 +184,7 @@ fn resource_view(resource: control::InventoryResource) -> wire::FormaResource {
     }
 }
 
-async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let stats = app.control.inventory().stats(&principal, asked(&query).project_id).await?;
     let view = wire::Stats {
         stacks: stats.stacks,
@@ -191,7 +196,7 @@ async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) 
     json(StatusCode::OK, &view)
 }
 
-async fn provider_uses(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn provider_uses(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let mut views = Vec::new();
     for (plugin, versions) in
         app.control.inventory().provider_uses(&principal, asked(&query).project_id).await?
@@ -211,15 +216,15 @@ fn by_name(counts: &BTreeMap<impl ToString, u64>) -> BTreeMap<String, u64> {
     counts.iter().map(|(name, count)| (name.to_string(), *count)).collect()
 }
 
-async fn plugins(State(app): State<App>, Caller(_): Caller) -> Answer {
+async fn plugins(State(app): State<App>, Caller(_): Caller) -> RouteResult {
     json(StatusCode::OK, &app.control.types().plugins().iter().map(plugin_view).collect::<Vec<_>>())
 }
 
-async fn plugin(State(app): State<App>, Caller(_): Caller, Id(name): Id) -> Answer {
+async fn plugin(State(app): State<App>, Caller(_): Caller, Id(name): Id) -> RouteResult {
     json(StatusCode::OK, &plugin_view(&app.control.types().plugin(&name)?))
 }
 
-async fn plugin_schema(State(app): State<App>, Caller(_): Caller, Id(name): Id, query: Query) -> Answer {
+async fn plugin_schema(State(app): State<App>, Caller(_): Caller, Id(name): Id, query: Query) -> RouteResult {
     let name = app.control.types().plugin(&name)?.name;
     let source = app.options.schemas.clone();
     let digest = query.text(DIGEST.name).map(str::to_owned);

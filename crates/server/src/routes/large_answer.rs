@@ -1,6 +1,6 @@
 //! Answers that may hold large values.
 
-use super::{Answer, json};
+use super::{RouteResult, json};
 use axum::body::Body;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse as _;
@@ -11,7 +11,7 @@ use formwork_core_model::{Json, string_bytes};
 const LARGE: usize = 8 << 20;
 
 /// A successful answer. A client in this process can take a large one as it is.
-pub(super) fn of(status: StatusCode, value: Json) -> Answer {
+pub(super) fn of(status: StatusCode, value: Json) -> RouteResult {
     if string_bytes(&value) < LARGE {
         return json(status, &value);
     }

@@ -1,6 +1,6 @@
 //! `/logins` and `/whoami`. No response here contains a token (INV-9).
 
-use super::{Answer, Id, json, page};
+use super::{Id, RouteResult, json, page};
 use crate::credential_views as views;
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::guard::Caller;
@@ -55,19 +55,19 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn whoami(State(app): State<App>, Caller(principal): Caller) -> Answer {
+async fn whoami(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
     let identity = app.control.logins().identity(&principal).await?;
     json(StatusCode::OK, &views::identity(principal, identity))
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let actor = query.text(ACTOR.name).map(ActorId::from);
     let found = app.control.logins().list(&principal, actor.as_ref(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |login| views::login(login, &principal))
 }
 
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     app.control.logins().delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -1,6 +1,6 @@
 //! `/lookups`: reads a data source or outputs for a forma that is being evaluated.
 
-use super::{Answer, Reading, detached, json};
+use super::{BodyReader, RouteResult, detached, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -26,9 +26,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::PlanForma, Lookup::MAX_BYTES);
-    let body: wire::LookupRequest = reading.read(&app, &principal, request).await?;
+async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::PlanForma, Lookup::MAX_BYTES);
+    let body: wire::LookupRequest = reader.read(&app, &principal, request).await?;
     let kind = LookupKind::parse(&body.kind)
         .ok_or_else(|| ApiFailure::validation("`kind` must be one of `data`, `stack`, `formation`"))?;
     let recorded = body.recorded;

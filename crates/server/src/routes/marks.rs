@@ -1,7 +1,7 @@
-//! Owner marks on the answers of a resource's own routes: who owns it, and a warning where somebody
-//! changes it past its formation.
+//! Adds to the responses of a resource's own routes the formation that manages it, and a warning if the request
+//! changed it outside that formation.
 
-use super::{Answer, json};
+use super::{RouteResult, json};
 use crate::failure::ApiFailure;
 use crate::router::App;
 use axum::http::{HeaderName, HeaderValue, StatusCode};
@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use formwork_api::{MANAGED_BY, ManagedBy, WARNING};
 use formwork_core_model::{Json, TypeName};
 
-/// What was done to a resource.
+/// The effect of a request on a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Done {
     Shown,
@@ -37,11 +37,14 @@ pub(super) fn marked(
     owner: Option<&ManagedBy>,
     status: StatusCode,
     mut body: Json,
-) -> Answer {
+) -> RouteResult {
     let warning = owner.and_then(|owner| warning(done, owner));
-    // What is not the resource itself (its tags, a record that was made) has no room for a mark.
+    // A body that is not the resource itself, such as its tags, is marked only in the headers.
     let is_resource = done == Done::Deleted || body["id"] == id;
-    if let (Some(owner), Some(members)) = (owner, body.as_object_mut().filter(|_| is_resource)) {
+    if is_resource
+        && let Some(owner) = owner
+        && let Some(members) = body.as_object_mut()
+    {
         members.insert("managed_by".to_owned(), serde_json::json!(owner));
         members.extend(warning.clone().map(|warning| ("warning".to_owned(), Json::from(warning))));
     }

@@ -1,4 +1,4 @@
-//! The routes, by what they are about.
+//! The route handlers, one module for each topic, and their shared helpers for reading bodies and writing responses.
 
 pub(crate) mod audit;
 mod command_form;
@@ -34,7 +34,7 @@ pub(crate) mod tokens;
 pub(crate) mod upkeep;
 pub(crate) mod users;
 
-use crate::body::{self, Refused};
+use crate::body::{self, RejectedBody};
 use crate::context;
 use crate::failure::ApiFailure;
 use crate::query::Slice;
@@ -51,14 +51,14 @@ use serde::de::DeserializeOwned;
 use std::time::Duration;
 use utoipa::PartialSchema;
 
-type Answer = Result<Response, ApiFailure>;
+type RouteResult = Result<Response, ApiFailure>;
 
-/// The gate of a body, by the project that it names, as far as it could be read.
+/// Gives the permission check (*gate*) for a request, from the project that its body names, if any.
 type GateOf = Box<dyn Fn(Option<ProjectId>) -> Gate + Send + Sync>;
 
-/// How a route reads its body. One that is not valid is talked about only to whoever may do what
-/// the route does; for a valid one, the use case decides that first of all.
-struct Reading {
+/// Reads a route's body. The errors of an invalid body are shown only to a caller who has the route's permission.
+/// For a valid body, the use case checks the permission itself.
+struct BodyReader {
     gate: GateOf,
     /// The most bytes.
     limit: usize,
@@ -66,7 +66,7 @@ struct Reading {
     optional: bool,
 }
 
-impl Reading {
+impl BodyReader {
     fn new(gate: Gate, limit: usize) -> Self {
         Self::in_project(move |_| gate.clone(), limit)
     }
@@ -102,7 +102,7 @@ impl Reading {
     where
         T: DeserializeOwned + PartialSchema,
     {
-        // Strangers hold their place no longer than they are given to be answered.
+        // An unauthenticated request holds its permit no longer than its own timeout.
         let within = app.options.body_timeout.min(app.options.stranger_timeout);
         body::shaped(self.json(request, within).await?).map_err(|refused| refused.failure)
     }
@@ -121,7 +121,8 @@ impl Reading {
         app: &App,
         principal: &Principal,
         request: Request,
-        (known, required): (&[&str], &[&str]),
+        known: &[&str],
+        required: &[&str],
     ) -> Result<serde_json::Map<String, Json>, ApiFailure> {
         let body = self.read_any(app, principal, request).await?;
         match fields(body, known, required) {
@@ -135,20 +136,20 @@ impl Reading {
         body::read_json(&parts.headers, body, self.limit, within, self.optional).await
     }
 
-    async fn shaped<T>(&self, app: &App, request: Request) -> Result<T, Refused>
+    async fn shaped<T>(&self, app: &App, request: Request) -> Result<T, RejectedBody>
     where
         T: DeserializeOwned + PartialSchema,
     {
         body::shaped(self.json(request, app.options.body_timeout).await?)
     }
 
-    /// What to answer to a body that was refused.
-    async fn refusal(&self, app: &App, principal: &Principal, refused: Refused) -> ApiFailure {
+    /// The error for an invalid body: a denial if the caller lacks the permission, and otherwise the body's own error.
+    async fn refusal(&self, app: &App, principal: &Principal, refused: RejectedBody) -> ApiFailure {
         let named = refused.read.as_ref().and_then(|body| body["project_id"].as_str()).map(ProjectId::from);
         let control = app.control.clone();
         let principal = principal.clone();
         let gate = (self.gate)(named);
-        // A refusal is written down, also when its client is gone.
+        // Detached, so that a denial is audited even if the client disconnects.
         let gated = async move { Ok(control.gatekeeper().check(&principal, &gate).await) };
         match detached(gated).await {
             // That no project is named is one more thing that is wrong with the body.
@@ -189,9 +190,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Id {
     }
 }
 
-/// Runs a use case that has effects in a task of its own, so that a client that goes away does not
-/// stop it half-way, on a route that goes on to wait: the others do as a whole
-/// ([`guard::admit`](crate::guard::admit)).
+/// Runs a use case in a task of its own, so that a disconnecting client does not stop it half-way. Routes that wait
+/// for an operation need this; [`guard::admit`](crate::guard::admit) detaches other writes as a whole.
 async fn detached<T: Send + 'static>(
     use_case: impl Future<Output = Result<T, ControlError>> + Send + 'static,
 ) -> Result<T, ApiFailure> {
@@ -199,7 +199,7 @@ async fn detached<T: Send + 'static>(
     Ok(done.map_err(|_| ApiFailure::internal("a use case panicked"))??)
 }
 
-fn json(status: StatusCode, body: &impl Serialize) -> Answer {
+fn json(status: StatusCode, body: &impl Serialize) -> RouteResult {
     // Serialised here, so that a fault is an error in the usual shape.
     let bytes =
         serde_json::to_vec(body).map_err(|_| ApiFailure::internal("a response cannot be serialised"))?;
@@ -212,7 +212,7 @@ fn page<T, W: Serialize>(
     total: usize,
     slice: Slice,
     show: impl FnMut(T) -> W,
-) -> Answer {
+) -> RouteResult {
     let number = |value: usize| u64::try_from(value).unwrap_or(u64::MAX);
     let data = items.into_iter().map(show).collect();
     let page = Page { data, total: number(total), limit: number(slice.limit), offset: number(slice.offset) };

@@ -1,6 +1,6 @@
 //! `/operations`: following and stopping what runs.
 
-use super::{Answer, Id, Reading, json};
+use super::{BodyReader, Id, RouteResult, json};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -52,7 +52,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let view = app.control.operations().get(&principal, &id.into()).await?;
     let report = app.control.operations().restore_report(&view.record).await?;
     let emergency = app.control.history().emergency(&view.record).await?;
@@ -69,9 +69,14 @@ async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> 
     json(StatusCode::OK, &operation)
 }
 
-async fn cancel(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
-    let reading = Reading { optional: true, ..Reading::open(app.options.body) };
-    let body: CancelOperation = reading.read(&app, &principal, request).await?;
+async fn cancel(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    request: Request,
+) -> RouteResult {
+    let reader = BodyReader { optional: true, ..BodyReader::open(app.options.body) };
+    let body: CancelOperation = reader.read(&app, &principal, request).await?;
     let id = OperationId::from(id);
     app.control.operations().cancel(&principal, &id, body.force).await?;
     json(StatusCode::ACCEPTED, &views::operation(&app.control.operations().get(&principal, &id).await?))
@@ -83,7 +88,7 @@ async fn events(
     Id(id): Id,
     headers: HeaderMap,
     query: Query,
-) -> Answer {
+) -> RouteResult {
     let id = OperationId::from(id);
     let after = cursor(&headers, &query)?;
     if wants_stream(&headers) {
@@ -95,7 +100,7 @@ async fn events(
     events.truncate(limit);
     // A page that does not end the list needs no look at the operation itself.
     let complete = is_last && app.control.operations().record(&principal, &id).await?.status.is_final() && {
-        // What was written between the two reads would be passed over.
+        // An event written between the two reads would be missed, so read once more.
         let next = events.last().map_or(after, |event| event.sequence);
         app.control.operations().events(&principal, &id, next, 1).await?.is_empty()
     };

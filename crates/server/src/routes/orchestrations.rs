@@ -1,6 +1,6 @@
 //! `/orchestrations/validate`: checking a graph without making an orchestration.
 
-use super::{Answer, Reading, json};
+use super::{BodyReader, RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::guard::Caller;
 use crate::openapi::reference;
@@ -13,10 +13,10 @@ use formwork_control::{Gate, Resources};
 use formwork_core_model::Json;
 use formwork_platform::openapi_schemas;
 
-/// What a check takes: what an orchestration has, without the label of a version.
+/// The fields of the body: those of an orchestration, without the label of a version.
 const FIELDS: [&str; 7] =
     ["project_id", "name", "description", "nodes", "edges", "state_schema", "input_schema"];
-/// What must be there to be checked.
+/// The required fields.
 const REQUIRED: [&str; 2] = ["nodes", "edges"];
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -36,8 +36,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-/// An orchestration of which only the graph must be there. Any value will do: what is wrong with one is
-/// what the answer tells, not a reason to refuse the question. Only the project decides who may ask.
+/// The body's schema. Every field but `project_id` accepts any value, because reporting invalid ones is the route's job.
 fn body() -> Json {
     let mut body = openapi_schemas().shift_remove("orchestration").map(|all| all.create).unwrap_or_default();
     if let Some(properties) = body["properties"].as_object_mut() {
@@ -53,9 +52,9 @@ fn body() -> Json {
     body
 }
 
-async fn validate(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::ValidateOrchestration, app.options.body);
-    let members = reading.read_fields(&app, &principal, request, (&FIELDS, &REQUIRED)).await?;
+async fn validate(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::ValidateOrchestration, app.options.body);
+    let members = reader.read_fields(&app, &principal, request, &FIELDS, &REQUIRED).await?;
     let found = Resources::validate_orchestration(&principal, members)?;
     json(StatusCode::OK, &views::validation(&found))
 }

@@ -1,7 +1,7 @@
 //! `/overview` and `/stacks/{stack}/graph`: views of the state that call no provider.
 
 use super::formae::PROJECT;
-use super::{Answer, Id, drift, json, page, state};
+use super::{Id, RouteResult, drift, json, page, state};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
@@ -68,7 +68,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let found = app.control.overview().stacks(&principal, project.as_ref()).await?;
     let mut overview = wire::Overview::default();
@@ -97,7 +97,7 @@ fn stack(stack: control::StackSummary) -> wire::StackOverview {
     view
 }
 
-async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let filter = control::ResourceFilter {
         project_id: query.text(PROJECT.name).map(ProjectId::from),
@@ -115,7 +115,12 @@ async fn resources(State(app): State<App>, Caller(principal): Caller, query: Que
     })
 }
 
-async fn graph(State(app): State<App>, Caller(principal): Caller, Id(stack): Id, query: Query) -> Answer {
+async fn graph(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(stack): Id,
+    query: Query,
+) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let asked = control::GraphQuery {
         project_id: project.as_ref(),

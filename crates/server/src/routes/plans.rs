@@ -2,7 +2,7 @@
 
 use super::formae::SOURCE_ENVIRONMENT;
 use super::formations::{WAIT, deployed};
-use super::{Answer, Id, Reading, detached, json};
+use super::{BodyReader, Id, RouteResult, detached, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -68,7 +68,7 @@ fn hash(text: &str) -> Result<PlanHash, ApiFailure> {
     text.parse().map_err(|_| ApiFailure::new(WireCode::ResourceNotFound, format!("Plan '{text}' not found.")))
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
     let observe = if query.flag(OBSERVE.name, false)? { ObservePolicy::Live } else { ObservePolicy::Off };
     let options = crate::request_options::of_query(&query)?;
     let saved = app.control.formations().saved_plan(&principal, hash(&id)?, observe, None, &options).await?;
@@ -81,9 +81,9 @@ async fn check(
     Id(id): Id,
     query: Query,
     request: Request,
-) -> Answer {
+) -> RouteResult {
     let hash = hash(&id)?;
-    let body: ApplyPlan = Reading::open(app.options.body).read(&app, &principal, request).await?;
+    let body: ApplyPlan = BodyReader::open(app.options.body).read(&app, &principal, request).await?;
     let options = crate::request_options::of_query(&query)?;
     let name = body.name.as_deref();
     let saved =
@@ -100,11 +100,11 @@ async fn apply(
     Id(id): Id,
     query: Query,
     request: Request,
-) -> Answer {
+) -> RouteResult {
     let wait = query.flag(WAIT.name, true)?;
     let hash = hash(&id)?;
     let body: ApplyPlan =
-        Reading::new(Gate::ApplyPlan(hash), app.options.body).read(&app, &principal, request).await?;
+        BodyReader::new(Gate::ApplyPlan(hash), app.options.body).read(&app, &principal, request).await?;
     let options = crate::request_options::of_query(&query)?;
     let control = app.control.clone();
     let asking = principal.clone();

@@ -1,6 +1,6 @@
 //! `/projects/{project_id}/prices`: a project's whole price list.
 
-use super::{Answer, Id, Reading, detached, json};
+use super::{BodyReader, Id, RouteResult, detached, json};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -60,7 +60,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
     let slice = query.slice()?;
     app.control.projects().get(&principal, &ProjectId::from(id.as_str())).await?;
     let filters = BTreeMap::from([("project_id".to_owned(), id)]);
@@ -88,10 +88,10 @@ async fn set_prices(
     Caller(principal): Caller,
     Id(id): Id,
     request: Request,
-) -> Answer {
+) -> RouteResult {
     let project = ProjectId::from(id);
-    let reading = Reading::new(Gate::SetPrices(project.clone()), app.options.body);
-    let mut members = reading.read_fields(&app, &principal, request, (&["prices"], &["prices"])).await?;
+    let reader = BodyReader::new(Gate::SetPrices(project.clone()), app.options.body);
+    let mut members = reader.read_fields(&app, &principal, request, &["prices"], &["prices"]).await?;
     let Some(Json::Array(prices)) = members.shift_remove("prices") else {
         return Err(ApiFailure::validation("`prices` must be an array"));
     };

@@ -1,6 +1,6 @@
 //! `/progress`: how far a request of the caller is.
 
-use super::{Answer, Id, json};
+use super::{Id, RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -27,7 +27,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// The request of another caller gets the same answer as one that does not exist.
-async fn progress(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn progress(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let Some(progress) = app.recorded.progress(&principal, id) else {
         let message = "This server is answering no request of yours with that id.";
         return Err(ApiFailure::new(WireCode::ResourceNotFound, message));

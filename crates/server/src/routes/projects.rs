@@ -1,6 +1,6 @@
 //! `/projects`: create, read, update and delete projects.
 
-use super::{Answer, Id, Reading, json, page};
+use super::{BodyReader, Id, RouteResult, json, page};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
@@ -59,31 +59,38 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading =
-        Reading::new(Gate::Admin { action: "projects:CreateProject", srn_type: "project" }, app.options.body);
-    let body: CreateProject = reading.read(&app, &principal, request).await?;
+async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::new(
+        Gate::Admin { action: "projects:CreateProject", srn_type: "project" },
+        app.options.body,
+    );
+    let body: CreateProject = reader.read(&app, &principal, request).await?;
     json(StatusCode::CREATED, &views::project(app.control.projects().create(&principal, &body.name).await?))
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.projects().list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::project)
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &views::project(app.control.projects().get(&principal, &id.into()).await?))
 }
 
-async fn update(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+async fn update(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    request: Request,
+) -> RouteResult {
     let id = ProjectId::from(id);
-    let reading = Reading::new(Gate::UpdateProject(id.clone()), app.options.body);
-    let body = reading.read_any(&app, &principal, request).await?;
+    let reader = BodyReader::new(Gate::UpdateProject(id.clone()), app.options.body);
+    let body = reader.read_any(&app, &principal, request).await?;
     json(StatusCode::OK, &views::project(app.control.projects().update(&principal, &id, body).await?))
 }
 
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     app.control.projects().delete(&principal, &id.into()).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

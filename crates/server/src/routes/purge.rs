@@ -1,6 +1,6 @@
 //! `/formations/purge-secret-outputs`: credentials that old records hold, for admins.
 
-use super::{Answer, detached, json};
+use super::{RouteResult, detached, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::guard::Caller;
 use crate::openapi::reference;
@@ -34,7 +34,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn purge(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn purge(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let dry_run = query.flag(DRY_RUN.name, false)?;
     let control = app.control.clone();
     let purge =

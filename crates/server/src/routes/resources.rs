@@ -2,7 +2,7 @@
 //! the same rules as templates.
 
 use super::marks::{Done, marked, marked_empty, owner};
-use super::{Answer, Reading, detached, json, page};
+use super::{BodyReader, RouteResult, detached, json, page};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -32,11 +32,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 fn of_type(route: &'static RestRoute) -> Vec<Endpoint> {
-    let mut all: Vec<Endpoint> = creation(route).into_iter().collect();
-    all.extend([listing(route), showing(route)]);
-    all.extend(updates(route));
+    let mut all: Vec<Endpoint> = create_endpoint(route).into_iter().collect();
+    all.extend([list_endpoint(route), get_endpoint(route)]);
+    all.extend(update_endpoints(route));
     all.extend(deletion(route));
-    all.extend(route.actions.iter().map(|action| acting(route, action)));
+    all.extend(route.actions.iter().map(|action| action_endpoint(route, action)));
     all
 }
 
@@ -48,8 +48,8 @@ fn shown(route: &RestRoute) -> Json {
     reference(&type_schema(route.type_name, ""))
 }
 
-fn creation(route: &'static RestRoute) -> Option<Endpoint> {
-    let handler = post(move |State(app), Caller(principal), ids: Ids, request: Request| {
+fn create_endpoint(route: &'static RestRoute) -> Option<Endpoint> {
+    let handler = post(move |State(app), Caller(principal), ids: PathIds, request: Request| {
         create(app, principal, route, ids, request)
     });
     let made = endpoint(route, Method::POST, route.path, route.create?, handler)
@@ -59,11 +59,11 @@ fn creation(route: &'static RestRoute) -> Option<Endpoint> {
     Some(if route.answers_existing { made.answers(200, shown(route)) } else { made })
 }
 
-fn listing(route: &'static RestRoute) -> Endpoint {
-    let handler = get(move |State(app), Caller(principal), ids: Ids, query: Query| {
+fn list_endpoint(route: &'static RestRoute) -> Endpoint {
+    let handler = get(move |State(app), Caller(principal), ids: PathIds, query: Query| {
         list(app, principal, route, ids, query)
     });
-    // What the path says is no filter.
+    // The parent's id comes from the path, so it is not a query parameter.
     let filters =
         route.list_filters.iter().filter(|name| route.parent.is_none_or(|parent| parent.property != **name));
     endpoint(route, Method::GET, route.path, route.list, handler)
@@ -78,12 +78,12 @@ fn filter_kind(name: &str) -> &'static str {
     if name.starts_with("include_") { "boolean" } else { "string" }
 }
 
-fn showing(route: &'static RestRoute) -> Endpoint {
-    let handler = get(move |State(app), Caller(principal), ids: Ids| show(app, principal, route, ids));
+fn get_endpoint(route: &'static RestRoute) -> Endpoint {
+    let handler = get(move |State(app), Caller(principal), ids: PathIds| show(app, principal, route, ids));
     endpoint(route, Method::GET, &item(route), route.get, handler).answers(200, shown(route)).refuses(&[404])
 }
 
-fn updates(route: &'static RestRoute) -> Vec<Endpoint> {
+fn update_endpoints(route: &'static RestRoute) -> Vec<Endpoint> {
     let Some(operation) = route.update else { return Vec::new() };
     let path = format!("{}{}", item(route), route.update_suffix);
     let of_mode = |mode: &'static UpdateMode| {
@@ -91,7 +91,7 @@ fn updates(route: &'static RestRoute) -> Vec<Endpoint> {
             UpdateMode::Put => (Method::PUT, MethodFilter::PUT, "Put"),
             UpdateMode::Patch => (Method::PATCH, MethodFilter::PATCH, "Patch"),
         };
-        let handler = on(filter, move |State(app), Caller(principal), ids: Ids, request: Request| {
+        let handler = on(filter, move |State(app), Caller(principal), ids: PathIds, request: Request| {
             update(app, principal, route, ids, request)
         });
         let mut endpoint = endpoint(route, method, &path, operation, handler)
@@ -108,7 +108,7 @@ fn updates(route: &'static RestRoute) -> Vec<Endpoint> {
 }
 
 fn deletion(route: &'static RestRoute) -> Option<Endpoint> {
-    let handler = delete(move |State(app), Caller(principal), ids: Ids, query: Query| {
+    let handler = delete(move |State(app), Caller(principal), ids: PathIds, query: Query| {
         destroy(app, principal, route, ids, query)
     });
     let deletion = endpoint(route, Method::DELETE, &item(route), route.delete?, handler)
@@ -120,9 +120,9 @@ fn deletion(route: &'static RestRoute) -> Option<Endpoint> {
     })
 }
 
-fn acting(route: &'static RestRoute, action: &'static RestAction) -> Endpoint {
+fn action_endpoint(route: &'static RestRoute, action: &'static RestAction) -> Endpoint {
     if let Some(listed) = &action.lists {
-        return listing_related(route, action, listed);
+        return list_related_endpoint(route, action, listed);
     }
     let (method, filter) = match action.method {
         ActionMethod::Get | ActionMethod::Reveal => (Method::GET, MethodFilter::GET),
@@ -131,8 +131,8 @@ fn acting(route: &'static RestRoute, action: &'static RestAction) -> Endpoint {
         ActionMethod::Patch => (Method::PATCH, MethodFilter::PATCH),
         ActionMethod::Delete => (Method::DELETE, MethodFilter::DELETE),
     };
-    let handler = on(filter, move |State(app), Caller(principal), ids: Ids, request: Request| {
-        act(app, principal, (route, action), ids, request)
+    let handler = on(filter, move |State(app), Caller(principal), ids: PathIds, request: Request| {
+        act(app, principal, route, action, ids, request)
     });
     let path = format!("{}/{}", item(route), action.path);
     let endpoint = endpoint(route, method, &path, action.operation, handler)
@@ -145,14 +145,14 @@ fn acting(route: &'static RestRoute, action: &'static RestAction) -> Endpoint {
     }
 }
 
-/// The route of a page of what names an item.
-fn listing_related(
+/// The route that lists the objects which refer to an item.
+fn list_related_endpoint(
     route: &'static RestRoute,
     action: &'static RestAction,
     listed: &'static Listed,
 ) -> Endpoint {
-    let handler = get(move |State(app), Caller(principal), ids: Ids, query: Query| {
-        list_related(app, principal, route, (action, listed), ids, query)
+    let handler = get(move |State(app), Caller(principal), ids: PathIds, query: Query| {
+        list_related(app, principal, route, action, listed, ids, query)
     });
     let item_schema = type_schema(listed.type_name, "");
     let schema = if listed.as_tree {
@@ -231,13 +231,19 @@ fn words(operation: &str) -> String {
     text
 }
 
-async fn create(app: App, principal: Principal, route: &RestRoute, ids: Ids, request: Request) -> Answer {
+async fn create(
+    app: App,
+    principal: Principal,
+    route: &RestRoute,
+    ids: PathIds,
+    request: Request,
+) -> RouteResult {
     let parent = ids.parent(&app, &principal, route, None).await?;
     let type_name = TypeName::from(route.type_name);
     let making = type_name.clone();
     let of_parent = parent.as_ref().and_then(|parent| parent.project.clone());
     let gate = move |named| Gate::CreateResource(making.clone(), of_parent.clone().or(named));
-    let mut body = Reading::in_project(gate, app.options.body).read_any(&app, &principal, request).await?;
+    let mut body = BodyReader::in_project(gate, app.options.body).read_any(&app, &principal, request).await?;
     if let Some(parent) = parent {
         parent.complete(&mut body)?;
     }
@@ -249,7 +255,7 @@ async fn create(app: App, principal: Principal, route: &RestRoute, ids: Ids, req
     json(StatusCode::from_u16(status).unwrap_or(StatusCode::CREATED), &made.shown)
 }
 
-async fn list(app: App, principal: Principal, route: &RestRoute, ids: Ids, query: Query) -> Answer {
+async fn list(app: App, principal: Principal, route: &RestRoute, ids: PathIds, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let mut filters = query.filters();
     let parent = ids.parent(&app, &principal, route, None).await?;
@@ -272,10 +278,11 @@ async fn list_related(
     app: App,
     principal: Principal,
     route: &RestRoute,
-    (action, listed): (&RestAction, &Listed),
-    ids: Ids,
+    action: &RestAction,
+    listed: &Listed,
+    ids: PathIds,
     query: Query,
-) -> Answer {
+) -> RouteResult {
     let slice = query.slice()?;
     let id = ids.item(&app, &principal, route).await?;
     let type_name = TypeName::from(route.type_name);
@@ -284,7 +291,7 @@ async fn list_related(
     page(found.items, found.total, slice, |item| item)
 }
 
-async fn show(app: App, principal: Principal, route: &RestRoute, ids: Ids) -> Answer {
+async fn show(app: App, principal: Principal, route: &RestRoute, ids: PathIds) -> RouteResult {
     let ids = ids.with_version_id(&app, &principal, route).await?;
     let id = ids.item(&app, &principal, route).await?;
     let type_name = TypeName::from(route.type_name);
@@ -309,11 +316,17 @@ async fn add_key_status(app: &App, route: &RestRoute, shown: &mut Json) -> Resul
     Ok(())
 }
 
-async fn update(app: App, principal: Principal, route: &RestRoute, ids: Ids, request: Request) -> Answer {
+async fn update(
+    app: App,
+    principal: Principal,
+    route: &RestRoute,
+    ids: PathIds,
+    request: Request,
+) -> RouteResult {
     let type_name = TypeName::from(route.type_name);
     let id = ids.item(&app, &principal, route).await?.to_owned();
     let gate = Gate::UpdateResource(type_name.clone(), id.clone());
-    let body = Reading::new(gate, app.options.body).read_any(&app, &principal, request).await?;
+    let body = BodyReader::new(gate, app.options.body).read_any(&app, &principal, request).await?;
     let owner = owner(&app, &type_name, &id).await?;
     let of = id.clone();
     let control = app.control.clone();
@@ -323,7 +336,13 @@ async fn update(app: App, principal: Principal, route: &RestRoute, ids: Ids, req
     marked(Done::Changed, &of, owner.as_ref(), StatusCode::OK, changed)
 }
 
-async fn destroy(app: App, principal: Principal, route: &RestRoute, ids: Ids, query: Query) -> Answer {
+async fn destroy(
+    app: App,
+    principal: Principal,
+    route: &RestRoute,
+    ids: PathIds,
+    query: Query,
+) -> RouteResult {
     let force = query.flag(FORCE.name, false)?;
     let type_name = TypeName::from(route.type_name);
     let id = ids.item(&app, &principal, route).await?.to_owned();
@@ -342,10 +361,11 @@ async fn destroy(app: App, principal: Principal, route: &RestRoute, ids: Ids, qu
 async fn act(
     app: App,
     principal: Principal,
-    (route, action): (&RestRoute, &'static RestAction),
-    ids: Ids,
+    route: &RestRoute,
+    action: &'static RestAction,
+    ids: PathIds,
     request: Request,
-) -> Answer {
+) -> RouteResult {
     let type_name = TypeName::from(route.type_name);
     let ids = ids.with_version_id(&app, &principal, route).await?;
     let id = ids.item(&app, &principal, route).await?.to_owned();
@@ -353,11 +373,11 @@ async fn act(
         None => Json::Null,
         Some((_, optional)) => {
             let gate = Gate::ActOnResource(type_name.clone(), id.clone(), action);
-            let reading = Reading { optional, ..Reading::new(gate, app.options.body) };
-            reading.read_any(&app, &principal, request).await?
+            let reader = BodyReader { optional, ..BodyReader::new(gate, app.options.body) };
+            reader.read_any(&app, &principal, request).await?
         }
     };
-    // What only shows something changes nothing that a formation could undo.
+    // A read-only action changes nothing that a formation could undo, so it needs no warning.
     let owner = if action.only_shows() { None } else { owner(&app, &type_name, &id).await? };
     let of = id.clone();
     let control = app.control.clone();
@@ -369,7 +389,7 @@ async fn act(
 }
 
 /// The ids in a path, by parameter. Those that are not even text are not among them.
-struct Ids(BTreeMap<String, String>);
+struct PathIds(BTreeMap<String, String>);
 
 /// The item whose collection the path goes through.
 struct Parent {
@@ -378,7 +398,7 @@ struct Parent {
     project: Option<ProjectId>,
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for Ids {
+impl<S: Send + Sync> FromRequestParts<S> for PathIds {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Infallible> {
@@ -387,7 +407,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Ids {
     }
 }
 
-impl Ids {
+impl PathIds {
     fn get(&self, parameter: &str) -> Result<&str, ApiFailure> {
         let missing = || ApiFailure::new(WireCode::ResourceNotFound, "There is no such resource.");
         self.0.get(parameter).map(String::as_str).ok_or_else(missing)
@@ -437,7 +457,7 @@ impl Ids {
 }
 
 impl Parent {
-    /// Adds to a body what the path says.
+    /// Adds the parent's id and project to a body. Fails if the body names another parent.
     fn complete(self, body: &mut Json) -> Result<(), ApiFailure> {
         let Some(members) = body.as_object_mut() else { return Ok(()) };
         let named = members.entry(self.property).or_insert_with(|| self.id.clone().into());

@@ -1,7 +1,7 @@
-//! `/reviews` and `/approval-requirements`.
+//! `/reviews` and `/approval-requirements`: plans that wait for approval, and the stacks that require it.
 
 use super::formae::{self, PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES};
-use super::{Answer, Id, Reading, detached, history, json, large_answer, page, state};
+use super::{BodyReader, Id, RouteResult, detached, history, json, large_answer, page, state};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -121,9 +121,14 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
+async fn submit(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> RouteResult {
     let mut body: wire::SubmitReview =
-        Reading::open(app.options.forma_body).read(&app, &principal, request).await?;
+        BodyReader::open(app.options.forma_body).read(&app, &principal, request).await?;
     let plan_hash = views::plan_hash(body.plan_hash.take())?;
     let source = body.source.take().unwrap_or_default();
     let is_unchanged = body.unchanged;
@@ -179,21 +184,28 @@ fn proposal(
     };
     let changes = [
         body.command.map(command),
-        body.state_move.map(|it| state::move_request(it, query).map(Proposal::Move)),
-        body.state_remove.map(|it| state::remove_request(it, query).map(Proposal::Forget)),
-        body.rollback.map(|it| history::rollback(it, query).map(Proposal::RollBack)),
+        body.state_move.map(|state_move| state::move_request(state_move, query).map(Proposal::Move)),
+        body.state_remove.map(|removal| state::remove_request(removal, query).map(Proposal::Forget)),
+        body.rollback.map(|earlier| history::rollback(earlier, query).map(Proposal::RollBack)),
         body.rotation.map(|rotation| history::rotation(rotation, query).map(Proposal::Rotate)),
-        body.template
-            .map(|it| Ok(Proposal::Deploy { plan: views::plan(it, options.clone()), name: body.name })),
+        body.template.map(|template| {
+            Ok(Proposal::Deploy { plan: views::plan(template, options.clone()), name: body.name })
+        }),
         body.delete_formation.map(|id| Ok(Proposal::DeleteFormation { id: id.into(), options })),
-        body.lift.map(|it| {
-            let relaxed = Requirement { allow_self: it.allow_self, approvers: it.approvers };
+        body.lift.map(|lift| {
+            let relaxed = Requirement { allow_self: lift.allow_self, approvers: lift.approvers };
             let remaining = (relaxed != Requirement::default()).then_some(relaxed);
-            Ok(Proposal::Lift { project_id: it.project_id.map(ProjectId::from), stack: it.stack, remaining })
+            Ok(Proposal::Lift {
+                project_id: lift.project_id.map(ProjectId::from),
+                stack: lift.stack,
+                remaining,
+            })
         }),
     ];
     let mut given = changes.into_iter().flatten();
-    given.next().filter(|_| given.next().is_none()).ok_or_else(|| {
+    let first = given.next();
+    let only = if given.next().is_none() { first } else { None };
+    only.ok_or_else(|| {
         ApiFailure::validation(
             "A review needs exactly one of `command`, `state_move`, `state_remove`, `rollback`, `rotation`, \
              `template`, `delete_formation` and `lift`",
@@ -201,13 +213,15 @@ fn proposal(
     })?
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let status =
-        query.text(STATUS.name).map(|it| serde_json::from_value(it.into())).transpose().map_err(|_| {
-            ApiFailure::validation(
-                "`status` must be `pending`, `approved`, `rejected`, `applied` or `outdated`",
-            )
-        })?;
+        query.text(STATUS.name).map(|text| serde_json::from_value(text.into())).transpose().map_err(
+            |_| {
+                ApiFailure::validation(
+                    "`status` must be `pending`, `approved`, `rejected`, `applied` or `outdated`",
+                )
+            },
+        )?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let slice = query.slice()?;
     let filter = control::ReviewFilter {
@@ -220,20 +234,30 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     page(found.items, found.total, slice, |review| view(&app, review))
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     answer(&app, StatusCode::OK, app.control.reviews().get(&principal, &id).await?)
 }
 
-async fn approve(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+async fn approve(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    request: Request,
+) -> RouteResult {
     let body: wire::DecideReview =
-        Reading::open(app.options.body).or_empty().read(&app, &principal, request).await?;
+        BodyReader::open(app.options.body).or_empty().read(&app, &principal, request).await?;
     let hash = views::plan_hash(body.plan_hash)?;
     answer(&app, StatusCode::OK, app.control.reviews().approve(&principal, &id, body.comment, hash).await?)
 }
 
-async fn reject(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+async fn reject(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    request: Request,
+) -> RouteResult {
     let body: wire::DecideReview =
-        Reading::open(app.options.body).or_empty().read(&app, &principal, request).await?;
+        BodyReader::open(app.options.body).or_empty().read(&app, &principal, request).await?;
     answer(&app, StatusCode::OK, app.control.reviews().reject(&principal, &id, body.comment).await?)
 }
 
@@ -243,10 +267,10 @@ async fn apply(
     Id(id): Id,
     query: Query,
     request: Request,
-) -> Answer {
+) -> RouteResult {
     let has_chosen_project = Query::default_project(request.uri())?.is_some();
     let body: wire::SubmitReview =
-        Reading::open(app.options.forma_body).or_empty().read(&app, &principal, request).await?;
+        BodyReader::open(app.options.forma_body).or_empty().read(&app, &principal, request).await?;
     let compares = query.flag(COMPARE.name, false)? || body.command.is_some() || body.template.is_some();
     let mut source = if compares { Some(proposal(&app, &principal, body, &query)?) } else { None };
     // Only a source without any choice of a project is compared in the review's own.
@@ -274,7 +298,7 @@ async fn apply(
     answer(&app, if dry_run { StatusCode::OK } else { StatusCode::ACCEPTED }, review)
 }
 
-async fn required(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn required(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let view = |(stack, requirement): (String, Requirement)| {
         let mut view = wire::ApprovalRequirement::default();
@@ -287,9 +311,9 @@ async fn required(State(app): State<App>, Caller(principal): Caller, query: Quer
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn require(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+async fn require(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let body: wire::ApprovalRequirement =
-        Reading::open(app.options.body).read(&app, &principal, request).await?;
+        BodyReader::open(app.options.body).read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let requirement = Requirement { allow_self: body.allow_self, approvers: body.approvers };
     let warning =
@@ -314,7 +338,7 @@ fn in_ascii(text: &str) -> String {
     ascii
 }
 
-fn answer(app: &App, status: StatusCode, mut review: control::Review) -> Answer {
+fn answer(app: &App, status: StatusCode, mut review: control::Review) -> RouteResult {
     // The plan may be large, and converting would copy it.
     let mut plan = review.plan.take().unwrap_or_default();
     // A review keeps its plan as it was sent at submission, perhaps by an earlier release.

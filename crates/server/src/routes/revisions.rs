@@ -1,6 +1,6 @@
 //! `/formations/{formation_id}/revisions`: what its deploys applied.
 
-use super::{Answer, Id, json, page};
+use super::{Id, RouteResult, json, page};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -38,7 +38,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let found =
         app.control.formation_views().revisions(&principal, &id.into(), slice.limit, slice.offset).await?;
@@ -49,8 +49,8 @@ async fn show(
     State(app): State<App>,
     Caller(principal): Caller,
     ids: Result<Path<(String, String)>, axum::extract::rejection::PathRejection>,
-) -> Answer {
-    // What is no number, or not even text, names nothing.
+) -> RouteResult {
+    // A malformed id is reported as a missing revision.
     let missing = || ApiFailure::new(WireCode::ResourceNotFound, "There is no such revision.");
     let Path((formation, number)) = ids.map_err(|_| missing())?;
     let number = number.parse().map_err(|_| missing())?;

@@ -1,7 +1,7 @@
-//! `/rules`.
+//! `/rules` and `/rule-tests`: the stored rules that every plan must pass, and trying a rule on past plans.
 
 use super::formae::PROJECT;
-use super::{Answer, Id, Reading, json};
+use super::{BodyReader, Id, RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::guard::Caller;
 use crate::openapi::{list_of, reference};
@@ -49,15 +49,15 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let found = app.control.rules().list(&principal, project.as_ref()).await?;
     json(StatusCode::OK, &found.into_iter().map(|(name, rule)| view(name, rule)).collect::<Vec<_>>())
 }
 
-async fn store(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::new(Gate::Admin { action: STORE, srn_type: "rule" }, app.options.body);
-    let body: wire::StoreRule = reading.read(&app, &principal, request).await?;
+async fn store(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::new(Gate::Admin { action: STORE, srn_type: "rule" }, app.options.body);
+    let body: wire::StoreRule = reader.read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let (rule, warnings) =
         app.control.rules().store(&principal, project.as_ref(), &body.name, body.source).await?;
@@ -66,14 +66,19 @@ async fn store(State(app): State<App>, Caller(principal): Caller, request: Reque
     json(StatusCode::OK, &stored)
 }
 
-async fn remove(State(app): State<App>, Caller(principal): Caller, Id(name): Id, query: Query) -> Answer {
+async fn remove(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(name): Id,
+    query: Query,
+) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     app.control.rules().remove(&principal, project.as_ref(), &name).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-async fn test(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let body: wire::TestRule = Reading::open(app.options.body).read(&app, &principal, request).await?;
+async fn test(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let body: wire::TestRule = BodyReader::open(app.options.body).read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let limit = body.limit.unwrap_or(TESTED);
     let replay =

@@ -1,7 +1,7 @@
 //! `/state` and `/outputs`: the state of formae, and the outputs of their stacks.
 
 use super::formae::{PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, applied};
-use super::{Answer, Reading, detached, json};
+use super::{BodyReader, RouteResult, detached, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -103,7 +103,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let address = query.text(ADDRESS.name);
     let found = match query.text(FORMATION.name) {
@@ -128,9 +128,14 @@ pub(super) fn entry(entry: control::StateEntry) -> wire::StateEntry {
     view
 }
 
-async fn remove(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
-    let body: wire::StateCommand = reading.read(&app, &principal, request).await?;
+async fn remove(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
+    let body: wire::StateCommand = reader.read(&app, &principal, request).await?;
     let request = remove_request(body, &query)?;
     let control = app.control.clone();
     applied(detached(async move { control.state().forget_resources(&principal, &request).await }).await?)
@@ -141,9 +146,9 @@ async fn move_resource(
     Caller(principal): Caller,
     query: Query,
     request: Request,
-) -> Answer {
-    let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
-    let body: wire::StateMove = reading.read(&app, &principal, request).await?;
+) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
+    let body: wire::StateMove = reader.read(&app, &principal, request).await?;
     let request = move_request(body, &query)?;
     let control = app.control.clone();
     applied(detached(async move { control.state().move_resource(&principal, &request).await }).await?)
@@ -185,7 +190,7 @@ pub(super) fn move_request(
     })
 }
 
-async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let found = app.control.state().outputs(&principal, project.as_ref()).await?;
     let view = |found: control::StackOutputs| {
@@ -202,7 +207,7 @@ async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn secret_output(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn secret_output(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let (Some(stack), Some(name)) = (query.text(STACK.name), query.text(OUTPUT.name)) else {
         return Err(ApiFailure::validation("`stack` and `name` are required"));

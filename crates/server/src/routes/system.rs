@@ -1,6 +1,6 @@
 //! The server itself: whether it is there and ready, its metrics, and what its API is.
 
-use super::{Answer, json};
+use super::{RouteResult, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::{Caller, KEY_ROTATED};
@@ -54,12 +54,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 /// Says nothing that a stranger could use.
-async fn health() -> Answer {
+async fn health() -> RouteResult {
     json(StatusCode::OK, &serde_json::json!({ "status": "ok", "version": env!("CARGO_PKG_VERSION") }))
 }
 
 /// The cause of a failure is only logged, since anyone may ask.
-async fn ready(State(app): State<App>) -> Answer {
+async fn ready(State(app): State<App>) -> RouteResult {
     let reason = match tokio::time::timeout(PROBE, app.control.instance().probe_store()).await {
         _ if app.options.shutdown.is_triggered() => "The server is stopping",
         Ok(Ok(false)) => KEY_ROTATED,
@@ -73,7 +73,7 @@ async fn ready(State(app): State<App>) -> Answer {
     Err(ApiFailure::rejected(StatusCode::SERVICE_UNAVAILABLE, reason))
 }
 
-async fn metrics(State(app): State<App>, Caller(principal): Caller) -> Answer {
+async fn metrics(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
     let vitals = app.control.monitoring().vitals(&principal).await?;
     let Some(monitor) = &app.options.monitor else {
         let message = "This process has no metrics: they need `formwork server start`, built with the feature `telemetry`";
@@ -83,6 +83,6 @@ async fn metrics(State(app): State<App>, Caller(principal): Caller) -> Answer {
         .into_response())
 }
 
-async fn document(State(app): State<App>) -> Answer {
+async fn document(State(app): State<App>) -> RouteResult {
     json(StatusCode::OK, &document_of(&app.options.extensions.table()))
 }

@@ -1,7 +1,7 @@
 //! `/extract/terraform`: the forma that declares the objects of a Terraform state. `/export/terraform`: the reverse.
 
 use super::formae::{PROJECT, extracted};
-use super::{Answer, Reading, detached, json};
+use super::{BodyReader, RouteResult, detached, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -52,9 +52,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn extract(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
-    let body: wire::TerraformExtract = reading.read(&app, &principal, request).await?;
+async fn extract(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::ApplyForma, app.options.forma_body);
+    let body: wire::TerraformExtract = reader.read(&app, &principal, request).await?;
     let target = |target: wire::TerraformTarget| FoundTarget {
         label: target.label.as_str().into(),
         namespace: target.namespace.into(),
@@ -83,7 +83,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, request: Req
     )
 }
 
-async fn export(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn export(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let Some(stack) = query.text(STACK.name) else {
         return Err(ApiFailure::validation("`stack` is required"));

@@ -1,6 +1,6 @@
 //! `/tokens`: bearer tokens. Creating one is the only answer with its plaintext (INV-9).
 
-use super::{Answer, Id, Reading, json, page};
+use super::{BodyReader, Id, RouteResult, json, page};
 use crate::credential_views::{token, warn_of_ended};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::guard::Caller;
@@ -43,9 +43,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::CreateToken, app.options.body);
-    let body: IssueToken = reading.read(&app, &principal, request).await?;
+async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::CreateToken, app.options.body);
+    let body: IssueToken = reader.read(&app, &principal, request).await?;
     let new = NewToken {
         name: body.name,
         project_id: body.project_id.map(Into::into),
@@ -59,7 +59,7 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
     json(StatusCode::CREATED, &shown)
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.tokens().list(&principal, slice.limit, slice.offset).await?;
     let mut shown = Vec::with_capacity(found.items.len());
@@ -70,7 +70,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     page(shown, found.total, slice, |item| item)
 }
 
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let ended = app.control.tokens().delete(&principal, &id).await?;
     Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))
 }

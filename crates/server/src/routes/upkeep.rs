@@ -1,7 +1,7 @@
-//! `/admin/{synchronize,check-ttl,reap}` and `/stacks/{stack}/reconcile`: now what an agent does by itself.
+//! `/admin/{synchronize,check-ttl,reap}` and `/stacks/{stack}/reconcile`: run the server's background jobs on demand.
 
 use super::formae::PROJECT;
-use super::{Answer, Id, Reading, detached, drift, json};
+use super::{BodyReader, Id, RouteResult, detached, drift, json};
 use crate::endpoint::Endpoint;
 use crate::guard::Caller;
 use crate::openapi::{list_of, reference};
@@ -73,11 +73,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn synchronize(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::PlanForma, app.options.forma_body).or_empty();
-    let body: wire::Synchronize = reading.read(&app, &principal, request).await?;
+async fn synchronize(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = BodyReader::in_project(Gate::PlanForma, app.options.forma_body).or_empty();
+    let body: wire::Synchronize = reader.read(&app, &principal, request).await?;
     let wanted = control::Synchronize { project_id: body.project_id.map(ProjectId::from), query: body.query };
-    // Whoever goes away has no need of it any more: nothing is half done.
+    // Not detached: a sync that is cancelled leaves nothing half done.
     let seen = app.control.sync().synchronize(&principal, &wanted).await?;
     let is_incomplete = seen.is_incomplete();
     json(StatusCode::OK, &drift::covering(&view(seen), is_incomplete))
@@ -104,14 +104,14 @@ fn unseen(unseen: control::SkippedObjects) -> wire::Unseen {
         control::SkipScope::Stack(name) => ("stack", name),
         control::SkipScope::Namespace(name) => ("namespace", name),
         control::SkipScope::Type(name) => ("type", name),
-        // What lives nowhere in particular is named by whose it is.
+        // Objects without a target are reported by their namespace.
         control::SkipScope::Target(name, namespace) if name.is_empty() => ("namespace", namespace),
         control::SkipScope::Target(name, _) => ("target", name),
     };
     wire::Unseen { what: what.to_owned(), name, resources: unseen.resources as u64, reason: unseen.reason }
 }
 
-async fn check_ttl(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn check_ttl(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
     let acted =
@@ -127,7 +127,12 @@ async fn check_ttl(State(app): State<App>, Caller(principal): Caller, query: Que
     json(StatusCode::OK, &acted.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn reconcile(State(app): State<App>, Caller(principal): Caller, Id(stack): Id, query: Query) -> Answer {
+async fn reconcile(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(stack): Id,
+    query: Query,
+) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
     let begun =
@@ -139,13 +144,13 @@ async fn reconcile(State(app): State<App>, Caller(principal): Caller, Id(stack):
     json(status, &wire::StackReconciled { command_id: begun.map(|id| id.to_string()) })
 }
 
-async fn reap(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn reap(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
     let reaping = detached(async move { control.reaper().reap(&principal, project.as_ref()).await }).await?;
-    let view = |it: control::ReapReport| wire::TargetsReaped {
-        targets: it.targets,
-        command_id: Some(it.operation.to_string()),
+    let view = |report: control::ReapReport| wire::TargetsReaped {
+        targets: report.targets,
+        command_id: Some(report.operation.to_string()),
     };
     json(StatusCode::OK, &reaping.map(view).unwrap_or_default())
 }

@@ -1,6 +1,6 @@
 //! `/users` and `/service-accounts`. Only the response to a login contains its token (INV-9).
 
-use super::{Answer, Id, Reading, json, page};
+use super::{BodyReader, Id, RouteResult, json, page};
 use crate::credential_views::{user as shown, warn_of_ended, warn_of_kept};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::guard::Caller;
@@ -44,7 +44,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     all
 }
 
-/// What whoever can't log in yet may do.
+/// The routes that need no credential.
 fn public() -> Vec<Endpoint> {
     vec![
         Endpoint::new(
@@ -130,32 +130,31 @@ fn administration() -> Vec<Endpoint> {
 /// The most bytes of a body with a name and a password.
 const CREDENTIALS_BODY: usize = 8 << 10;
 
-/// Anybody who can reach the server may log in; only who has the data directory may say who the
-/// first user is. They come over its socket, or bring its token.
-async fn bootstrap(State(app): State<App>, peer: Peer, request: Request) -> Answer {
+/// Creates the first user. The caller must come over the data directory's socket, or bring an admin's token.
+async fn bootstrap(State(app): State<App>, peer: Peer, request: Request) -> RouteResult {
     let caller = guard::caller(&app, request.headers()).await;
     if !peer.is_owner() || request.headers().contains_key(axum::http::header::AUTHORIZATION) {
         let gate = Gate::Admin { action: "users:CreateUser", srn_type: "user" };
         app.control.gatekeeper().check(&caller?.0, &gate).await?;
     }
-    let body: Credentials = Reading::open(CREDENTIALS_BODY).read_open(&app, request).await?;
+    let body: Credentials = BodyReader::open(CREDENTIALS_BODY).read_open(&app, request).await?;
     let user = app.control.users().bootstrap(&body.username, Secret::new(body.password)).await?;
     json(StatusCode::CREATED, &shown(user))
 }
 
-async fn login(State(app): State<App>, Source(source): Source, request: Request) -> Answer {
-    let body: Credentials = Reading::open(CREDENTIALS_BODY).read_open(&app, request).await?;
+async fn login(State(app): State<App>, Source(source): Source, request: Request) -> RouteResult {
+    let body: Credentials = BodyReader::open(CREDENTIALS_BODY).read_open(&app, request).await?;
     let login = app.control.users().login(&body.username, Secret::new(body.password), &source).await?;
     json(StatusCode::OK, &views::login(login))
 }
 
-async fn me(State(app): State<App>, Caller(principal): Caller) -> Answer {
+async fn me(State(app): State<App>, Caller(principal): Caller) -> RouteResult {
     json(StatusCode::OK, &shown(app.control.users().current(&principal).await?))
 }
 
-async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let gate = Gate::Admin { action: "users:CreateUser", srn_type: "user" };
-    let body: CreateUser = Reading::new(gate, app.options.body).read(&app, &principal, request).await?;
+    let body: CreateUser = BodyReader::new(gate, app.options.body).read(&app, &principal, request).await?;
     let new = NewUser {
         username: body.username,
         password: Secret::new(body.password),
@@ -164,24 +163,29 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
     json(StatusCode::CREATED, &shown(app.control.users().create(&principal, new).await?))
 }
 
-async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.users().list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, shown)
 }
 
-async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &shown(app.control.users().get(&principal, &id).await?))
 }
 
-async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     let ended = app.control.users().delete(&principal, &id).await?;
     Ok(warn_of_ended(StatusCode::NO_CONTENT.into_response(), &ended))
 }
 
-async fn update(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
+async fn update(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    request: Request,
+) -> RouteResult {
     let gate = Gate::Admin { action: "users:UpdateUser", srn_type: "user" };
-    let body: UpdateUser = Reading::new(gate, CREDENTIALS_BODY).read(&app, &principal, request).await?;
+    let body: UpdateUser = BodyReader::new(gate, CREDENTIALS_BODY).read(&app, &principal, request).await?;
     let change = UserChange {
         role: body.role.map(views::role_of),
         password: body.password.map(Secret::new),
@@ -196,8 +200,8 @@ async fn change_password(
     Caller(principal): Caller,
     Source(source): Source,
     request: Request,
-) -> Answer {
-    let body: ChangePassword = Reading::open(CREDENTIALS_BODY).read(&app, &principal, request).await?;
+) -> RouteResult {
+    let body: ChangePassword = BodyReader::open(CREDENTIALS_BODY).read(&app, &principal, request).await?;
     let current = Secret::new(body.current_password);
     let new = Secret::new(body.password);
     let kept = app.control.users().change_password(&principal, current, new, &source).await?;
@@ -208,18 +212,23 @@ async fn create_service_account(
     State(app): State<App>,
     Caller(principal): Caller,
     request: Request,
-) -> Answer {
+) -> RouteResult {
     let gate = Gate::Admin { action: "users:CreateServiceAccount", srn_type: "user" };
     let body: CreateServiceAccount =
-        Reading::new(gate, CREDENTIALS_BODY).read(&app, &principal, request).await?;
+        BodyReader::new(gate, CREDENTIALS_BODY).read(&app, &principal, request).await?;
     let role = body.role.map_or(Role::User, views::role_of);
     let account = app.control.users().create_service_account(&principal, body.name, role).await?;
     json(StatusCode::CREATED, &shown(account))
 }
 
-async fn attach(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
-    let reading = Reading::new(Gate::AttachPolicies(id.clone()), app.options.body);
-    let body: AttachPolicies = reading.read(&app, &principal, request).await?;
+async fn attach(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    Id(id): Id,
+    request: Request,
+) -> RouteResult {
+    let reader = BodyReader::new(Gate::AttachPolicies(id.clone()), app.options.body);
+    let body: AttachPolicies = reader.read(&app, &principal, request).await?;
     app.control.users().attach_policies(&principal, &id, body.policy_ids).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

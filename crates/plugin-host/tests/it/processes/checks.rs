@@ -31,7 +31,7 @@ async fn each_request_of_a_batch_gets_its_own_answer_whatever_its_size() {
         ];
         let answers = hosted(&plugins).validate_batch(requests.map(request).into()).await;
         let messages = answers.into_iter().map(|answer| match answer {
-            Ok(problems) => problems.into_iter().map(|it| it.message).collect(),
+            Ok(problems) => problems.into_iter().map(|problem| problem.message).collect(),
             Err(PluginError::Lost { .. }) => "lost".to_owned(),
             Err(other) => panic!("{other}"),
         });

@@ -153,7 +153,7 @@ async fn what_changed_is_looked_at_again() {
 async fn the_operator_sets_the_limits_of_a_plugins_calls() {
     let world = World::with("");
     let mut options = world.options();
-    let [call_timeout, poll_timeout] = [300, 7_200].map(|it| Some(Duration::from_secs(it)));
+    let [call_timeout, poll_timeout] = [300, 7_200].map(|seconds| Some(Duration::from_secs(seconds)));
     let said =
         PluginOptions { call_timeout, poll_timeout, max_attempts: Some(2), ..PluginOptions::default() };
     options.plugins.insert("unruly".to_owned(), said);
@@ -206,7 +206,8 @@ async fn all_that_is_said_of_a_plugin_is_said_by_its_name() {
     options.plugins.insert("second".to_owned(), PluginOptions { disabled: true, ..rate(3) });
     options.plugins.insert("UNRULY".to_owned(), PluginOptions { disabled: true, ..rate(4) });
     let plugins = Plugins::load(options).await;
-    let disabled = |name: &str| plugins.all().iter().find(|it| it.name == name).map(|it| it.disabled);
+    let disabled =
+        |name: &str| plugins.all().iter().find(|plugin| plugin.name == name).map(|plugin| plugin.disabled);
     assert_eq!(disabled("second"), Some(true));
     assert_eq!(disabled("unruly"), Some(false), "a namespace is no name of a plugin");
     assert_eq!(plugins.names(), [THING.into()]);

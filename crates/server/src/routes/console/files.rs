@@ -4,7 +4,7 @@ use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::Pace;
 use crate::router::App;
-use crate::routes::Answer;
+use crate::routes::RouteResult;
 use crate::site;
 use axum::extract::State;
 use axum::http::{Method, Uri, header};
@@ -37,11 +37,13 @@ async fn redirect(State(app): State<App>, uri: Uri) -> Redirect {
 }
 
 /// Serves a file. Any other path is a screen, which the scripts of the index draw.
-async fn file(State(app): State<App>, uri: Uri) -> Answer {
+async fn file(State(app): State<App>, uri: Uri) -> RouteResult {
     let read = |path: &str| app.options.console.and_then(|read| read(path));
     let path = uri.path().strip_prefix(CONSOLE).unwrap_or_default();
     let policies = [(header::CONTENT_SECURITY_POLICY, POLICY), (header::REFERRER_POLICY, "same-origin")];
-    if let Some(content) = read(path).filter(|_| path != INDEX) {
+    if path != INDEX
+        && let Some(content) = read(path)
+    {
         return Ok((policies, [(header::CONTENT_TYPE, media_type(path))], content).into_response());
     }
     let index = read(INDEX).ok_or_else(|| {

@@ -3,7 +3,7 @@
 pub(crate) mod files;
 
 use super::sign_on::start_url;
-use super::{Answer, Reading, json};
+use super::{BodyReader, RouteResult, json};
 use crate::cookies::{self, LOGIN};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
@@ -53,7 +53,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn options(State(app): State<App>) -> Answer {
+async fn options(State(app): State<App>) -> RouteResult {
     let mut options = wire::ConsoleOptions::default();
     options.password = app.control.sign_in().accepts_passwords() && app.control.users().has_users().await?;
     if let Some(site) = site::public(&app.options) {
@@ -72,7 +72,7 @@ async fn link(
     Caller(principal): Caller,
     (peer, Source(source)): (Peer, Source),
     headers: HeaderMap,
-) -> Answer {
+) -> RouteResult {
     let server = match site::public(&app.options) {
         Some(site) => Some(site.join("")),
         None if peer.is_owner() => Some(app.options.listening.ok_or_else(site::not_listening)?.local_url()),
@@ -87,17 +87,17 @@ async fn link(
     json(StatusCode::CREATED, &link)
 }
 
-async fn login(State(app): State<App>, Source(source): Source, request: Request) -> Answer {
+async fn login(State(app): State<App>, Source(source): Source, request: Request) -> RouteResult {
     let headers = request.headers().clone();
-    let body: wire::ConsoleLogin = Reading::open(LOGIN_BODY).read_open(&app, request).await?;
+    let body: wire::ConsoleLogin = BodyReader::open(LOGIN_BODY).read_open(&app, request).await?;
     let (username, secret) = match (body.username, body.password, body.code) {
         (username @ Some(_), Some(secret), None) | (username @ None, None, Some(secret)) => {
             (username, Secret::new(secret))
         }
         (username, password, code) => {
             let absent = [("username", username), ("password", password)].into_iter();
-            let missing: Vec<_> = absent.filter(|(_, it)| it.is_none()).map(|(name, _)| name).collect();
-            let failure = ApiFailure::of_fields(&[], &missing).filter(|_| code.is_none());
+            let missing: Vec<_> = absent.filter(|(_, value)| value.is_none()).map(|(name, _)| name).collect();
+            let failure = if code.is_none() { ApiFailure::of_fields(&[], &missing) } else { None };
             return Err(failure.unwrap_or_else(|| {
                 ApiFailure::validation("Send either `username` and `password`, or `code`")
             }));
@@ -113,7 +113,7 @@ async fn login(State(app): State<App>, Source(source): Source, request: Request)
     Ok(LOGIN.set(&site, Some(&token), StatusCode::NO_CONTENT.into_response()))
 }
 
-async fn logout(State(app): State<App>, headers: HeaderMap) -> Answer {
+async fn logout(State(app): State<App>, headers: HeaderMap) -> RouteResult {
     let site = site::of(&app.options, &headers)?;
     cookies::end_login(&app.control, &site, &headers).await?;
     Ok(LOGIN.set(&site, None, StatusCode::NO_CONTENT.into_response()))

@@ -5,7 +5,7 @@ use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
 use crate::router::App;
-use crate::routes::{Answer, Id, Reading, json, page};
+use crate::routes::{BodyReader, Id, RouteResult, json, page};
 use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
@@ -22,7 +22,8 @@ use formwork_secret::Secret;
 fn collection(
     module: &'static str,
     parameter: &str,
-    (name, noun): (&str, &str),
+    name: &str,
+    noun: &str,
     [create, list, show, update, destroy]: [MethodRouter<App>; 5],
 ) -> Vec<Endpoint> {
     let all = format!("/{module}");
@@ -64,21 +65,21 @@ pub(super) fn providers() -> Vec<Endpoint> {
         patch(update_provider),
         delete(delete_provider),
     ];
-    collection("identity-providers", "provider_id", ("IdentityProvider", "identity provider"), handlers)
+    collection("identity-providers", "provider_id", "IdentityProvider", "identity provider", handlers)
 }
 
 pub(super) fn rules() -> Vec<Endpoint> {
     let handlers =
         [post(create_rule), get(list_rules), get(get_rule), patch(update_rule), delete(delete_rule)];
-    collection("sign-on-rules", "rule_id", ("SignOnRule", "sign-on rule"), handlers)
+    collection("sign-on-rules", "rule_id", "SignOnRule", "sign-on rule", handlers)
 }
 
-fn reading(app: &App, action: &'static str, srn_type: &'static str) -> Reading {
-    Reading::new(Gate::Admin { action, srn_type }, app.options.body)
+fn reader(app: &App, action: &'static str, srn_type: &'static str) -> BodyReader {
+    BodyReader::new(Gate::Admin { action, srn_type }, app.options.body)
 }
 
-async fn create_provider(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = reading(&app, "identity-providers:CreateIdentityProvider", PROVIDER);
+async fn create_provider(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
+    let reader = reader(&app, "identity-providers:CreateIdentityProvider", PROVIDER);
     let wire::CreateIdentityProvider {
         name,
         issuer,
@@ -87,20 +88,20 @@ async fn create_provider(State(app): State<App>, Caller(principal): Caller, requ
         scopes,
         groups_claim,
         id_claim,
-    } = reading.read(&app, &principal, request).await?;
+    } = reader.read(&app, &principal, request).await?;
     let client =
         ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
     let new = NewProvider { name, issuer, id_claim, client };
     json(StatusCode::CREATED, &provider(app.control.identity_providers().create(&principal, new).await?))
 }
 
-async fn list_providers(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list_providers(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.identity_providers().list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, provider)
 }
 
-async fn get_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn get_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &provider(app.control.identity_providers().get(&principal, &id).await?))
 }
 
@@ -109,10 +110,10 @@ async fn update_provider(
     Caller(principal): Caller,
     Id(id): Id,
     request: Request,
-) -> Answer {
-    let reading = reading(&app, "identity-providers:UpdateIdentityProvider", PROVIDER);
+) -> RouteResult {
+    let reader = reader(&app, "identity-providers:UpdateIdentityProvider", PROVIDER);
     let wire::UpdateIdentityProvider { name, client_id, client_secret, scopes, groups_claim } =
-        reading.read(&app, &principal, request).await?;
+        reader.read(&app, &principal, request).await?;
     let change =
         ProviderChange { client_id, client_secret: client_secret.map(Secret::new), scopes, groups_claim };
     json(
@@ -121,14 +122,14 @@ async fn update_provider(
     )
 }
 
-async fn delete_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn delete_provider(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     app.control.identity_providers().delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-async fn create_rule(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+async fn create_rule(State(app): State<App>, Caller(principal): Caller, request: Request) -> RouteResult {
     let wire::CreateSignOnRule { name, provider_id, conditions, role, policy_ids, project_id } =
-        reading(&app, "sign-on-rules:CreateSignOnRule", RULE).read(&app, &principal, request).await?;
+        reader(&app, "sign-on-rules:CreateSignOnRule", RULE).read(&app, &principal, request).await?;
     let settings = wire::UpdateSignOnRule {
         name: Some(name),
         conditions: Some(conditions),
@@ -140,13 +141,13 @@ async fn create_rule(State(app): State<App>, Caller(principal): Caller, request:
     json(StatusCode::CREATED, &rule(app.control.sign_on_rules().create(&principal, new).await?))
 }
 
-async fn list_rules(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+async fn list_rules(State(app): State<App>, Caller(principal): Caller, query: Query) -> RouteResult {
     let slice = query.slice()?;
     let found = app.control.sign_on_rules().list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, rule)
 }
 
-async fn get_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn get_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     json(StatusCode::OK, &rule(app.control.sign_on_rules().get(&principal, &id).await?))
 }
 
@@ -155,12 +156,12 @@ async fn update_rule(
     Caller(principal): Caller,
     Id(id): Id,
     request: Request,
-) -> Answer {
-    let body = reading(&app, "sign-on-rules:UpdateSignOnRule", RULE).read(&app, &principal, request).await?;
+) -> RouteResult {
+    let body = reader(&app, "sign-on-rules:UpdateSignOnRule", RULE).read(&app, &principal, request).await?;
     json(StatusCode::OK, &rule(app.control.sign_on_rules().update(&principal, &id, rule_change(body)).await?))
 }
 
-async fn delete_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
+async fn delete_rule(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> RouteResult {
     app.control.sign_on_rules().delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -8,7 +8,7 @@ use crate::failure::ApiFailure;
 use crate::peer::Source;
 use crate::query::Query;
 use crate::router::App;
-use crate::routes::Answer;
+use crate::routes::RouteResult;
 use crate::routes::console::files::CONSOLE;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, Method, StatusCode};
@@ -47,7 +47,7 @@ pub(crate) fn start_url(site: &PublicUrl, provider: &str, return_to: &str) -> St
 }
 
 /// Shows a failure as a page, with a link to the path at which to try again.
-fn or_page(app: &App, again: &str, answer: Answer) -> Response {
+fn or_page(app: &App, again: &str, answer: RouteResult) -> Response {
     let site = app.options.sign_on.as_deref().map(RelyingParty::public_url);
     answer.unwrap_or_else(|failure| pages::failure(failure, site.map(|site| site.join(again)).as_deref()))
 }
@@ -75,7 +75,7 @@ fn destination(return_to: Option<&str>) -> Result<Destination, ApiFailure> {
 }
 
 async fn start(State(app): State<App>, Source(source): Source, query: Query, headers: HeaderMap) -> Response {
-    let answer: Answer = async {
+    let answer: RouteResult = async {
         let party = party(&app)?;
         let site = party.public_url();
         let return_to = query.text("return_to");
@@ -103,7 +103,7 @@ async fn callback(
     query: Query,
     headers: HeaderMap,
 ) -> Response {
-    let answer: Answer = async {
+    let answer: RouteResult = async {
         let party = party(&app)?;
         let site = party.public_url();
         let browser = SIGN_IN.read(site, &headers).ok_or_else(|| {
@@ -112,11 +112,12 @@ async fn callback(
             ApiFailure::new(WireCode::Unauthorized, message)
         })?;
         let error = query.text("error_description").or(query.text("error"));
-        let callback = Callback {
-            state: query.text("state").unwrap_or_default(),
-            code: query.text("code").filter(|_| error.is_none()).ok_or(error.unwrap_or("it sent no code")),
-            issuer: query.text("iss"),
+        let code = match error {
+            Some(error) => Err(error),
+            None => query.text("code").ok_or("it sent no code"),
         };
+        let callback =
+            Callback { state: query.text("state").unwrap_or_default(), code, issuer: query.text("iss") };
         Ok(match app.control.sign_in().finish(party, callback, &browser, &source).await? {
             Finished::SignedIn(login, page) => LOGIN.set(site, Some(&login.token), redirect(site, &page)),
             Finished::Activating(secret) => ACTIVATION.set(site, Some(&secret), redirect(site, ACTIVATE)),
@@ -127,7 +128,7 @@ async fn callback(
 }
 
 async fn signed_in(State(app): State<App>, headers: HeaderMap) -> Response {
-    let answer: Answer = async {
+    let answer: RouteResult = async {
         let site = party(&app)?.public_url();
         match cookies::person(&app.control, site, &Method::GET, &headers).await {
             Ok(Some(person)) => {
@@ -143,7 +144,7 @@ async fn signed_in(State(app): State<App>, headers: HeaderMap) -> Response {
 }
 
 async fn sign_out(State(app): State<App>, headers: HeaderMap) -> Response {
-    let answer: Answer = async {
+    let answer: RouteResult = async {
         let site = party(&app)?.public_url();
         cookies::end_login(&app.control, site, &headers).await?;
         Ok(LOGIN.set(site, None, redirect(site, SIGNED_IN)))
@@ -154,7 +155,7 @@ async fn sign_out(State(app): State<App>, headers: HeaderMap) -> Response {
 
 /// The code is never taken from the address: the person must copy it from a terminal of their own (RFC 8628 §5.4).
 async fn ask_for_code(State(app): State<App>, headers: HeaderMap) -> Response {
-    let answer: Answer = async {
+    let answer: RouteResult = async {
         let site = party(&app)?.public_url();
         if let Some(secret) = ACTIVATION.read(site, &headers)
             && let Some(name) = app.control.sign_in().activating(&secret).await?
@@ -169,7 +170,7 @@ async fn ask_for_code(State(app): State<App>, headers: HeaderMap) -> Response {
 
 async fn activate(State(app): State<App>, Source(source): Source, request: Request) -> Response {
     let (head, body) = request.into_parts();
-    let answer: Answer = async {
+    let answer: RouteResult = async {
         let site = party(&app)?.public_url();
         cookies::check_same_origin(site, &head.headers)?;
         let secret = ACTIVATION.read(site, &head.headers).unwrap_or_else(|| Secret::new(String::new()));

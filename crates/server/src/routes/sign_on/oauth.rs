@@ -6,7 +6,7 @@ use crate::failure::ApiFailure;
 use crate::openapi::reference;
 use crate::peer::Source;
 use crate::router::App;
-use crate::routes::{Answer, Reading, json};
+use crate::routes::{BodyReader, RouteResult, json};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode, header};
 use axum::routing::post;
@@ -45,7 +45,7 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn device(State(app): State<App>, Source(source): Source) -> Answer {
+async fn device(State(app): State<App>, Source(source): Source) -> RouteResult {
     let verification_uri = party(&app)?.public_url().join(super::browser::ACTIVATE);
     let codes = app.control.sign_in().start_device(&source).await?;
     let answer = DeviceAuthorization {
@@ -58,13 +58,13 @@ async fn device(State(app): State<App>, Source(source): Source) -> Answer {
     json(StatusCode::OK, &answer)
 }
 
-async fn token(State(app): State<App>, Source(source): Source, request: Request) -> Answer {
+async fn token(State(app): State<App>, Source(source): Source, request: Request) -> RouteResult {
     let TokenRequest { grant_type, device_code, subject_token, subject_token_type } =
         read(&app, request).await?;
     let party = party(&app)?;
     let sign_in = app.control.sign_in();
-    let has_type =
-        subject_token_type.is_some_and(|it| TokenRequest::SUBJECT_TOKEN_TYPES.contains(&it.as_str()));
+    let has_type = subject_token_type
+        .is_some_and(|token_type| TokenRequest::SUBJECT_TOKEN_TYPES.contains(&token_type.as_str()));
     let outcome = match (grant_type.as_str(), device_code.map(Secret::new), subject_token.map(Secret::new)) {
         (TokenRequest::DEVICE_CODE, Some(code), _) => sign_in.poll(&code, &source).await,
         (TokenRequest::TOKEN_EXCHANGE, _, Some(token)) if has_type => {
@@ -100,7 +100,7 @@ async fn token(State(app): State<App>, Source(source): Source, request: Request)
 async fn read(app: &App, request: Request) -> Result<TokenRequest, ApiFailure> {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     if !kind.is_some_and(|kind| kind.to_ascii_lowercase().starts_with("application/x-www-form-urlencoded")) {
-        return Reading::open(FORM_BYTES).read_open(app, request).await;
+        return BodyReader::open(FORM_BYTES).read_open(app, request).await;
     }
     let form = form(app, request.into_body()).await?;
     let field = |name: &str| form.text(name).map(str::to_owned);
@@ -112,7 +112,7 @@ async fn read(app: &App, request: Request) -> Result<TokenRequest, ApiFailure> {
     })
 }
 
-fn refusal(code: &str, message: &str) -> Answer {
+fn refusal(code: &str, message: &str) -> RouteResult {
     json(
         StatusCode::BAD_REQUEST,
         &OAuthError { error: code.to_owned(), error_description: message.to_owned() },
