@@ -1,11 +1,11 @@
-//! What is to be absorbed.
+//! The changes to absorb. Drift is a change made outside Formwork; to absorb it is to write it into the source.
 
 use crate::Obstacle;
 use formwork_core_model::{
     Amend, Amendment, DriftedProperty, Json, Path, Segment, Unabsorbed, amend, mask, same,
 };
 
-/// A resource whose drift the source does not say, as a plan of that source tells it.
+/// A resource with drift that is not in the source yet, as reported by a plan of that source.
 #[derive(Clone, Debug)]
 pub struct Drifted {
     /// Its stack, in a forma.
@@ -16,7 +16,7 @@ pub struct Drifted {
     pub type_name: String,
     /// Its properties as they are declared, secrets masked.
     pub declared: Json,
-    /// What became of its object.
+    /// How its object has drifted.
     pub drift: Unabsorbed,
 }
 
@@ -24,14 +24,15 @@ impl Drifted {
     pub(crate) fn changes(&self) -> Vec<Change<'_>> {
         match &self.drift {
             Unabsorbed::Gone => vec![Change { resource: self, property: None }],
-            Unabsorbed::Changed(properties) => {
-                properties.iter().map(|it| Change { resource: self, property: Some(it) }).collect()
-            }
+            Unabsorbed::Changed(properties) => properties
+                .iter()
+                .map(|property| Change { resource: self, property: Some(property) })
+                .collect(),
         }
     }
 }
 
-/// What is absorbed wholly or not at all: a property, or that a resource is gone.
+/// The unit that is absorbed wholly or not at all: one changed property, or the deletion of a resource.
 #[derive(Clone, Copy, Debug)]
 pub struct Change<'d> {
     /// The resource.
@@ -41,12 +42,12 @@ pub struct Change<'d> {
 }
 
 impl<'d> Change<'d> {
-    /// What it changes of the resource's properties.
+    /// Its amendments to the resource's properties.
     pub fn amendments(self) -> &'d [Amendment] {
         self.property.map_or(&[], |property| &property.amendments)
     }
 
-    /// What the value that is declared at a path is to become, secrets masked; `None`: nothing.
+    /// The new value for the one declared at `path`, with secrets masked; `None` if it is removed or not declared.
     pub fn wanted(self, path: &Path) -> Option<Json> {
         let mut value = path.get(&self.resource.declared)?.clone();
         let mut below = Vec::new();
@@ -66,23 +67,25 @@ impl<'d> Change<'d> {
 
     /// Whether it changes the value at a path, something in it, or something that holds it.
     pub fn touches(self, path: &Path) -> bool {
-        self.amendments().iter().any(|it| match it.op {
-            Amend::Add(_) => path.contains(&it.path) && *path != it.path,
-            Amend::Replace(_) | Amend::Remove => path.contains(&it.path) || it.path.contains(path),
+        self.amendments().iter().any(|amendment| match amendment.op {
+            Amend::Add(_) => path.contains(&amendment.path) && *path != amendment.path,
+            Amend::Replace(_) | Amend::Remove => {
+                path.contains(&amendment.path) || amendment.path.contains(path)
+            }
         })
     }
 
-    /// What is in the way in any language.
+    /// The obstacle that applies whatever the source's language, if there is one.
     pub(crate) fn obstacle(self) -> Option<Obstacle> {
         let property = self.property?;
         if self.resource.type_name == formwork_model::MODULE_TYPE {
             return Some(Obstacle::InModule);
         }
         let was_secret = |path: &Path| path.get(&self.resource.declared).is_some_and(has_mask);
-        let is_secret = |it: &Amendment| match &it.op {
+        let is_secret = |amendment: &Amendment| match &amendment.op {
             Amend::Add(new) => has_mask(new),
-            Amend::Replace(new) => has_mask(new) || was_secret(&it.path),
-            Amend::Remove => was_secret(&it.path),
+            Amend::Replace(new) => has_mask(new) || was_secret(&amendment.path),
+            Amend::Remove => was_secret(&amendment.path),
         };
         if property.amendments.iter().any(is_secret) {
             return Some(Obstacle::Secret);
@@ -105,7 +108,7 @@ pub fn has_mask(value: &Json) -> bool {
     }
 }
 
-/// What a change does to one member or element of a collection.
+/// The effect of a change on one member or element of a collection.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Step<'d> {
     /// It is new.
@@ -118,9 +121,12 @@ pub enum Step<'d> {
     Enter,
 }
 
-/// What a change does directly within the collection at a path.
+/// The effects of a change on the direct children of the collection at a path.
 pub fn steps<'d>(change: Change<'d>, path: &Path) -> Vec<(&'d Segment, Step<'d>)> {
-    let step = |it: &'d Amendment| match (it.path.segments().strip_prefix(path.segments())?, &it.op) {
+    let step = |amendment: &'d Amendment| match (
+        amendment.path.segments().strip_prefix(path.segments())?,
+        &amendment.op,
+    ) {
         ([], _) => None,
         ([last], Amend::Add(new)) => Some((last, Step::Add(new))),
         ([last], Amend::Replace(new)) => Some((last, Step::Replace(new))),
@@ -134,8 +140,7 @@ pub fn steps<'d>(change: Change<'d>, path: &Path) -> Vec<(&'d Segment, Step<'d>)
 
 /// The first place where a document is not as expected; a member that is null is as one that is absent.
 ///
-/// What is expected is given twice, from two evaluations: where those differ the source draws a value by chance, and any
-/// will do.
+/// The expected document comes from two evaluations. Where those differ the value is random, so any value matches.
 pub fn difference([expected, again]: [&Json; 2], found: &Json) -> Option<Path> {
     match (expected, found) {
         _ if same(expected, found) => None,

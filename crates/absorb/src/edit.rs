@@ -34,11 +34,11 @@ pub struct List {
     pub open: usize,
     /// Its items, in the order of the text.
     pub items: Vec<Range<usize>>,
-    /// What is between them.
+    /// The separator between them.
     pub separator: Separator,
 }
 
-/// What is between the items of a list.
+/// The separator between the items of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Separator {
     /// A comma.
@@ -47,7 +47,7 @@ pub enum Separator {
     Semicolon,
     /// A line end. Such a list can't be empty.
     Line {
-        /// What is written for it when its last item goes.
+        /// The text that replaces the list when its last item is removed.
         empty: &'static str,
     },
 }
@@ -86,7 +86,7 @@ pub fn line_end(text: &str, at: usize) -> usize {
     text[at..].find(['\r', '\n']).map_or(text.len(), |length| at + length)
 }
 
-/// What the line of a byte is indented by.
+/// The indentation of the line that contains a byte.
 pub fn indentation(text: &str, at: usize) -> &str {
     let start = line_start(text, at);
     &text[start..after_blanks(text, start)]
@@ -110,7 +110,7 @@ fn after_separator(text: &str, end: usize) -> Option<usize> {
     text[next..].starts_with([',', ';']).then_some(next + 1)
 }
 
-/// What is done at some bytes.
+/// An operation on a range of bytes.
 enum Splice<'e> {
     Put(String),
     /// Adds lines after the item that ends here, and after a comment on its line.
@@ -120,7 +120,7 @@ enum Splice<'e> {
 
 /// The edits of one list.
 #[derive(Default)]
-struct Changes<'e> {
+struct ListChanges<'e> {
     added: BTreeMap<usize, Vec<&'e str>>,
     removed: BTreeSet<usize>,
 }
@@ -135,7 +135,9 @@ pub(crate) fn edited(original: &str, edits: &[&Edit]) -> Option<String> {
     let mut text = original.to_owned();
     let mut untouched = original.len();
     for (range, splice) in splices {
-        text.get(range.clone()).filter(|_| range.end <= untouched)?;
+        if range.end > untouched || text.get(range.clone()).is_none() {
+            return None;
+        }
         untouched = range.start;
         match splice {
             Splice::Put(new) => text.replace_range(range, &lines(new)),
@@ -147,13 +149,13 @@ pub(crate) fn edited(original: &str, edits: &[&Edit]) -> Option<String> {
 }
 
 fn splices<'e>(text: &str, edits: &[&'e Edit]) -> Option<Vec<(Range<usize>, Splice<'e>)>> {
-    let mut lists: BTreeMap<usize, (&List, Changes<'_>)> = BTreeMap::new();
+    let mut lists: BTreeMap<usize, (&List, ListChanges<'_>)> = BTreeMap::new();
     let mut replaced = Vec::new();
     for edit in edits {
         match edit {
             Edit::Replace { range, text, .. } => replaced.push((range.clone(), Splice::Put(text.clone()))),
             Edit::Add(list, index, _) | Edit::Remove(list, index) => {
-                let (_, changes) = lists.entry(list.open).or_insert_with(|| (list, Changes::default()));
+                let (_, changes) = lists.entry(list.open).or_insert_with(|| (list, ListChanges::default()));
                 match edit {
                     Edit::Add(.., item) => changes.added.entry(*index).or_default().push(item),
                     _ => _ = changes.removed.insert(*index),
@@ -162,7 +164,7 @@ fn splices<'e>(text: &str, edits: &[&'e Edit]) -> Option<Vec<(Range<usize>, Spli
         }
     }
     let mut all = Vec::new();
-    for (list, Changes { added, mut removed }) in lists.into_values() {
+    for (list, ListChanges { added, mut removed }) in lists.into_values() {
         for (index, items) in added.iter().rev() {
             let index = (*index..=list.items.len()).find(|index| !removed.contains(index))?;
             all.push(addition(text, list, index, items));
@@ -208,7 +210,7 @@ fn addition<'e>(text: &str, list: &'e List, index: usize, items: &[&str]) -> (Ra
     }
 }
 
-/// What is put into a list that has no item.
+/// The text that adds `items` to an empty list.
 fn first_items(text: &str, list: &List, items: &[&str]) -> String {
     if list.separator == Separator::Comma {
         return items.join(", ");

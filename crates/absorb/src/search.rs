@@ -1,4 +1,4 @@
-//! Finding the changes whose edits hold: all at once if they do, otherwise by halves.
+//! Finds the changes whose edits pass verification: it tries all at once, and bisects if that fails.
 
 use crate::edit::edited;
 use crate::{Change, Drifted, Edit, Obstacle};
@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// How often edited source is evaluated at most.
-const MOST_TRIALS: usize = 256;
+const MAX_TRIALS: usize = 256;
 
 /// Source in some language.
 pub trait Source {
@@ -23,30 +23,30 @@ pub trait Source {
     /// The edits that should make a change.
     ///
     /// # Errors
-    /// What can be seen to be in the way without trying.
+    /// An obstacle that is known without evaluating the edit.
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle>;
 
     /// Checks that with these files in place of the originals, these changes are made and nothing else is.
     ///
     /// # Errors
-    /// What is otherwise.
+    /// The way in which the edited source differs from the expected one.
     fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle>;
 
     /// The property as a person would write it; `None` if it goes.
     fn fragment(&self, change: Change<'_>) -> Option<String>;
 }
 
-/// What comes of absorbing. It has no `Debug`: source may hold secrets.
+/// The result of [`absorb`]. It has no `Debug`: source may hold secrets.
 pub struct Absorbed<'d> {
     /// The files that change.
     pub files: Vec<EditedFile>,
-    /// What became of each change, in the order in which they were given.
+    /// The outcome of each change, in the order in which they were given.
     pub outcomes: Vec<Outcome<'d>>,
 }
 
 /// A file with its edits.
 pub struct EditedFile {
-    /// What places call it.
+    /// Its name in source locations.
     pub name: Arc<str>,
     /// Its text before.
     pub before: String,
@@ -56,7 +56,7 @@ pub struct EditedFile {
     pub shown: [String; 2],
 }
 
-/// What became of a change.
+/// Whether a change was absorbed, and if not, why.
 #[derive(Clone, Debug)]
 pub struct Outcome<'d> {
     /// The change.
@@ -72,7 +72,7 @@ pub struct Outcome<'d> {
 pub struct Refusal {
     /// Why.
     pub obstacle: Obstacle,
-    /// What the source should say; `None` for what goes, and for secrets.
+    /// The text to write by hand; `None` for a removal, and for secrets.
     pub fragment: Option<String>,
 }
 
@@ -87,7 +87,7 @@ pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted], guard: Guard<'_>
     search.run(candidates.iter().collect());
     let outcome = |(index, &change): (usize, &Change<'d>)| {
         let refusal = search.obstacles.get(&index).map(|obstacle| Refusal {
-            fragment: source.fragment(change).filter(|_| *obstacle != Obstacle::Secret),
+            fragment: if *obstacle == Obstacle::Secret { None } else { source.fragment(change) },
             obstacle: obstacle.clone(),
         });
         Outcome { change, place: source.place(change), refusal }
@@ -150,8 +150,10 @@ impl<'c, S: Source> Search<'c, S> {
         loop {
             let before = self.accepted.len();
             self.bisect(&open);
-            // What referred to a resource may have gone since.
-            open.retain(|it| matches!(self.obstacles.get(&it.changes[0]), Some(Obstacle::Referenced(_))));
+            // Retry the removals that a reference blocked: an accepted edit may have removed that reference.
+            open.retain(|candidate| {
+                matches!(self.obstacles.get(&candidate.changes[0]), Some(Obstacle::Referenced(_)))
+            });
             if self.accepted.len() == before {
                 return;
             }
@@ -176,7 +178,7 @@ impl<'c, S: Source> Search<'c, S> {
     }
 
     fn trial(&mut self, group: &[&'c Candidate]) -> Result<(), Obstacle> {
-        if self.trials == MOST_TRIALS {
+        if self.trials == MAX_TRIALS {
             return Err(Obstacle::Unverified);
         }
         let all = [&self.accepted[..], group].concat();
@@ -186,7 +188,8 @@ impl<'c, S: Source> Search<'c, S> {
         };
         let files: Option<Vec<_>> = by_file(&all).into_iter().map(file).collect();
         let files = files.ok_or(Obstacle::Contested)?;
-        let changes: Vec<_> = all.iter().flat_map(|it| &it.changes).map(|at| self.changes[*at]).collect();
+        let changes: Vec<_> =
+            all.iter().flat_map(|candidate| &candidate.changes).map(|at| self.changes[*at]).collect();
         self.trials += 1;
         self.source.verify(&files, &changes)?;
         (self.guard)(&files)

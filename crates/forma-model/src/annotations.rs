@@ -56,7 +56,7 @@ impl Annotations {
         metadata.annotations().and_then(|annotations| Self::deserialize(annotations).ok()).unwrap_or_default()
     }
 
-    /// Those of declared properties, whose type has this schema.
+    /// Collects the annotations of declared properties, whose type has this schema.
     pub(crate) fn of_properties(properties: &Expr, schema: Option<&Schema>) -> Self {
         let mut values = BTreeMap::new();
         properties.for_each_leaf(&mut |path, leaf| {
@@ -104,7 +104,7 @@ impl Annotations {
         resource.metadata = Metadata::new(annotations.into_metadata().annotations().cloned(), lifecycle);
     }
 
-    /// As a row keeps them.
+    /// Converts them to a row's metadata.
     pub(crate) fn into_metadata(self) -> Metadata {
         let annotations = (self != Self::default()).then(|| serde_json::json!(self));
         Metadata::new(annotations, Lifecycle::default())
@@ -166,7 +166,7 @@ fn scalars(element: &Expr) -> BTreeMap<Arc<str>, Json> {
     plain.filter(|(_, value)| !value.is_array() && !value.is_object()).collect()
 }
 
-/// Gives a value its form again, and answers whether one was there that can have had it.
+/// Restores the declared form of the value at `steps`. Returns whether a matching value was found.
 fn restore(value: &mut Observed, steps: &[Step], form: &Form, project: &ProjectId) -> bool {
     let restored = match steps {
         [] => form.of(value, project).map(Observed::Leaf),
@@ -177,17 +177,21 @@ fn restore(value: &mut Observed, steps: &[Step], form: &Form, project: &ProjectI
         [Step::Element(index, scalars), rest @ ..] => {
             let mut items = elements(value).unwrap_or_default();
             let is_restored = std::iter::once(*index).chain(0..items.len()).any(|at| {
-                items.get_mut(at).is_some_and(|item| has(item, scalars) && restore(item, rest, form, project))
+                items
+                    .get_mut(at)
+                    .is_some_and(|item| has_scalars(item, scalars) && restore(item, rest, form, project))
             });
             is_restored.then(|| Observed::array(items))
         }
     };
-    restored.map(|restored| *value = restored).is_some()
+    let Some(restored) = restored else { return false };
+    *value = restored;
+    true
 }
 
-fn has(element: &Observed, scalars: &BTreeMap<Arc<str>, Json>) -> bool {
+fn has_scalars(element: &Observed, scalars: &BTreeMap<Arc<str>, Json>) -> bool {
     scalars.iter().all(|(key, value)| {
-        element.child(&Segment::Key(Arc::clone(key))).is_some_and(|it| it.as_plain() == Some(value))
+        element.child(&Segment::Key(Arc::clone(key))).is_some_and(|member| member.as_plain() == Some(value))
     })
 }
 

@@ -3,8 +3,8 @@
 use formwork_core_model::{SourceFile, SourceMap};
 use std::ops::Range;
 
-/// What says that the text before or after it is a secret.
-const SECRETS: [&str; 6] =
+/// Words that indicate a secret on the same line.
+const SECRET_MARKERS: [&str; 6] =
     ["stringData", ".opaque", "SecretValue", "platform.Secret", "headers", "Authorization"];
 /// The annotation of a secret variable.
 const SENSITIVE: &str = ".Sensitive";
@@ -14,13 +14,13 @@ const FENCE: &str = "\"\"\"";
 /// secret, and each multi-line string that starts or ends on such a line.
 pub fn concealed(sources: SourceMap) -> SourceMap {
     let conceal = |file: SourceFile| {
-        if !SECRETS.iter().chain([&SENSITIVE]).any(|word| file.text.contains(word)) {
+        if !SECRET_MARKERS.iter().chain([&SENSITIVE]).any(|word| file.text.contains(word)) {
             return file;
         }
         let mut text = file.text.to_string();
         blank_secret_defaults(&mut text);
-        for range in passages(&file.text) {
-            if SECRETS.iter().any(|word| file.text[range.clone()].contains(word)) {
+        for range in logical_lines(&file.text) {
+            if SECRET_MARKERS.iter().any(|word| file.text[range.clone()].contains(word)) {
                 blank(&mut text, range);
             }
         }
@@ -35,7 +35,7 @@ pub(crate) fn blank_secret_defaults(text: &mut String) {
         return;
     }
     let mut is_pending = false;
-    for range in passages(text) {
+    for range in logical_lines(text) {
         let passage = text[range.clone()].trim();
         is_pending |= passage.contains(SENSITIVE);
         let is_open = passage.ends_with('=')
@@ -48,8 +48,8 @@ pub(crate) fn blank_secret_defaults(text: &mut String) {
     }
 }
 
-/// The lines of a text; those that a text of several lines takes are one.
-fn passages(text: &str) -> Vec<Range<usize>> {
+/// The byte range of each line. The lines of a multi-line string count as one.
+fn logical_lines(text: &str) -> Vec<Range<usize>> {
     let mut all = Vec::new();
     let mut start = 0;
     let mut end = 0;
@@ -73,7 +73,7 @@ pub fn blank(text: &mut String, range: Range<usize>) {
     let Some(inside) = text.get(range.clone()) else { return };
     // In raw, multi-line and interpolated strings a quote need not end the string, so all between the outer quotes is masked.
     let has_inner_quotes = ["#\"", FENCE, "\\("].iter().any(|mark| inside.contains(mark));
-    let outer = inside.find('"').zip(inside.rfind('"')).filter(|_| has_inner_quotes);
+    let outer = if has_inner_quotes { inside.find('"').zip(inside.rfind('"')) } else { None };
     let mut quoted = false;
     let mut escaped = false;
     let blanked: String = inside

@@ -148,7 +148,8 @@ fn marked(value: &Expr, other: Option<&Expr>, path: &Path, refused: &mut Vec<Ref
     }
     if let Some(members) = value.members() {
         let members: Outputs = members.into_iter().collect();
-        let others: Option<Outputs> = other.and_then(Expr::members).map(|it| it.into_iter().collect());
+        let others: Option<Outputs> =
+            other.and_then(Expr::members).map(|entries| entries.into_iter().collect());
         let has_secret_keys = others.as_ref().is_some_and(|others| has_other_keys(&members, others));
         if value.as_plain().is_some() && (has_secret_keys || others.is_none()) {
             return secret(value.clone());
@@ -249,7 +250,7 @@ mod tests {
         let Some(ExprLeaf::Formula(_, parts)) = marked else { panic!("{marked:?}") };
         let secrets: Vec<_> = parts
             .iter()
-            .filter_map(|it| if let Part::Secret(it) = it { it.expose().as_str() } else { None })
+            .filter_map(|part| if let Part::Secret(secret) = part { secret.expose().as_str() } else { None })
             .collect();
         assert_eq!(secrets, ["formwork-sealed-literal:app", "hunter2"]);
     }

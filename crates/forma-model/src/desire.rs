@@ -51,7 +51,7 @@ pub fn is_forma_stack(stack: &StackId) -> bool {
 pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
     let mut stacks: BTreeMap<&str, Vec<ResourceDesired>> = BTreeMap::new();
     let mut resources: Vec<&Resource> = forma.resources.iter().collect();
-    resources.sort_by_key(|it| (&it.type_name, &it.label, &it.target));
+    resources.sort_by_key(|resource| (&resource.type_name, &resource.label, &resource.target));
     for resource in resources {
         let deletion_policy = forma.safeguards_of(resource).policy();
         let desired = ResourceDesired { deletion_policy, ..resource_desired(resource, request.catalog) };
@@ -81,7 +81,7 @@ pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
 /// The targets, which belong to the project: what a forma does not declare stays.
 fn targets(forma: &Forma, request: &DesireRequest<'_>) -> StackDesired {
     let mut targets: Vec<&Target> = forma.targets.iter().collect();
-    targets.sort_by_key(|it| &it.label);
+    targets.sort_by_key(|target| &target.label);
     StackDesired {
         id: target_stack(request.project),
         key: StackKey::new(request.project.clone(), TARGET_STACK),
@@ -101,7 +101,7 @@ fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
         (Arc::from("namespace"), Expr::Plain(Json::String(target.namespace.to_string()))),
         (Arc::from("config"), target.config.clone()),
     ]);
-    // That it is discovered goes without saying.
+    // Discoverable is the default, which is not stored.
     if !target.discoverable {
         properties.insert("discoverable".into(), Expr::Plain(Json::Bool(false)));
     }
@@ -109,7 +109,7 @@ fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
         properties.insert("reaping".into(), Expr::Plain(reaping.clone()));
     }
     let type_name = TARGET_TYPE.into();
-    let (properties, annotations) = guarded(Expr::object(properties), &type_name, catalog);
+    let (properties, annotations) = with_secrets_marked(Expr::object(properties), &type_name, catalog);
     ResourceDesired {
         label: target.label.as_str().into(),
         alias: None,
@@ -127,7 +127,8 @@ fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
 }
 
 fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesired {
-    let (properties, annotations) = guarded(resource.properties.clone(), &resource.type_name, catalog);
+    let (properties, annotations) =
+        with_secrets_marked(resource.properties.clone(), &resource.type_name, catalog);
     let annotations =
         Annotations { group: resource.group.clone(), replace_order: resource.replace_order, ..annotations };
     let mut desired = ResourceDesired {
@@ -169,9 +170,9 @@ fn without_implied(mut lifecycle: Lifecycle, properties: &Expr, is_group: bool) 
     properties.for_each_leaf(&mut |_, leaf| match leaf {
         ExprLeaf::Ref(reference) if !is_group => lifecycle.depends_on.retain(|on| *on != reference.to),
         ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-            lifecycle
-                .depends_on
-                .retain(|on| !parts.iter().any(|it| matches!(it, Part::Ref(it) if it.to == *on)));
+            lifecycle.depends_on.retain(|on| {
+                !parts.iter().any(|part| matches!(part, Part::Ref(reference) if reference.to == *on))
+            });
         }
         ExprLeaf::Ref(_) | ExprLeaf::Once(_) | ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
     });
@@ -184,7 +185,7 @@ pub fn properties_path(resource: &Path) -> Path {
 }
 
 /// Marks the type's sensitive properties as secret, and returns them with the annotations for the row.
-fn guarded(
+fn with_secrets_marked(
     mut properties: Expr,
     type_name: &formwork_core_model::TypeName,
     catalog: &dyn Catalog,
@@ -192,13 +193,13 @@ fn guarded(
     let rules = catalog.get(type_name);
     if let Some(rules) = &rules {
         let places = rules.sensitive(&properties);
-        guard(&mut properties, &places);
+        mark_secrets(&mut properties, &places);
     }
     let annotations = Annotations::of_properties(&properties, rules.as_ref().map(|rules| &**rules.schema()));
     (properties, annotations)
 }
 
-fn guard(properties: &mut Expr, places: &[Path]) {
+fn mark_secrets(properties: &mut Expr, places: &[Path]) {
     for place in places {
         properties.replace_plain(place, |value| ExprLeaf::Secret(Secret::new(value)));
     }
@@ -209,15 +210,17 @@ impl Forma {
     /// Their Pkl schema does not mark them. `catalog` is called only if the forma has such resources. The same goes for a
     /// Kubernetes Secret in the class of custom resources.
     pub fn guard_credentials<C: Catalog>(&mut self, catalog: impl Fn() -> Arc<C>) {
-        for resource in self.resources.iter_mut().filter(|it| crate::platform::has(it.type_name.as_str())) {
+        for resource in
+            self.resources.iter_mut().filter(|resource| crate::platform::has(resource.type_name.as_str()))
+        {
             if let Some(rules) = catalog().get(&resource.type_name) {
                 let places = rules.sensitive(&resource.properties);
-                guard(&mut resource.properties, &places);
+                mark_secrets(&mut resource.properties, &places);
             }
         }
         for resource in &mut self.resources {
             let places = crate::kubernetes::secret_values(&resource.type_name, &resource.properties);
-            guard(&mut resource.properties, &places);
+            mark_secrets(&mut resource.properties, &places);
         }
     }
 }

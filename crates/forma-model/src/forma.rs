@@ -106,21 +106,30 @@ impl Forma {
 
     /// The stack that the outputs belong to: the first that has resources here, or else the first.
     pub fn output_stack(&self) -> Option<&str> {
-        let named =
-            || self.stacks.iter().map(|it| &*it.label).chain(self.known_stacks.iter().map(|it| &*it.label));
-        named().find(|label| self.resources.iter().any(|it| *it.stack == **label)).or_else(|| named().next())
+        let named = || {
+            self.stacks
+                .iter()
+                .map(|stack| &*stack.label)
+                .chain(self.known_stacks.iter().map(|stack| &*stack.label))
+        };
+        named()
+            .find(|label| self.resources.iter().any(|resource| *resource.stack == **label))
+            .or_else(|| named().next())
     }
 
     /// An error for each stack, target, policy or resource that is declared again, with the path of its first declaration.
     /// The alias of a stack counts as a declaration of that label.
     pub fn repetitions(&self) -> Vec<(Diagnostic, &Path)> {
-        let stacks = self.stacks.iter().map(|it| (format!("stack `{}`", it.label), &it.path));
-        let targets = self.targets.iter().map(|it| (format!("target `{}`", it.label), &it.path));
-        let policies = self.policies.iter().map(|it| (format!("policy `{}`", it.label), &it.path));
-        let resources = self.resources.iter().map(|it| {
-            let what =
-                format!("resource `{}` of type `{}` in the stack `{}`", it.label, it.type_name, it.stack);
-            (what, &it.path)
+        let stacks = self.stacks.iter().map(|stack| (format!("stack `{}`", stack.label), &stack.path));
+        let targets = self.targets.iter().map(|target| (format!("target `{}`", target.label), &target.path));
+        let policies =
+            self.policies.iter().map(|policy| (format!("policy `{}`", policy.label), &policy.path));
+        let resources = self.resources.iter().map(|resource| {
+            let what = format!(
+                "resource `{}` of type `{}` in the stack `{}`",
+                resource.label, resource.type_name, resource.stack
+            );
+            (what, &resource.path)
         });
         let mut first = HashMap::new();
         let mut found = Vec::new();
@@ -154,7 +163,8 @@ impl Forma {
 
     /// The outputs of its stacks, and then those at its top level.
     pub fn all_outputs(&self) -> impl Iterator<Item = Output<'_>> {
-        let own = self.stacks.iter().map(|it| (Some(&*it.label), it.path.key("Outputs"), &it.outputs));
+        let own =
+            self.stacks.iter().map(|stack| (Some(&*stack.label), stack.path.key("Outputs"), &stack.outputs));
         let top_level = (self.output_stack(), Path::of(["Outputs"]), &self.outputs);
         own.chain([top_level]).flat_map(|(stack, base, outputs)| {
             outputs.iter().map(move |(name, value)| Output {
@@ -175,10 +185,13 @@ impl Forma {
     /// Returns the source files with the quoted text of each secret masked, for use in diagnostics.
     pub fn drawable(&self) -> SourceMap {
         let mut spans: Vec<Span> = Vec::new();
-        let configs = self.targets.iter().map(|it| (Cow::Owned(it.shown_config()), it.path.key("Config")));
-        let properties =
-            self.resources.iter().map(|it| (it.shown_properties(), crate::desire::properties_path(&it.path)));
-        let outputs = self.all_outputs().map(|it| (Cow::Borrowed(it.value), it.path));
+        let configs =
+            self.targets.iter().map(|target| (Cow::Owned(target.shown_config()), target.path.key("Config")));
+        let properties = self
+            .resources
+            .iter()
+            .map(|resource| (resource.shown_properties(), crate::desire::properties_path(&resource.path)));
+        let outputs = self.all_outputs().map(|output| (Cow::Borrowed(output.value), output.path));
         for (value, base) in configs.chain(properties).chain(outputs) {
             value.for_each_leaf(&mut |path, leaf| {
                 if holds_secret(leaf) {

@@ -73,9 +73,10 @@ fn term(of: &Term, operands: &[Part]) -> String {
         Term::Literal(value) => frame(&json!({ CALL: LITERAL, "$value": value })),
         // An incomplete frame makes the reader fail.
         Term::Operand(at) => operands.get(*at).map_or_else(|| OPENING.to_string(), part),
-        Term::Call(function, arguments) => {
-            call(function.name(), &arguments.iter().map(|it| term(it, operands)).collect::<String>())
-        }
+        Term::Call(function, arguments) => call(
+            function.name(),
+            &arguments.iter().map(|argument| term(argument, operands)).collect::<String>(),
+        ),
     }
 }
 
@@ -236,7 +237,7 @@ fn ordinary(term: &Term, operands: &[Part]) -> Option<Vec<Part>> {
     let Term::Call(Function::Text, pieces) = term else { return None };
     let part = |piece: &Term| match piece {
         Term::Literal(Json::String(text)) if !has_frame(text) => Some(Part::Text(text.as_str().into())),
-        Term::Operand(at) => operands.get(*at).filter(|it| matches!(it, Part::Ref(_))).cloned(),
+        Term::Operand(at) => operands.get(*at).filter(|operand| matches!(operand, Part::Ref(_))).cloned(),
         _ => None,
     };
     pieces.iter().map(part).collect()
@@ -256,7 +257,7 @@ pub(crate) fn with_whole_secrets(value: Expr) -> Expr {
         formula.evaluate(&operands.iter().map(operand).collect::<Option<Vec<_>>>()?).ok()?
     };
     let Ok(mapped) = value.try_map(&mut |_, leaf| {
-        let leaf = whole(leaf).map_or_else(|| leaf.clone(), |it| ExprLeaf::Secret(Secret::new(it)));
+        let leaf = whole(leaf).map_or_else(|| leaf.clone(), |result| ExprLeaf::Secret(Secret::new(result)));
         Ok::<_, std::convert::Infallible>(Some(Expr::Leaf(leaf)))
     });
     mapped.unwrap_or_default()

@@ -67,12 +67,12 @@ fn children(value: Expr, change: &dyn Fn(Option<&str>, Expr) -> Expr) -> Expr {
     };
     match value {
         Expr::Plain(Json::Array(items)) => {
-            Expr::array(items.into_iter().map(|it| change(None, it.into())).collect())
+            Expr::array(items.into_iter().map(|item| change(None, item.into())).collect())
         }
-        Expr::Array(items) => Expr::array(items.into_iter().map(|it| change(None, it)).collect()),
-        Expr::Plain(Json::Object(members)) => {
-            Expr::object(members.into_iter().map(|(name, it)| member((name.into(), it.into()))).collect())
-        }
+        Expr::Array(items) => Expr::array(items.into_iter().map(|item| change(None, item)).collect()),
+        Expr::Plain(Json::Object(members)) => Expr::object(
+            members.into_iter().map(|(name, child)| member((name.into(), child.into()))).collect(),
+        ),
         Expr::Object(members) => Expr::object(members.into_iter().map(member).collect()),
         other => other,
     }
@@ -93,7 +93,7 @@ fn hidden_strings(value: Expr) -> Expr {
 impl TypeSchema {
     /// Whether a key is the identifier, or names the object's parent.
     pub(crate) fn identifies(&self, key: &str) -> bool {
-        let parents = self.schema.parent_mappings.iter().map(|it| it.child_property.as_str());
+        let parents = self.schema.parent_mappings.iter().map(|mapping| mapping.child_property.as_str());
         std::iter::once(self.schema.identifier.as_str()).chain(parents).any(|query| {
             let query = query.strip_prefix("$.").unwrap_or(query);
             query == key || self.names.get(key).is_some_and(|name| **name == *query)
@@ -158,12 +158,16 @@ impl Target {
 impl Forma {
     /// Returns an error for each mask in place of a secret, as happens when the output of `eval` is applied.
     pub fn masks(&self) -> Vec<Diagnostic> {
-        let configs = self
-            .targets
-            .iter()
-            .map(|it| (it.label.as_str(), Cow::Owned(it.shown_config()), it.path.key("Config")));
-        let properties = (self.resources.iter())
-            .map(|it| (it.label.as_str(), it.shown_properties(), crate::desire::properties_path(&it.path)));
+        let configs = self.targets.iter().map(|target| {
+            (target.label.as_str(), Cow::Owned(target.shown_config()), target.path.key("Config"))
+        });
+        let properties = (self.resources.iter()).map(|resource| {
+            (
+                resource.label.as_str(),
+                resource.shown_properties(),
+                crate::desire::properties_path(&resource.path),
+            )
+        });
         let mut errors = Vec::new();
         for (label, value, base) in configs.chain(properties) {
             let mut found = Vec::new();
@@ -201,7 +205,9 @@ fn find_masks(value: &Expr, is_secret: bool, path: &mut Path, found: &mut Vec<Pa
         Expr::Leaf(_) => {}
         Expr::Plain(data) => find_in_data(data, is_secret, path, found),
         Expr::Array(items) => items.iter().enumerate().for_each(|(at, item)| below(Segment::Index(at), item)),
-        Expr::Object(members) => members.iter().for_each(|(key, it)| below(Segment::Key(key.clone()), it)),
+        Expr::Object(members) => {
+            members.iter().for_each(|(key, child)| below(Segment::Key(key.clone()), child))
+        }
     }
 }
 

@@ -24,14 +24,14 @@ impl SourceInputs {
     pub fn of(forma: &Forma, given: &BTreeMap<String, String>) -> Self {
         // A new password does not make another environment, and no label depends on it.
         let mut given = given.clone();
-        for property in forma.properties.values().filter(|it| is_sensitive(it)) {
+        for property in forma.properties.values().filter(|property| is_sensitive(property)) {
             given.remove(&format!("prop:{}", as_text(&property["Flag"])));
         }
         let mut declared = Vec::new();
         forma.properties.values().for_each(|property| add_scalars(&property["Value"], &mut declared));
         let in_label = |stack: &Stack| {
             let values = given.values().chain(&declared);
-            let found: Vec<String> = values.filter(|it| has_word(&stack.label, it)).cloned().collect();
+            let found: Vec<String> = values.filter(|value| has_word(&stack.label, value)).cloned().collect();
             let is_fixed =
                 (given.is_empty() && forma.properties.is_empty()) || has_literal_label(forma, stack);
             (is_fixed || !found.is_empty()).then(|| (stack.label.to_string(), found))
@@ -46,7 +46,7 @@ impl SourceInputs {
     pub fn could_rename(&self, label: &str, other: &str) -> bool {
         self.labels
             .get(label)
-            .is_some_and(|values| values.iter().take(MAX_VALUES).all(|it| has_word(other, it)))
+            .is_some_and(|values| values.iter().take(MAX_VALUES).all(|value| has_word(other, value)))
     }
 }
 

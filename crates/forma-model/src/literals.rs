@@ -22,8 +22,8 @@ pub(crate) fn sealed_formula(formula: &Formula, mut operands: Vec<Part>) -> Expr
 
 /// An operand without the prefix, so that it is redacted. Its formula gives the same result.
 pub(crate) fn redacted(operand: &Secret<Json>) -> Part {
-    let text = operand.expose().as_str().and_then(|it| it.strip_prefix(PREFIX));
-    Part::Secret(text.map_or_else(|| operand.clone(), |it| Secret::new(it.into())))
+    let text = operand.expose().as_str().and_then(|text| text.strip_prefix(PREFIX));
+    Part::Secret(text.map_or_else(|| operand.clone(), |text| Secret::new(text.into())))
 }
 
 /// A term whose literals are appended to `operands` as secrets. Sealing it again changes nothing.
@@ -43,7 +43,7 @@ pub(crate) fn sealed(term: Term, operands: &mut Vec<Part>) -> Term {
                     | Function::Drop
                     | Function::FirstMatch
             );
-            let argument = |(at, it)| if selects && at > 0 { it } else { sealed(it, operands) };
+            let argument = |(at, term)| if selects && at > 0 { term } else { sealed(term, operands) };
             Term::Call(function, arguments.into_iter().enumerate().map(argument).collect())
         }
     }
@@ -75,11 +75,11 @@ fn literal(value: Json, operands: &mut Vec<Part>) -> Term {
         }
         Json::String(_) | Json::Number(_) => secret(value, operands),
         Json::Array(items) => {
-            Term::Call(Function::Array, items.into_iter().map(|it| literal(it, operands)).collect())
+            Term::Call(Function::Array, items.into_iter().map(|item| literal(item, operands)).collect())
         }
         Json::Object(members) => {
-            let flat = members.into_iter().flat_map(|(key, it)| [Json::String(key), it]);
-            Term::Call(Function::Object, flat.map(|it| literal(it, operands)).collect())
+            let flat = members.into_iter().flat_map(|(key, member)| [Json::String(key), member]);
+            Term::Call(Function::Object, flat.map(|item| literal(item, operands)).collect())
         }
     }
 }

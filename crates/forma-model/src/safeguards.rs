@@ -41,7 +41,11 @@ impl Safeguards {
         let is_protected = policy == DeletionPolicy::Protect;
         Self {
             protect: flag(is_protected, inherited.protect),
-            retain: flag(policy == DeletionPolicy::Retain, inherited.retain).filter(|_| !is_protected),
+            retain: if is_protected {
+                None
+            } else {
+                flag(policy == DeletionPolicy::Retain, inherited.retain)
+            },
         }
     }
 

@@ -34,7 +34,8 @@ fn rewritten<'t>(text: &'t str, name: &dyn Fn(&Envelope) -> String) -> Cow<'t, s
     let mut shown = String::new();
     let mut done = 0;
     for (at, _) in text.match_indices(ENCODED_OBJECT) {
-        let Some(opening) = OPENINGS.iter().find(|it| at >= done && text[done..at].ends_with(**it)) else {
+        let Some(opening) = OPENINGS.iter().find(|opening| at >= done && text[done..at].ends_with(**opening))
+        else {
             continue;
         };
         let is_base64 = |letter: char| letter.is_ascii_alphanumeric() || "+/=".contains(letter);
@@ -48,7 +49,11 @@ fn rewritten<'t>(text: &'t str, name: &dyn Fn(&Envelope) -> String) -> Cow<'t, s
             shown.extend(["${", name.as_str(), "}"]);
         }
         // A message may have cut the string before the reference ends.
-        done = end + CLOSINGS.iter().find(|it| text[end..].starts_with(**it)).map_or(0, |it| it.len());
+        done = end
+            + CLOSINGS
+                .iter()
+                .find(|closing| text[end..].starts_with(**closing))
+                .map_or(0, |closing| closing.len());
     }
     if done == 0 { Cow::Borrowed(text) } else { Cow::Owned(shown + &text[done..]) }
 }
@@ -57,11 +62,13 @@ impl Annotations {
     /// The values that two versions of a row's metadata declare differently, by their paths: with or without `setOnce`
     /// or embedded references. The names of the resources referred to do not count, so a rename is no difference.
     pub fn changed_forms(metadata: [Option<&Json>; 2]) -> [Option<Json>; 2] {
-        let annotations = metadata.map(|it| it.and_then(|it| Self::deserialize(it).ok()).unwrap_or_default());
+        let annotations =
+            metadata.map(|json| json.and_then(|json| Self::deserialize(json).ok()).unwrap_or_default());
         let [old, new] = annotations.each_ref().map(Self::forms);
         [(&old, &new), (&new, &old)].map(|(own, other)| {
-            let changed =
-                own.iter().filter(|(path, form)| other.get(*path).map(|it| it.shape()) != Some(form.shape()));
+            let changed = own.iter().filter(|(path, form)| {
+                other.get(*path).map(|other_form| other_form.shape()) != Some(form.shape())
+            });
             let shown: serde_json::Map<_, _> =
                 changed.map(|(path, form)| (path.to_string(), form.shown())).collect();
             (!shown.is_empty()).then_some(Json::Object(shown))

@@ -51,8 +51,9 @@ fn package() -> PackageShapes {
     let tag = [member("key", "Key", &text()), member("value", "Value", &text())];
     let mut classes = vec![class("tag", "Tag", "cloud.pkl", None, &tag)];
     for number in 0..TYPES {
-        let mut members: Vec<Json> =
-            (0..12).map(|it| member(&format!("field{it}"), &format!("Field{it}"), &text())).collect();
+        let mut members: Vec<Json> = (0..12)
+            .map(|index| member(&format!("field{index}"), &format!("Field{index}"), &text()))
+            .collect();
         members.push(member("tags", "Tags", &json!({ "Alternatives": [tags] })));
         members.push(member("labels", "Labels", &json!({ "Alternatives": [labels] })));
         let name = format!("Thing{number}");
@@ -64,9 +65,11 @@ fn package() -> PackageShapes {
 
 fn resource(number: usize) -> FoundResource {
     let mut properties: IndexMap<Arc<str>, Observed> = (0..10)
-        .map(|it| (format!("Field{it}").into(), Observed::Plain(json!(format!("value {it} of {number}")))))
+        .map(|index| {
+            (format!("Field{index}").into(), Observed::Plain(json!(format!("value {index} of {number}"))))
+        })
         .collect();
-    let tag = |it: usize| json!({ "Key": format!("key{it}"), "Value": format!("{number}") });
+    let tag = |index: usize| json!({ "Key": format!("key{index}"), "Value": format!("{number}") });
     properties.insert("Tags".into(), Observed::Plain((0..4).map(tag).collect()));
     properties.insert("Labels".into(), Observed::Plain(json!({ "app.example/name": "web", "tier": "1" })));
     properties.insert("Arn".into(), Observed::Plain(json!("read only")));
@@ -106,7 +109,7 @@ fn type_name(number: usize) -> String {
 }
 
 fn main() {
-    let count = std::env::args().nth(1).and_then(|it| it.parse().ok()).unwrap_or(10_000);
+    let count = std::env::args().nth(1).and_then(|argument| argument.parse().ok()).unwrap_or(10_000);
     let packages = [package()];
     let resources: Vec<FoundResource> = (0..count).map(resource).collect();
     let described = |label| FoundStack { label, ..FoundStack::default() };

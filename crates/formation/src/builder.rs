@@ -8,10 +8,10 @@ use serde_json::map::Entry;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// What is said of a text that holds U+0000, which not every store can keep.
+/// The error message for a string with U+0000, which not every database can store.
 pub(crate) const NUL: &str = "A string cannot contain the character U+0000";
 
-/// What went over a limit.
+/// The limit that was exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TooLarge {
     /// Nested deeper than this.
@@ -46,13 +46,13 @@ impl Built {
     }
 }
 
-/// An array or object that is complete, and what is wrong with its members.
+/// A complete array or object, with the problems of its members.
 pub(crate) struct Closed {
     pub(crate) built: Built,
     pub(crate) problems: Vec<Problem>,
 }
 
-/// What is wrong with a member.
+/// A problem with a member of an object.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Problem {
     /// Its key was there before.

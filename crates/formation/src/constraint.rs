@@ -1,4 +1,4 @@
-//! What the values of a parameter must satisfy: allowed values, a pattern, a length.
+//! Constraints on the values of a parameter: allowed values, a pattern and a length.
 
 use regex_lite::{Regex, RegexBuilder};
 use std::fmt;
@@ -15,12 +15,12 @@ const LARGEST_PROGRAM: usize = 256 << 10;
 /// How deep the groups of a pattern may be nested.
 const DEEPEST_NEST: u32 = 50;
 
-/// What the values of a parameter must satisfy; nothing by default.
+/// The constraints on a parameter's values. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Constraints {
-    /// The values that there are; empty is any.
+    /// The allowed values. If empty, any value is allowed.
     pub allowed_values: Vec<Arc<str>>,
-    /// What the whole value must match.
+    /// The pattern that the whole value must match.
     pub pattern: Option<Pattern>,
     /// The fewest characters.
     pub min_length: Option<u64>,
@@ -29,9 +29,8 @@ pub struct Constraints {
 }
 
 impl Constraints {
-    /// What a value violates, in words that follow the name of what has it, each with the constraint.
-    /// The value itself is in none of them. `quiet`: nor are the allowed values, one of which it may
-    /// nearly be.
+    /// A clause for each constraint that a value violates, to follow the parameter's name. None quotes the value.
+    /// With `quiet`, none lists the allowed values either, since a secret may resemble one.
     pub(crate) fn violations(&self, value: &str, quiet: bool) -> Vec<String> {
         let mut found = Vec::new();
         if !self.allowed_values.is_empty() && !self.allowed_values.iter().any(|allowed| **allowed == *value) {
@@ -69,12 +68,12 @@ impl Pattern {
     /// Reads a pattern.
     ///
     /// # Errors
-    /// What is wrong with it, in words.
+    /// A message if it is too long or invalid.
     pub(crate) fn new(text: &str) -> Result<Self, String> {
         if text.len() > LONGEST_PATTERN {
             return Err(format!("it may have at most {LONGEST_PATTERN} bytes"));
         }
-        // By itself first: what is no expression must not become one by what is put around it.
+        // Compile it alone first: the enclosing group could make an invalid pattern valid.
         compile(text)?;
         Ok(Self { text: text.into(), whole: compile(&format!(r"\A(?:{text})\z"))? })
     }

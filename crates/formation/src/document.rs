@@ -18,14 +18,14 @@ pub struct Document {
     pub source: Arc<SourceMap>,
 }
 
-/// Reads JSON or YAML 1.2; `name` is what places call the text.
+/// Reads JSON or YAML 1.2. `name` is the file's name in source locations.
 ///
 /// A text that begins with `[`, or with `{` and then a double quote or a closing brace, is JSON;
 /// any other is YAML.
 ///
 /// # Errors
-/// All that is wrong with the text and can be told at once, each with its place. To show them
-/// beside the text, render them with [`text_only`].
+/// All errors that can be found at once, each with its location. To show them beside the text, render them with
+/// [`text_only`].
 pub fn parse(name: &str, bytes: &[u8], limits: &Limits) -> Result<Document, Diagnostics> {
     let most = limits.max_bytes.min(u32::MAX as usize - 1);
     if bytes.len() > most {
@@ -37,7 +37,10 @@ pub fn parse(name: &str, bytes: &[u8], limits: &Limits) -> Result<Document, Diag
     let mut report = Report::new(&source);
     let read = if looks_like_json(text) { json::read } else { yaml::read };
     let built = read(text, limits, &mut report);
-    let Some(built) = built.filter(|_| !report.has_errors()) else { return Err(report.finish()) };
+    if report.has_errors() {
+        return Err(report.finish());
+    }
+    let Some(built) = built else { return Err(report.finish()) };
     if let Some(excess) = excess_resource(&built.value, &built.node, limits.max_resources) {
         let message = format!("The template has more than {} resources", limits.max_resources);
         let path = Path::of(["resources"]);

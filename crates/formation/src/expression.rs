@@ -2,7 +2,7 @@
 
 use formwork_core_model::Json;
 
-/// What a value of the template is.
+/// The syntactic form of a value in a template.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Form<'a> {
     /// Data, in which expressions may stand.
@@ -22,8 +22,8 @@ pub(crate) enum Form<'a> {
 }
 
 impl<'a> Form<'a> {
-    /// What a value is. A `literal` around a value without expressions is itself plain data, so
-    /// that a property bag with that one member means what it says.
+    /// Classifies a value. A `literal` around a value without expressions is itself plain data, so that properties
+    /// with that one member keep it.
     pub(crate) fn of(value: &'a Json) -> Self {
         let Some((key, inner)) = single_member(value) else { return Self::Data };
         match (key, inner) {

@@ -1,13 +1,13 @@
-//! The references of a value filled in at once, for those who have the objects before anything is planned.
+//! Substitutes references directly, for callers that have the objects before anything is planned.
 
 use crate::expression::{Form, Token, tokens};
 use formwork_core_model::{Json, as_text};
 
-/// A value in which each `ref` and each name of a `sub` is what `of` says of it. A `literal` is what is in it; what
-/// else names something (`param`, `ref_attr`) stays as it is.
+/// Replaces each `ref`, and each name in a `sub`, by the value that `of` returns for it. A `literal` is unwrapped;
+/// `param` and `ref_attr` are unchanged.
 ///
 /// # Errors
-/// The first name of which nothing is known.
+/// The first name for which `of` returns `None`.
 pub fn fill_references(value: &Json, of: &mut dyn FnMut(&str) -> Option<Json>) -> Result<Json, String> {
     match Form::of(value) {
         Form::Ref(name) => of(name).ok_or_else(|| name.to_owned()),
@@ -17,7 +17,8 @@ pub fn fill_references(value: &Json, of: &mut dyn FnMut(&str) -> Option<Json>) -
         Form::Data => match value {
             Json::Array(items) => items.iter().map(|item| fill_references(item, of)).collect(),
             Json::Object(members) => {
-                let filled = members.iter().map(|(key, it)| Ok((key.clone(), fill_references(it, of)?)));
+                let filled =
+                    members.iter().map(|(key, member)| Ok((key.clone(), fill_references(member, of)?)));
                 filled.collect::<Result<_, _>>().map(Json::Object)
             }
             _ => Ok(value.clone()),

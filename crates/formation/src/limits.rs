@@ -1,9 +1,8 @@
-//! How much a template may be.
+//! Size limits for templates.
 
 use formwork_core_model::INPUT_DEPTH;
 
-/// The bounds of one template. What is beyond them is refused with `input-too-large`, before it
-/// costs memory.
+/// The limits of one template. A larger one is rejected with `input-too-large`, before it uses the memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The most bytes of text.

@@ -21,10 +21,11 @@ pub fn lost_digits(name: &str, text: &str, catalog: &dyn Catalog) -> Diagnostics
     let mut search = Search { source: &document.source, seen: HashSet::new(), found: Diagnostics::default() };
     let root = Item { value: &document.value, node: Some(&document.source.root) };
     for (label, resource) in root.get("resources").and_then(Item::members).into_iter().flatten() {
-        let type_name = resource.get("type").and_then(|it| it.value.as_str()).unwrap_or_default();
+        let type_name = resource.get("type").and_then(|item| item.value.as_str()).unwrap_or_default();
         let rules = catalog.get(&type_name.into());
         for (property, item) in resource.get("properties").and_then(Item::members).into_iter().flatten() {
-            let kind = rules.as_ref().and_then(|it| Some(it.schema().property(property.as_str())?.kind));
+            let kind =
+                rules.as_ref().and_then(|rules| Some(rules.schema().property(property.as_str())?.kind));
             if !matches!(kind, Some(Kind::String | Kind::Integer | Kind::Number)) {
                 search.value(item, &Path::of(["resources", label.as_str(), "properties", property.as_str()]));
             }
@@ -69,8 +70,11 @@ impl Search<'_> {
     fn number(&mut self, item: Item<'_>, path: &Path) {
         let span = item.span();
         let written =
-            self.source.files.first().and_then(|it| it.text.get(span.start as usize..span.end as usize));
-        let Some(lost) = written.and_then(loss).filter(|_| self.seen.insert(span.start)) else { return };
+            self.source.files.first().and_then(|file| file.text.get(span.start as usize..span.end as usize));
+        let Some(lost) = written.and_then(loss) else { return };
+        if !self.seen.insert(span.start) {
+            return;
+        }
         let message = format!("This value is read as a decimal number, and loses its {lost}");
         let warning = Diagnostic::warning(DiagnosticCode::WrongType, path.clone(), message)
             .refined(ErrorCode::LostDigits);

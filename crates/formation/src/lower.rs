@@ -1,12 +1,12 @@
 //! From a checked template and parameter values to desired state.
 
-use crate::check::{Declared, TypeInfo, Types, check_properties, import_id};
+use crate::check::{DeclaredProperties, TypeInfo, Types, check_properties, import_id};
 use crate::expression::Form;
 use crate::item::Item;
 use crate::parameters::{self, Supplied};
 use crate::report::Report;
 use crate::template::{Declaration, Template, resources_path};
-use crate::walk::{Meaning, Names, Spot, Value, Walk, output_ref};
+use crate::walk::{ExpressionSite, Meaning, Names, Value, Walk, output_ref};
 use formwork_core_model::{
     Catalog, CheckContext, Dependency, Desired, Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Expr,
     ExprLeaf, GainedSafeguard, Label, Lifecycle, Matching, Metadata, Mode, NativeId, OnFailure, Ownership,
@@ -18,7 +18,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// What lowering needs.
+/// The inputs of [`lower`].
 #[derive(Clone)]
 pub struct LowerRequest<'a> {
     /// The template.
@@ -49,8 +49,8 @@ impl fmt::Debug for LowerRequest<'_> {
 
 /// Lowers a template with its parameter values to desired state.
 ///
-/// What depends on a parameter is checked again with its value: a text where the type wants
-/// something else, or a value that is not allowed, is refused here rather than by the provider.
+/// Properties that use a parameter are checked again with its value, so that a wrong type or a disallowed value is
+/// rejected here rather than by the provider.
 ///
 /// # Errors
 /// Values that are no strings, required parameters without one (if `strict`), and properties that
@@ -178,11 +178,11 @@ impl<'a> Lowering<'a> {
         resource
     }
 
-    /// The properties, with what is a credential by its place made a secret (INV-9).
+    /// Lowers the properties, and marks those that the type treats as credentials as secret (INV-9).
     fn properties(&mut self, declaration: &Declaration, section: Item<'_>, path: &Path) -> Expr {
         let mut properties = Walk::new(&mut self.names, path).bag(section);
         if declaration.parametrised {
-            let declared = Declared { properties: &properties, path, node: section.node };
+            let declared = DeclaredProperties { properties: &properties, path, node: section.node };
             self.check_again(declaration, &declared);
         }
         if let Some(info) = self.types.get(&declaration.type_name) {
@@ -205,7 +205,7 @@ impl<'a> Lowering<'a> {
     }
 
     /// Checks properties with the values of parameters in them.
-    fn check_again(&mut self, declaration: &Declaration, declared: &Declared<'_>) {
+    fn check_again(&mut self, declaration: &Declaration, declared: &DeclaredProperties<'_>) {
         let Some(info) = self.types.get(&declaration.type_name) else { return };
         check_properties(&info, declared, &mut self.report, &mut self.suggest);
         let base = declared.path.clone();
@@ -237,8 +237,7 @@ impl<'a> Lowering<'a> {
     }
 }
 
-/// What names stand for once parameters have values. The template was checked, so that every
-/// other name is a resource.
+/// Resolves names once parameters have values. The template was checked, so every other name is a resource.
 struct Values {
     parameters: IndexMap<Arc<str>, Value>,
     /// The types of resources that have secrets among what can be referred to.
@@ -254,24 +253,24 @@ fn secrets(template: &Template, types: &mut Types<'_>) -> HashMap<Label, Arc<Typ
 }
 
 impl Names for Values {
-    fn parameter(&mut self, name: &str, _: &Spot<'_>) -> Value {
+    fn parameter(&mut self, name: &str, _: &ExpressionSite<'_>) -> Value {
         self.parameters.get(name).cloned().unwrap_or(Value::Unresolved)
     }
 
-    fn resource(&mut self, name: &str, _: &Spot<'_>) -> Option<Label> {
+    fn resource(&mut self, name: &str, _: &ExpressionSite<'_>) -> Option<Label> {
         Some(name.into())
     }
 
-    fn meaning(&mut self, name: &str, _: &Spot<'_>) -> Meaning {
+    fn meaning(&mut self, name: &str, _: &ExpressionSite<'_>) -> Meaning {
         match self.parameters.get(name) {
             Some(value) => Meaning::Parameter(value.clone()),
             None => Meaning::Resource(name.into()),
         }
     }
 
-    fn stray(&mut self, _: &Spot<'_>) {}
+    fn stray(&mut self, _: &ExpressionSite<'_>) {}
 
-    fn attribute(&mut self, text: &str, _: &Spot<'_>) -> Option<Ref> {
+    fn attribute(&mut self, text: &str, _: &ExpressionSite<'_>) -> Option<Ref> {
         let (label, attribute) = text.split_once('.')?;
         let visibility = self.secrets.get(label)?.visibility_of(attribute);
         Some(output_ref(label.into(), attribute, visibility))

@@ -25,7 +25,7 @@ impl fmt::Debug for Supplied {
     }
 }
 
-/// What a parameter comes to.
+/// The source of a parameter's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Source<'a> {
     /// This text.
@@ -91,7 +91,7 @@ fn no_string(template: &Template, name: &str, value: &Json) -> Diagnostic {
     }
 }
 
-/// What a value violates, with the nearest allowed value where it may be told.
+/// The errors for the constraints that a value violates. Unless it is secret, the nearest allowed value is suggested.
 fn violations(
     template: &Template,
     name: &str,
@@ -133,8 +133,7 @@ pub fn unknown_parameters(template: &Template, supplied: &Supplied) -> Vec<Diagn
         .collect()
 }
 
-/// What is recorded of the values of a deploy: declared parameters with a value, the sensitive
-/// ones as `***`; `None` where there is nothing to record.
+/// The parameter values to record for a deploy, with secret ones as `***`; `None` if there are none.
 pub fn resolved_parameters(template: &Template, supplied: &Supplied) -> Option<Json> {
     let mut record = serde_json::Map::new();
     for (name, parameter) in &template.parameters {
@@ -146,7 +145,7 @@ pub fn resolved_parameters(template: &Template, supplied: &Supplied) -> Option<J
     (!record.is_empty()).then_some(Json::Object(record))
 }
 
-/// What each declared parameter comes to in expressions.
+/// The value of each declared parameter in expressions.
 pub(crate) fn resolve(template: &Template, supplied: &Supplied) -> IndexMap<Arc<str>, Value> {
     let value = |name: &Arc<str>, parameter: &Parameter| match source(name, parameter, supplied) {
         Source::Text(text) if parameter.no_echo => Value::Secret(Secret::new(Json::from(text))),

@@ -2,7 +2,7 @@
 
 use formwork_core_model::{Diagnostic, DiagnosticCode, Diagnostics, Path, Place, SourceMap, Span};
 
-/// What was found so far in one text.
+/// The diagnostics found so far in one text.
 pub(crate) struct Report<'a> {
     source: &'a SourceMap,
     found: Diagnostics,

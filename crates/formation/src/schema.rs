@@ -1,10 +1,9 @@
 //! The template language as a JSON Schema, for editors and other tools.
 //!
-//! It is made from the same catalog that templates are checked against. It says what can be said of
-//! a template's shape without reading its names: what refers to nothing, and what depends on the
-//! values of parameters, is [`check`](crate::check)'s and [`lower`](crate::lower)'s to find.
+//! It is generated from the catalogue that templates are checked against, and describes only their shape. Unknown
+//! references are found by [`check`](crate::check), and invalid parameter values by [`lower`](crate::lower).
 
-use crate::check::{DELETION_POLICIES, LONGEST_ID, LONGEST_NAME, is_required};
+use crate::check::{DELETION_POLICIES, LONGEST_NAME, MAX_ID_BYTES, is_required};
 use crate::constraint::LONGEST_PATTERN;
 use formwork_core_model::{Catalog, Json, Kind, PropertySchema, Schema};
 use serde_json::{Map, json};
@@ -127,7 +126,7 @@ fn resource(types: &[&str], rules: &[Json]) -> Json {
             "import": {
                 "description": "The id of an object that exists already: it is taken over instead of created.",
                 "anyOf": [
-                    { "type": "string", "minLength": 1, "maxLength": LONGEST_ID },
+                    { "type": "string", "minLength": 1, "maxLength": MAX_ID_BYTES },
                     { "$ref": "#/$defs/expression" },
                 ],
             },
@@ -136,7 +135,7 @@ fn resource(types: &[&str], rules: &[Json]) -> Json {
     })
 }
 
-/// What stands for a value that is known only when the template is deployed.
+/// The schema of an expression, whose value is known only when the template is deployed.
 fn expression() -> Json {
     let of = |key: &str, description: &str| {
         let mut members = Map::new();
@@ -159,8 +158,7 @@ fn expression() -> Json {
     })
 }
 
-/// What takes data as it is, although expressions seem to stand in it: a list here, since an object
-/// is one whatever is in it.
+/// The schema of a `literal` list. An object needs none, since a `literal` is an object too.
 fn literal() -> Json {
     json!({
         "description": "The list itself, although expressions seem to stand in it.",
@@ -171,7 +169,7 @@ fn literal() -> Json {
     })
 }
 
-/// What follows for the properties of a resource from its type.
+/// The conditional schema for the properties of resources of one type.
 fn type_rule(schema: &Schema) -> Json {
     let properties: Map<_, _> =
         schema.properties.iter().map(|(name, schema)| (name.to_string(), property(schema))).collect();

@@ -15,8 +15,7 @@ pub struct Template {
     pub(crate) resources: IndexMap<Label, Declaration>,
 }
 
-/// A resource as the planner's graph sees it: its label, where it is declared, and what it waits
-/// for, each with the place that says so.
+/// A resource in the dependency graph: its label, its path, and its dependencies with the path that declares each.
 pub type GraphNode = (Label, Path, Vec<(Label, Path)>);
 
 /// A declared parameter.
@@ -24,13 +23,13 @@ pub type GraphNode = (Label, Path, Vec<(Label, Path)>);
 pub struct Parameter {
     /// The value where none is supplied.
     pub default: Option<Arc<str>>,
-    /// What it is for.
+    /// Its description.
     pub description: Option<Arc<str>>,
     /// Whether its value is sensitive.
     pub no_echo: bool,
     /// Whether an update that omits it keeps the previous value.
     pub use_previous_value: bool,
-    /// What its values must satisfy.
+    /// The constraints on its values.
     pub constraints: Constraints,
     /// Whether a resource, an output or the metadata uses it. One that nothing uses is never
     /// required.
@@ -50,8 +49,7 @@ pub(crate) struct Declaration {
     pub(crate) ignore_changes: Vec<formwork_core_model::PathPattern>,
     /// Resources that its properties refer to, and where.
     pub(crate) refers_to: Vec<(Label, Path)>,
-    /// Whether a parameter stands in its properties: what it comes to is known only when values
-    /// are there.
+    /// Whether its properties use a parameter, and so must be checked again with its value.
     pub(crate) parametrised: bool,
 }
 
@@ -66,7 +64,7 @@ impl Template {
         &self.document.value
     }
 
-    /// Where everything stands.
+    /// The source location of each value.
     pub fn source(&self) -> &Arc<SourceMap> {
         &self.document.source
     }
@@ -102,14 +100,14 @@ impl Template {
             for (name, property) in &rules.schema().properties {
                 let is_hidden = property.hint.write_only && !rules.not_secret().contains(&Path::of([name]));
                 if let Some(value) = properties.get_mut(&**name)
-                    && (is_hidden || (property.hint.opaque && !names_something(value)))
+                    && (is_hidden || (property.hint.opaque && !is_reference_expression(value)))
                 {
                     *value = mask();
                 }
             }
             let mut bag = Json::Object(std::mem::take(properties));
             for place in rules.sensitive(&Expr::Plain(bag.clone())) {
-                if let Some(value) = place.get_mut(&mut bag).filter(|value| !names_something(value)) {
+                if let Some(value) = place.get_mut(&mut bag).filter(|value| !is_reference_expression(value)) {
                     *value = mask();
                 }
             }
@@ -122,7 +120,7 @@ impl Template {
 }
 
 /// Whether a value is an expression that stands for something else, rather than for its own text.
-pub(crate) fn names_something(value: &Json) -> bool {
+pub(crate) fn is_reference_expression(value: &Json) -> bool {
     match Form::of(value) {
         Form::Ref(_) | Form::Param(_) | Form::RefAttr(_) => true,
         Form::Sub(text) => text.contains("${"),

@@ -1,7 +1,6 @@
 //! The one walk that turns a value of the template into an [`Expr`].
 //!
-//! Checking and lowering both take it, each with its own [`Names`]: what is checked is exactly
-//! what is lowered.
+//! Checking and lowering both use it, each with its own [`Names`], so they interpret a template alike.
 
 use crate::expression::{Form, Token, has_stray, tokens};
 use crate::item::Item;
@@ -11,29 +10,29 @@ use formwork_core_model::{
 };
 use std::sync::Arc;
 
-/// What a parameter stands for.
+/// The value of a parameter.
 #[derive(Clone)]
 pub(crate) enum Value {
     Text(Arc<str>),
     Secret(Secret<Json>),
-    /// Not known now: whatever was there stays.
+    /// Unknown, so the previous value is kept.
     Unresolved,
 }
 
-/// What a name in a `sub` stands for.
+/// The parameter or resource that a name in a `sub` refers to.
 pub(crate) enum Meaning {
     Parameter(Value),
     Resource(Label),
     Nothing,
 }
 
-/// Where in the template an expression stands.
-pub(crate) struct Spot<'w> {
+/// The location of an expression in the template.
+pub(crate) struct ExpressionSite<'w> {
     pub(crate) trail: &'w Trail,
     pub(crate) node: Option<&'w SourceNode>,
 }
 
-impl Spot<'_> {
+impl ExpressionSite<'_> {
     pub(crate) fn path(&self) -> Path {
         self.trail.path()
     }
@@ -51,18 +50,18 @@ impl Spot<'_> {
     }
 }
 
-/// What the walk asks of names, and where it reports what it meets.
+/// Resolves the names that a walk finds in expressions.
 pub(crate) trait Names {
     /// The value of a parameter that stands alone; an unknown one is `Unresolved`.
-    fn parameter(&mut self, name: &str, spot: &Spot<'_>) -> Value;
+    fn parameter(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Value;
     /// The resource that a `ref` names.
-    fn resource(&mut self, name: &str, spot: &Spot<'_>) -> Option<Label>;
+    fn resource(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Option<Label>;
     /// Resolves a name in a `sub`. A parameter takes precedence over a resource.
-    fn meaning(&mut self, name: &str, spot: &Spot<'_>) -> Meaning;
-    /// What a `ref_attr` refers to; `None` where none may be.
-    fn attribute(&mut self, text: &str, spot: &Spot<'_>) -> Option<Ref>;
+    fn meaning(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Meaning;
+    /// The reference of a `ref_attr`; `None` if it is invalid or not allowed here.
+    fn attribute(&mut self, text: &str, spot: &ExpressionSite<'_>) -> Option<Ref>;
     /// A `${` in the text of a `sub` that begins no name.
-    fn stray(&mut self, spot: &Spot<'_>);
+    fn stray(&mut self, spot: &ExpressionSite<'_>);
 }
 
 /// The path of the walk, as it goes.
@@ -106,7 +105,7 @@ impl<'n, N: Names> Walk<'n, N> {
     /// The expression that a value becomes; `None` if it is data as it stands, so that large
     /// literal parts are copied once, by whoever holds them.
     fn changed(&mut self, item: Item<'_>) -> Option<Expr> {
-        let spot = Spot { trail: &self.trail, node: item.node };
+        let spot = ExpressionSite { trail: &self.trail, node: item.node };
         let leaf = match Form::of(item.value) {
             Form::Data => return self.data(item),
             Form::Plain => return None,
@@ -180,7 +179,7 @@ impl<'n, N: Names> Walk<'n, N> {
         let mut parts: Vec<Part> = Vec::new();
         let mut unresolved = false;
         if has_stray(text) {
-            self.names.stray(&Spot { trail: &self.trail, node });
+            self.names.stray(&ExpressionSite { trail: &self.trail, node });
         }
         for token in tokens(text) {
             let name = match token {
@@ -190,7 +189,7 @@ impl<'n, N: Names> Walk<'n, N> {
                 }
                 Token::Name(name) => name,
             };
-            match self.names.meaning(name, &Spot { trail: &self.trail, node }) {
+            match self.names.meaning(name, &ExpressionSite { trail: &self.trail, node }) {
                 Meaning::Parameter(Value::Text(text)) => parts.push(Part::Text(text)),
                 Meaning::Parameter(Value::Secret(secret)) => parts.push(Part::Secret(secret)),
                 Meaning::Resource(label) => parts.push(Part::Ref(Ref::native_id(label))),

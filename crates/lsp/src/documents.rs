@@ -56,7 +56,7 @@ impl Documents {
     }
 
     pub(crate) fn doubt_all(&mut self) {
-        self.open.values_mut().for_each(|it| it.is_doubtful = true);
+        self.open.values_mut().for_each(|document| document.is_doubtful = true);
     }
 
     pub(crate) fn get(&self, uri: &Uri) -> Option<&Document> {
@@ -64,23 +64,26 @@ impl Documents {
     }
 
     pub(crate) fn at(&self, path: &Path) -> Option<&Document> {
-        self.open.values().find(|it| it.path.as_deref() == Some(path))
+        self.open.values().find(|document| document.path.as_deref() == Some(path))
     }
 
     /// All of them, the last changed first.
     pub(crate) fn latest_first(&self) -> Vec<&Document> {
         let mut all: Vec<_> = self.open.values().collect();
-        all.sort_by_key(|it| std::cmp::Reverse(it.revision));
+        all.sort_by_key(|document| std::cmp::Reverse(document.revision));
         all
     }
 
     pub(crate) fn buffers(&self) -> BTreeMap<PathBuf, Arc<str>> {
-        self.open.values().filter_map(|it| Some((it.path.clone()?, it.module.text().shared()))).collect()
+        self.open
+            .values()
+            .filter_map(|document| Some((document.path.clone()?, document.module.text().shared())))
+            .collect()
     }
 
     /// The URI of a file, as the editor spells it if it is open.
     pub(crate) fn uri_of(&self, path: &Path) -> Uri {
-        self.at(path).map_or_else(|| Uri(file_uri(path).unwrap_or_default()), |it| it.uri.clone())
+        self.at(path).map_or_else(|| Uri(file_uri(path).unwrap_or_default()), |document| document.uri.clone())
     }
 }
 

@@ -26,7 +26,12 @@ impl Published {
     /// Replaces a forma's findings, and returns the files that this concerns.
     pub(crate) fn replace(&mut self, entry: PathBuf, findings: Vec<Finding>) -> BTreeSet<PathBuf> {
         let before = self.by_entry.remove(&entry).unwrap_or_default();
-        let files = before.iter().chain(&findings).map(|it| it.path.clone()).chain([entry.clone()]).collect();
+        let files = before
+            .iter()
+            .chain(&findings)
+            .map(|finding| finding.path.clone())
+            .chain([entry.clone()])
+            .collect();
         self.by_entry.insert(entry, findings);
         files
     }
@@ -34,15 +39,15 @@ impl Published {
     /// Forgets all other formae, and returns the files that this concerns.
     pub(crate) fn keep_only(&mut self, entries: &[PathBuf]) -> BTreeSet<PathBuf> {
         let (kept, dropped) =
-            std::mem::take(&mut self.by_entry).into_iter().partition(|(it, _)| entries.contains(it));
+            std::mem::take(&mut self.by_entry).into_iter().partition(|(entry, _)| entries.contains(entry));
         self.by_entry = kept;
-        BTreeMap::into_values(dropped).flatten().map(|it: Finding| it.path).collect()
+        BTreeMap::into_values(dropped).flatten().map(|finding: Finding| finding.path).collect()
     }
 
     /// After a change: the findings in that file are at wrong places, and no fix is known to hold.
     pub(crate) fn outdate(&mut self, file: Option<&Path>) {
         for findings in self.by_entry.values_mut() {
-            findings.retain(|it| Some(it.path.as_path()) != file);
+            findings.retain(|finding| Some(finding.path.as_path()) != file);
             for finding in findings {
                 finding.fixes.clear();
             }
@@ -50,7 +55,7 @@ impl Published {
     }
 
     pub(crate) fn in_file<'a>(&'a self, file: &'a Path) -> impl Iterator<Item = &'a Finding> {
-        self.by_entry.values().flatten().filter(move |it| it.path == file)
+        self.by_entry.values().flatten().filter(move |finding| finding.path == file)
     }
 
     pub(crate) fn send_file(
@@ -80,7 +85,9 @@ impl Published {
         document: &Document,
     ) -> io::Result<()> {
         let mut diagnostics = own_errors(document);
-        if let Some(file) = document.path.as_ref().filter(|_| diagnostics.is_empty()) {
+        if diagnostics.is_empty()
+            && let Some(file) = &document.path
+        {
             diagnostics = self.of(documents, file);
         }
         send(
@@ -96,7 +103,7 @@ impl Published {
     fn of(&self, documents: &Documents, file: &Path) -> Vec<Diagnostic> {
         let mut all = Vec::new();
         // Several formae may share a module.
-        for diagnostic in self.in_file(file).take(MAX_SHOWN).map(|it| diagnostic(documents, it)) {
+        for diagnostic in self.in_file(file).take(MAX_SHOWN).map(|finding| diagnostic(documents, finding)) {
             if !all.contains(&diagnostic) {
                 all.push(diagnostic);
             }

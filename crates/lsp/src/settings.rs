@@ -28,8 +28,9 @@ impl Settings {
     pub(crate) fn overridden_by(&self, sent: &Value) -> serde_json::Result<Self> {
         let sent = sent.get("formwork").unwrap_or(sent);
         let own = if sent.is_object() { Self::deserialize(sent)? } else { Self::default() };
-        let either =
-            |own: Option<String>, other: &Option<String>| own.filter(|it| !it.is_empty()).or(other.clone());
+        let either = |own: Option<String>, other: &Option<String>| {
+            own.filter(|value| !value.is_empty()).or(other.clone())
+        };
         Ok(Self {
             environment: either(own.environment, &self.environment),
             project_id: either(own.project_id, &self.project_id),
@@ -59,7 +60,7 @@ impl Abilities {
             capabilities
                 .pointer(pointer)
                 .and_then(Value::as_array)
-                .is_some_and(|it| it.contains(&"markdown".into()))
+                .is_some_and(|formats| formats.contains(&"markdown".into()))
         };
         Self {
             snippets: has("/textDocument/completion/completionItem/snippetSupport"),

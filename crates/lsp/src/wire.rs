@@ -54,13 +54,13 @@ pub(crate) fn read_all(mut input: impl BufRead, mut receive: impl FnMut(Incoming
             let message = parse(&body);
             // Its length may have been wrong, which leaves a rest.
             is_lost = matches!(message, Some(Incoming::Unreadable(_, Failure(ErrorCode::ParseError, _))));
-            if message.is_some_and(|it| !receive(it)) {
+            if message.is_some_and(|incoming| !receive(incoming)) {
                 break;
             }
         } else if length.is_none() && !line.is_empty() && !line.starts_with("content-type:") {
             fault = Some(unreadable(ErrorCode::ParseError, "Expected the header `Content-Length`."));
         }
-        if fault.is_some_and(|it| !std::mem::replace(&mut is_lost, true) && !receive(it)) {
+        if fault.is_some_and(|incoming| !std::mem::replace(&mut is_lost, true) && !receive(incoming)) {
             break;
         }
     }

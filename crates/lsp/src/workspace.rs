@@ -29,18 +29,18 @@ const LISTING_AGE: Duration = Duration::from_secs(30);
 const MAX_LISTED: usize = 20_000;
 
 /// When a file was last written, and its size.
-type Written = Option<(SystemTime, u64)>;
+type FileStamp = Option<(SystemTime, u64)>;
 
-pub(crate) fn written(path: &Path) -> Written {
+pub(crate) fn written(path: &Path) -> FileStamp {
     let found = path.metadata().ok()?;
     Some((found.modified().ok()?, found.len()))
 }
 
 /// The state of the files that say what a project's imports mean.
-pub(crate) fn project_stamp(root: &Path) -> Vec<Written> {
+pub(crate) fn project_stamp(root: &Path) -> Vec<FileStamp> {
     let own = ["PklProject", "PklProject.deps.json", "formwork.json", lock::FILE].map(|name| root.join(name));
     let copies = std::fs::read_dir(root.join(schemas::DIRECTORY)).into_iter().flatten().flatten();
-    own.into_iter().chain(copies.map(|it| it.path())).map(|path| written(&path)).collect()
+    own.into_iter().chain(copies.map(|entry| entry.path())).map(|path| written(&path)).collect()
 }
 
 /// The directory of a file's project, or else its own.
@@ -53,7 +53,7 @@ pub(crate) fn root_of(file: &Path) -> PathBuf {
 enum Stamp {
     /// A module of the standard library or of a package.
     Fixed,
-    File(Written),
+    File(FileStamp),
     Buffer(u64),
 }
 
@@ -61,7 +61,7 @@ type Packages = Rc<Vec<Vec<String>>>;
 
 struct Project {
     root: PathBuf,
-    stamp: Vec<Written>,
+    stamp: Vec<FileStamp>,
     /// It is without the project if that could not be loaded.
     host: Option<Host>,
     loaded: Instant,
@@ -70,7 +70,7 @@ struct Project {
 }
 
 impl Project {
-    fn load(context: &Context, root: PathBuf, stamp: Vec<Written>) -> Self {
+    fn load(context: &Context, root: PathBuf, stamp: Vec<FileStamp>) -> Self {
         let mut context = context.clone().with_observer(Arc::new(Silent));
         let mut confinement = Confinement::new(Vec::new(), LOAD_TIME);
         confinement.root = Some(root.clone());
@@ -94,8 +94,8 @@ impl Project {
         }
     }
 
-    fn is_current(&self, stamp: &[Written]) -> bool {
-        let has_failed = stamp[0].is_some() && self.host.as_ref().is_none_or(|it| it.project.is_none());
+    fn is_current(&self, stamp: &[FileStamp]) -> bool {
+        let has_failed = stamp[0].is_some() && self.host.as_ref().is_none_or(|host| host.project.is_none());
         self.stamp == stamp && !(has_failed && self.loaded.elapsed() > RETRY)
     }
 }
@@ -129,8 +129,8 @@ impl Workspace {
             .map_or_else(nowhere, |path| of_copy(path).unwrap_or_else(|| root_of(path)));
         let stamp = project_stamp(&root);
         let mut projects = self.projects.borrow_mut();
-        let known = projects.iter().position(|it| it.root == root).map(|at| projects.remove(at));
-        let known = known.filter(|it| it.is_current(&stamp));
+        let known = projects.iter().position(|project| project.root == root).map(|at| projects.remove(at));
+        let known = known.filter(|project| project.is_current(&stamp));
         let project = known.unwrap_or_else(|| Rc::new(Project::load(&self.context, root, stamp)));
         projects.insert(0, Rc::clone(&project));
         projects.truncate(MAX_PROJECTS);
@@ -155,7 +155,7 @@ impl View<'_> {
         // The built-in package is known even if the project is not.
         let built_in = || Some(format!("formae:/{}", address.strip_prefix("@formae/")?));
         let uri = evaluator.resolve_import(base, address).or_else(built_in)?;
-        Some(evaluator.other_uri(&uri).filter(|it| it.starts_with("formae:")).unwrap_or(uri))
+        Some(evaluator.other_uri(&uri).filter(|other| other.starts_with("formae:")).unwrap_or(uri))
     }
 
     fn file(&self, uri: &str) -> Option<PathBuf> {
@@ -172,7 +172,7 @@ impl View<'_> {
         let has_text = |path: &PathBuf| std::fs::read(path).is_ok_and(|found| found == text.as_bytes());
         let in_project = |path| self.project.root.join(schemas::DIRECTORY).join("formae").join(path);
         if let Some(copy) =
-            uri.strip_prefix("formae:/").map(in_project).filter(|it| it.is_file() && has_text(it))
+            uri.strip_prefix("formae:/").map(in_project).filter(|path| path.is_file() && has_text(path))
         {
             return Some(copy);
         }
@@ -189,26 +189,37 @@ impl View<'_> {
 
     /// Whether a module builds on the base module of formae.
     pub(crate) fn is_forma(&self, module: Rc<Module>) -> bool {
-        let mut chain = std::iter::successors(Some(module), |it| self.import(it.uri(), it.base()?)).take(16);
-        chain.any(|it| it.base().is_some_and(|base| base.contains("formae") && base.ends_with("/forma.pkl")))
+        let mut chain =
+            std::iter::successors(Some(module), |current| self.import(current.uri(), current.base()?))
+                .take(16);
+        chain.any(|current| {
+            current.base().is_some_and(|base| base.contains("formae") && base.ends_with("/forma.pkl"))
+        })
     }
 
     fn dependencies(&self) -> impl Iterator<Item = &String> {
-        self.project.host.iter().filter_map(|it| it.project.as_ref()).flat_map(|it| it.dependencies.keys())
+        self.project
+            .host
+            .iter()
+            .filter_map(|host| host.project.as_ref())
+            .flat_map(|project| project.dependencies.keys())
     }
 
     /// The modules and directories in a directory, sorted.
     fn entries(&self, base: &str, directory: &str) -> Vec<String> {
         let inside = self.resolve(base, &format!("{directory}any.pkl"));
         let (Some(host), Some(uri)) =
-            (&self.project.host, inside.as_ref().and_then(|it| it.strip_suffix("any.pkl")))
+            (&self.project.host, inside.as_ref().and_then(|uri| uri.strip_suffix("any.pkl")))
         else {
             return Vec::new();
         };
         let mut names: Vec<String> = (host.evaluator.list_modules(uri).into_iter())
-            .filter(|it| !it.name.starts_with('.') && !it.name.contains(['"', '\\', '\n']))
-            .filter(|it| it.is_directory || Path::new(&it.name).extension().is_some_and(|it| it == "pkl"))
-            .map(|it| if it.is_directory { it.name + "/" } else { it.name })
+            .filter(|entry| !entry.name.starts_with('.') && !entry.name.contains(['"', '\\', '\n']))
+            .filter(|entry| {
+                entry.is_directory
+                    || Path::new(&entry.name).extension().is_some_and(|extension| extension == "pkl")
+            })
+            .map(|entry| if entry.is_directory { entry.name + "/" } else { entry.name })
             .collect();
         names.sort();
         names
@@ -221,15 +232,20 @@ impl View<'_> {
         }
         let mut found = Vec::new();
         let mut open = vec![format!("@{package}/")];
-        while let Some(directory) = open.pop().filter(|_| found.len() < MAX_LISTED) {
+        while found.len() < MAX_LISTED
+            && let Some(directory) = open.pop()
+        {
             let entries = self.entries(base, &directory);
             let is_top = directory.matches('/').count() == 1;
-            let versions =
-                SchemaManifest::of(entries.iter().filter_map(|it| it.strip_suffix('/')).filter(|_| is_top));
+            let versions = if is_top {
+                SchemaManifest::of(entries.iter().filter_map(|name| name.strip_suffix('/')))
+            } else {
+                None
+            };
             let is_other_version = |name: &str| {
                 versions.as_ref().is_some_and(|all| versions::is_version(name) && name != all.default)
             };
-            for entry in entries.iter().filter(|it| !it.starts_with('_')) {
+            for entry in entries.iter().filter(|name| !name.starts_with('_')) {
                 match entry.strip_suffix('/') {
                     Some(name) if name == "internal" || is_other_version(name) => {}
                     Some(_) => open.push(format!("{directory}{entry}")),

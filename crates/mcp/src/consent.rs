@@ -26,12 +26,12 @@ const MAX_LINES: usize = 25;
 /// The most stacks that a question names.
 const MAX_NAMES: usize = 10;
 /// How long a question can be answered.
-const PATIENCE: Duration = Duration::from_secs(3_600);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// The name of the question among a result's input requests.
 const KEY: &str = "consent";
 
 /// The outcome of asking.
-pub(crate) enum Answer {
+pub(crate) enum ConsentAnswer {
     Yes,
     /// Nothing may be applied, for this reason.
     No(&'static str),
@@ -53,12 +53,12 @@ impl Consent {
     ///
     /// # Errors
     /// The answer is to another question, or was used before.
-    pub(crate) fn brought(
+    pub(crate) fn answer_from_call(
         &self,
         call: &CallToolRequestParams,
         plan: &KeptPlan,
         stage: &mut Stage,
-    ) -> Result<Option<Answer>, Failure> {
+    ) -> Result<Option<ConsentAnswer>, Failure> {
         let Some(state) = &call.request_state else { return Ok(None) };
         let opened = self.0.open_with(state, binding(plan).as_bytes());
         if !matches!((&*stage, opened), (Stage::Asked(id), Ok(opened)) if id.as_bytes() == opened) {
@@ -67,7 +67,7 @@ impl Consent {
         }
         *stage = Stage::Planned;
         let response = call.input_responses.as_ref().and_then(|all| all.get(KEY));
-        let response = response.and_then(|it| ElicitResult::deserialize(it).ok());
+        let response = response.and_then(|value| ElicitResult::deserialize(value).ok());
         Ok(Some(Question::of(plan).judge(response.as_ref())))
     }
 
@@ -77,27 +77,27 @@ impl Consent {
         context: &RequestContext<RoleServer>,
         plan: &KeptPlan,
         stage: &mut Stage,
-    ) -> Result<Answer, Failure> {
-        let modes = context.client_capabilities().and_then(|it| it.elicitation);
+    ) -> Result<ConsentAnswer, Failure> {
+        let modes = context.client_capabilities().and_then(|capabilities| capabilities.elicitation);
         // A client that names no mode supports forms.
-        if !modes.is_some_and(|it| it.form.is_some() || it.url.is_none()) {
-            return Ok(Answer::Unasked);
+        if !modes.is_some_and(|modes| modes.form.is_some() || modes.url.is_none()) {
+            return Ok(ConsentAnswer::Unasked);
         }
         let question = Question::of(plan);
         let request = question.request()?;
-        if context.protocol_version().is_some_and(|it| !it.has_initialize()) {
+        if context.protocol_version().is_some_and(|version| !version.has_initialize()) {
             let id = formwork_secret::hex(&formwork_secret::random_bytes::<16>());
             let binding = binding(plan);
-            let options = SealOptions::new().associated_data(binding.as_bytes()).ttl(PATIENCE);
+            let options = SealOptions::new().associated_data(binding.as_bytes()).ttl(ANSWER_TIMEOUT);
             let state = self.0.seal_with(id.as_bytes(), &options);
             *stage = Stage::Asked(id);
             let requests = [(KEY.to_owned(), InputRequest::Elicitation(ElicitRequest::new(request)))];
-            return Ok(Answer::Pending(InputRequiredResult::new(Some(requests.into()), Some(state))));
+            return Ok(ConsentAnswer::Pending(InputRequiredResult::new(Some(requests.into()), Some(state))));
         }
         tokio::select! {
             biased;
-            () = context.ct.cancelled() => Ok(Answer::No("The call was cancelled.")),
-            response = context.peer.create_elicitation_with_timeout(request, Some(PATIENCE)) => {
+            () = context.ct.cancelled() => Ok(ConsentAnswer::No("The call was cancelled.")),
+            response = context.peer.create_elicitation_with_timeout(request, Some(ANSWER_TIMEOUT)) => {
                 Ok(question.judge(response.as_ref().ok()))
             }
         }
@@ -118,27 +118,28 @@ impl Question {
     fn of(KeptPlan { result, command, .. }: &KeptPlan) -> Self {
         let changes = plans::changes(result);
         let settings = &result.plan.settings;
-        let is_grave = |change: &Change| {
+        let is_risky = |change: &Change| {
             change.effect.destroys
                 || change.details.overwrites_drift
                 || change.effect.new_deletion_policy.is_some()
         };
-        let (grave, mild): (Vec<&Change>, Vec<&Change>) = changes.into_iter().partition(|it| is_grave(it));
+        let (risky, harmless): (Vec<&Change>, Vec<&Change>) =
+            changes.into_iter().partition(|change| is_risky(change));
         let (created, updated): (Vec<&Change>, Vec<&Change>) =
-            mild.into_iter().partition(|change| plans::is_create(change));
-        let grave_settings: Vec<_> = settings.iter().filter(|it| plans::is_grave(it)).collect();
+            harmless.into_iter().partition(|change| plans::is_create(change));
+        let risky_settings: Vec<_> = settings.iter().filter(|setting| plans::is_risky(setting)).collect();
 
         // Settings come first, since the counts do not include them.
-        let mut lines: Vec<String> = grave_settings.iter().map(|it| setting_line(it)).collect();
-        lines.extend(grave.iter().map(|change| line(change)));
+        let mut lines: Vec<String> = risky_settings.iter().map(|setting| setting_line(setting)).collect();
+        lines.extend(risky.iter().map(|change| line(change)));
         lines.extend(updated.iter().map(|change| line(change)));
         let mut types = BTreeMap::new();
         for change in created {
-            *types.entry(word(&change.resource_type)).or_insert(0_usize) += 1;
+            *types.entry(sanitized_name(&change.resource_type)).or_insert(0_usize) += 1;
         }
         lines.extend(types.iter().map(|(name, count)| format!("create {count} {name}")));
-        let mild_settings = settings.iter().filter(|it| !plans::is_grave(it));
-        lines.extend(mild_settings.map(setting_line).collect::<BTreeSet<_>>());
+        let harmless_settings = settings.iter().filter(|setting| !plans::is_risky(setting));
+        lines.extend(harmless_settings.map(setting_line).collect::<BTreeSet<_>>());
 
         let counts: Vec<String> =
             plans::counts(result).iter().map(|(action, n)| format!("{n} to {action}")).collect();
@@ -159,7 +160,7 @@ impl Question {
         }
         if lines.len() > MAX_LINES {
             let _ = write!(message, "\n  and {} more", lines.len() - MAX_LINES);
-            let hidden = (grave_settings.len() + grave.len()).saturating_sub(MAX_LINES);
+            let hidden = (risky_settings.len() + risky.len()).saturating_sub(MAX_LINES);
             if hidden > 0 {
                 let _ = write!(message, ", of which {hidden} can destroy data");
             }
@@ -168,21 +169,22 @@ impl Question {
             let _ = write!(message, "\n\nTo see every value, run: {command} --dry-run");
         }
 
-        let at_stake = grave
+        let at_stake = risky
             .iter()
-            .map(|it| it.stack.as_deref())
-            .chain(grave_settings.iter().map(|it| it.stack.as_deref()));
-        let at_stake: BTreeSet<&str> = at_stake.flatten().filter(|it| *it != TARGET_STACK).collect();
-        let names =
-            [listed(&at_stake), listed(&stacks), "apply".to_owned()].into_iter().find(|it| !it.is_empty());
-        let names =
-            names.filter(|_| !grave.is_empty() || !grave_settings.is_empty() || !result.drift.is_empty());
+            .map(|change| change.stack.as_deref())
+            .chain(risky_settings.iter().map(|setting| setting.stack.as_deref()));
+        let at_stake: BTreeSet<&str> = at_stake.flatten().filter(|stack| *stack != TARGET_STACK).collect();
+        let names = [listed(&at_stake), listed(&stacks), "apply".to_owned()]
+            .into_iter()
+            .find(|candidate| !candidate.is_empty());
+        let must_type_names = !risky.is_empty() || !risky_settings.is_empty() || !result.drift.is_empty();
+        let names = if must_type_names { names } else { None };
         if let Some(names) = &names {
             let is_dangerous = !result.drift.is_empty()
-                || grave.iter().any(|change| {
+                || risky.iter().any(|change| {
                     change.effect.destroys || protection(change).is_some_and(|(_, is_lost)| is_lost)
                 })
-                || grave_settings.iter().any(|it| endangers(it));
+                || risky_settings.iter().any(|setting| endangers(setting));
             let warning =
                 if is_dangerous { "This plan can destroy data. To apply it" } else { "To apply this plan" };
             let _ = write!(message, "\n\n{warning}, type: {names}");
@@ -201,38 +203,43 @@ impl Question {
         serde_json::from_value(request).map_err(|_| Failure::unexpected())
     }
 
-    fn judge(&self, response: Option<&ElicitResult>) -> Answer {
-        let Some(response) = response else { return Answer::No("The person did not answer.") };
-        let content = response.content.as_ref().filter(|_| response.action == ElicitationAction::Accept);
+    fn judge(&self, response: Option<&ElicitResult>) -> ConsentAnswer {
+        let Some(response) = response else { return ConsentAnswer::No("The person did not answer.") };
+        let content =
+            if response.action == ElicitationAction::Accept { response.content.as_ref() } else { None };
         let words = |text: &str| -> BTreeSet<String> {
-            text.split([',', ' ']).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+            text.split([',', ' ']).filter(|part| !part.is_empty()).map(str::to_owned).collect()
         };
         match (content, &self.names) {
-            (Some(content), None) if content["apply"] == true => Answer::Yes,
+            (Some(content), None) if content["apply"] == true => ConsentAnswer::Yes,
             (Some(content), Some(names)) if content["stack"].as_str().map(words) == Some(words(names)) => {
-                Answer::Yes
+                ConsentAnswer::Yes
             }
-            (Some(_), Some(_)) => Answer::No("The person did not type the stack's name."),
-            _ => Answer::No("The person declined."),
+            (Some(_), Some(_)) => ConsentAnswer::No("The person did not type the stack's name."),
+            _ => ConsentAnswer::No("The person declined."),
         }
     }
 }
 
 fn line(change: &Change) -> String {
     let names = [change.stack.as_deref().unwrap_or_default(), &change.resource_type, &change.logical_id];
-    let mut line = format!("{} {}", word(change.effect.shown_action.as_str()), names.map(word).join("/"));
+    let mut line = format!(
+        "{} {}",
+        sanitized_name(change.effect.shown_action.as_str()),
+        names.map(sanitized_name).join("/")
+    );
     if let Some(stack) = change.details.moved_from.get("stack") {
-        let _ = write!(line, ", out of the stack {}", word(stack));
+        let _ = write!(line, ", out of the stack {}", sanitized_name(stack));
     }
     for what in ["label", "target"] {
         if let Some(old) = change.details.moved_from.get(what) {
-            let _ = write!(line, ", from the {what} {}", word(old));
+            let _ = write!(line, ", from the {what} {}", sanitized_name(old));
         }
     }
     if change.effect.shown_action == ShownAction::Overwrite {
         line.push_str(", adopting an existing object and changing it");
     }
-    let is_gone = |it: &&formwork_api::InnerChange| matches!(it.action.as_str(), "delete" | "replace");
+    let is_gone = |inner: &&formwork_api::InnerChange| matches!(inner.action.as_str(), "delete" | "replace");
     let inner = change.details.inner_changes.iter().filter(is_gone).count();
     if inner > 0 {
         let _ = write!(line, ", deleting or replacing {inner} of its objects");
@@ -255,7 +262,7 @@ fn protection(change: &Change) -> Option<(&'static str, bool)> {
     })
 }
 
-/// Whether a grave setting adds a danger. One of a newer server counts.
+/// Whether a risky setting adds a danger. An unknown kind, from a newer server, counts as one.
 fn endangers(SettingChange { kind, change, .. }: &SettingChange) -> bool {
     match kind.as_str() {
         "policy" => change.after.is_some(),
@@ -267,13 +274,14 @@ fn endangers(SettingChange { kind, change, .. }: &SettingChange) -> bool {
 
 /// Says what a setting will do. A forma chooses a policy's name, so that alone would not tell.
 fn setting_line(SettingChange { kind, stack, change, .. }: &SettingChange) -> String {
-    let name = word(&change.name);
-    let stack = stack
-        .as_deref()
-        .map_or_else(|| format!("each stack with the policy {name}"), |it| format!("the stack {}", word(it)));
-    let text = |value: Option<&Value>| word(value.and_then(Value::as_str).unwrap_or_default());
+    let name = sanitized_name(&change.name);
+    let stack = stack.as_deref().map_or_else(
+        || format!("each stack with the policy {name}"),
+        |stack| format!("the stack {}", sanitized_name(stack)),
+    );
+    let text = |value: Option<&Value>| sanitized_name(value.and_then(Value::as_str).unwrap_or_default());
     match (kind.as_str(), &change.after) {
-        ("policy", None) if change.before.as_ref().is_some_and(|it| it["Type"] == "ttl") => {
+        ("policy", None) if change.before.as_ref().is_some_and(|policy| policy["Type"] == "ttl") => {
             format!("remove the TTL that would destroy {stack}")
         }
         ("output", None) => format!("remove an output of {stack}"),
@@ -303,16 +311,17 @@ fn setting_line(SettingChange { kind, stack, change, .. }: &SettingChange) -> St
             format!("rename the stack {} to {}", text(change.before.as_ref()), text(after.as_ref()))
         }
         ("parameter", _) => format!("change the parameter {name} of {stack}"),
-        _ => format!("set the {} of {stack}", word(kind)),
+        _ => format!("set the {} of {stack}", sanitized_name(kind)),
     }
 }
 
 /// The first few names. The person could not type hundreds.
 fn listed(names: &BTreeSet<&str>) -> String {
-    names.iter().take(MAX_NAMES).map(|it| word(it)).collect::<Vec<_>>().join(", ")
+    names.iter().take(MAX_NAMES).map(|name| sanitized_name(name)).collect::<Vec<_>>().join(", ")
 }
 
-fn word(name: &str) -> String {
-    let plain = |it: char| if it.is_ascii_alphanumeric() || "-_.:$".contains(it) { it } else { '_' };
+fn sanitized_name(name: &str) -> String {
+    let plain =
+        |letter: char| if letter.is_ascii_alphanumeric() || "-_.:$".contains(letter) { letter } else { '_' };
     cut(name, 60).chars().map(plain).collect()
 }

@@ -101,7 +101,8 @@ pub(crate) fn flag_note(audience: Audience, texts: [Option<&str>; 2]) -> Option<
     if audience == Audience::Person {
         return None;
     }
-    let is_flag = |word: &str| word.strip_prefix("--").is_some_and(|it| it.starts_with(char::is_alphabetic));
+    let is_flag =
+        |word: &str| word.strip_prefix("--").is_some_and(|name| name.starts_with(char::is_alphabetic));
     let has_flag = |text: &str| text.split([' ', '`']).any(is_flag);
     texts
         .into_iter()
@@ -148,7 +149,8 @@ fn problem_for(audience: Audience, detail: &Detail) -> Value {
 
 /// The first of some errors or warnings, and how many more there are.
 pub(crate) fn problems(details: &[Detail], most: usize) -> Vec<Value> {
-    let mut shown: Vec<Value> = details.iter().take(most).map(|it| limit::item(problem(it))).collect();
+    let mut shown: Vec<Value> =
+        details.iter().take(most).map(|detail| limit::item(problem(detail))).collect();
     if details.len() > most {
         shown.push(format!("… and {} more", details.len() - most).into());
     }

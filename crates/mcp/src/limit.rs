@@ -22,7 +22,9 @@ fn cost(value: &Value) -> usize {
 /// Removes the members that are null, empty strings or empty lists.
 pub(crate) fn without_empty(mut value: Value) -> Value {
     if let Some(members) = value.as_object_mut() {
-        members.retain(|_, it| !(it.is_null() || *it == "" || it.as_array().is_some_and(Vec::is_empty)));
+        members.retain(|_, member| {
+            !(member.is_null() || *member == "" || member.as_array().is_some_and(Vec::is_empty))
+        });
     }
     value
 }
@@ -41,13 +43,14 @@ fn narrowed(value: &Value, width: usize, depth: usize) -> Value {
         Value::Array(items) => items
             .iter()
             .take(width)
-            .map(|it| narrowed(it, width, depth + 1))
+            .map(|item| narrowed(item, width, depth + 1))
             .chain(more(items.len()))
             .collect(),
         Value::Object(members) => {
             // The members of the outermost object are those of a schema.
             let (kept, more) = if depth == 0 { (members.len(), None) } else { (width, more(members.len())) };
-            let member = |(name, it): (&String, &Value)| (cut(name, 100), narrowed(it, width, depth + 1));
+            let member =
+                |(name, member): (&String, &Value)| (cut(name, 100), narrowed(member, width, depth + 1));
             members.iter().take(kept).map(member).chain(more.map(|more| ("…".to_owned(), more))).collect()
         }
         other => other.clone(),
@@ -60,7 +63,7 @@ fn shrunk(value: Value, most: usize) -> (Value, bool) {
         return (value, false);
     }
     let mut tries = [256, 128, 64, 32, 16, 8, 4, 2, 1].into_iter().map(|width| narrowed(&value, width, 0));
-    (tries.find(|it| cost(it) <= most).unwrap_or_else(|| Value::Object(Map::new())), true)
+    (tries.find(|candidate| cost(candidate) <= most).unwrap_or_else(|| Value::Object(Map::new())), true)
 }
 
 /// An item of a list, shortened if it would crowd out the others.
@@ -107,7 +110,8 @@ pub(crate) fn page(
     head: Value,
     key: &str,
     items: impl IntoIterator<Item = Value>,
-    (offset, total): (usize, Option<usize>),
+    offset: usize,
+    total: Option<usize>,
 ) -> Value {
     let (mut document, count) = fill(head, key, items);
     let next = offset.saturating_add(count);
@@ -122,7 +126,7 @@ pub(crate) fn page(
 /// Adds the page of a whole list that begins at `offset`.
 pub(crate) fn page_of(head: Value, key: &str, items: Vec<Value>, offset: usize) -> Value {
     let total = items.len();
-    page(head, key, items.into_iter().skip(offset), (offset, Some(total)))
+    page(head, key, items.into_iter().skip(offset), offset, Some(total))
 }
 
 /// Adds the part of a text that begins at the character `offset`.
@@ -140,7 +144,8 @@ pub(crate) fn text(head: Value, text: &str, offset: usize) -> Value {
     document["text"] = part.into();
     if next < total {
         let note = format!("{} more characters: call again with `offset` {next}", total - next);
-        (document["left_out"], document["next_offset"]) = (note.into(), next.into());
+        document["left_out"] = note.into();
+        document["next_offset"] = next.into();
     }
     document
 }
@@ -149,7 +154,7 @@ pub(crate) fn text(head: Value, text: &str, offset: usize) -> Value {
 pub(crate) fn source(head: Value, code: &str, offset: usize) -> Value {
     let mut document = text(head, code, offset);
     if (offset > 0 || document.get("next_offset").is_some())
-        && let Some(part) = document.as_object_mut().and_then(|it| it.shift_remove("text"))
+        && let Some(part) = document.as_object_mut().and_then(|members| members.shift_remove("text"))
     {
         document["part"] = part;
         document["next"] = "Not a whole file. Join all parts, or narrow the query.".into();
@@ -198,7 +203,7 @@ mod tests {
             let page = page_of(json!({ "head": "x".repeat(50_000) }), "items", items.clone(), at);
             assert!(bytes(&page) < 16_000);
             seen.extend(page["items"].as_array().unwrap().clone());
-            offset = page["next_offset"].as_u64().map(|it| usize::try_from(it).unwrap());
+            offset = page["next_offset"].as_u64().map(|next| usize::try_from(next).unwrap());
         }
         assert_eq!(seen, items);
     }
@@ -214,7 +219,7 @@ mod tests {
             let part = whole_or_part(document.clone(), offset);
             assert!(bytes(&part) < 16_000);
             whole += part["text"].as_str().unwrap();
-            offset = part["next_offset"].as_u64().map(|it| usize::try_from(it).unwrap());
+            offset = part["next_offset"].as_u64().map(|next| usize::try_from(next).unwrap());
         }
         assert_eq!(whole, document.to_string());
     }

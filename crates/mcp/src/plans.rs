@@ -62,7 +62,7 @@ impl Plans {
 
     pub(crate) fn get(&self, id: &str) -> Result<Arc<KeptPlan>, Failure> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.iter().find(|it| it.id == id).cloned().ok_or_else(|| {
+        all.iter().find(|plan| plan.id == id).cloned().ok_or_else(|| {
             Failure::not_found(format!(
                 "There is no plan with this id. A server keeps its last {KEPT} plans, and forgets them when it restarts."
             ))
@@ -73,12 +73,12 @@ impl Plans {
 
 /// `STACK/TYPE/LABEL`.
 pub(crate) fn address(change: &Change) -> String {
-    let stack = change.stack.as_ref().map(|it| format!("{it}/")).unwrap_or_default();
+    let stack = change.stack.as_ref().map(|stack| format!("{stack}/")).unwrap_or_default();
     format!("{stack}{}/{}", change.resource_type, change.logical_id)
 }
 
 /// Whether a setting can lead to a deletion or an overwrite later: a TTL, auto-reconcile, or a change of protection.
-pub(crate) fn is_grave(setting: &SettingChange) -> bool {
+pub(crate) fn is_risky(setting: &SettingChange) -> bool {
     !matches!(
         setting.kind.as_str(),
         "output" | "description" | "metadata" | "project" | "environment" | "label"
@@ -115,41 +115,48 @@ pub(crate) fn counts(result: &FormaResult) -> BTreeMap<&str, usize> {
 
 /// The stacks that a plan changes, including those that it moves a resource from or renames.
 pub(crate) fn stacks(result: &FormaResult) -> BTreeSet<&str> {
-    let of_changes =
-        changes(result).into_iter().flat_map(|it| [it.stack.as_ref(), it.details.moved_from.get("stack")]);
-    let of_settings = result.plan.settings.iter().flat_map(|it| {
-        let former = it.change.before.as_ref().filter(|_| it.kind == "label").and_then(|it| it.as_str());
-        [it.stack.as_deref(), former]
+    let of_changes = changes(result)
+        .into_iter()
+        .flat_map(|change| [change.stack.as_ref(), change.details.moved_from.get("stack")]);
+    let of_settings = result.plan.settings.iter().flat_map(|setting| {
+        let former = if setting.kind == "label" {
+            setting.change.before.as_ref().and_then(serde_json::Value::as_str)
+        } else {
+            None
+        };
+        [setting.stack.as_deref(), former]
     });
     of_changes
-        .map(|it| it.map(String::as_str))
+        .map(|stack| stack.map(String::as_str))
         .chain(of_settings)
         .flatten()
-        .filter(|it| *it != TARGET_STACK)
+        .filter(|stack| *stack != TARGET_STACK)
         .collect()
 }
 
 /// The first thing that a plan changes outside these stacks. Any stack may use a stored target or a shared policy.
-pub(crate) fn beyond(result: &FormaResult, allowed: &[String]) -> Option<String> {
-    let stack = stacks(result).into_iter().find(|stack| !allowed.iter().any(|it| it == stack));
-    let is_shared = |it: &&Change| match it.stack.as_deref() {
-        Some(TARGET_STACK) => !is_create(it),
+pub(crate) fn change_outside_stacks(result: &FormaResult, allowed: &[String]) -> Option<String> {
+    let stack = stacks(result).into_iter().find(|stack| !allowed.iter().any(|name| name == stack));
+    let is_shared = |change: &&Change| match change.stack.as_deref() {
+        Some(TARGET_STACK) => !is_create(change),
         stack => stack.is_none(),
     };
     let target = || changes(result).into_iter().find(is_shared);
-    let policy = || result.plan.settings.iter().find(|it| it.stack.is_none());
+    let policy = || result.plan.settings.iter().find(|setting| setting.stack.is_none());
     // The plan does not have the settings of a shared policy that a stack begins to use.
-    let may_cascade = |it: &&SettingChange| {
-        let policy = it.change.after.as_ref().filter(|_| it.kind == "policy");
-        policy.is_some_and(|it| it["OnDependents"] == "cascade" || it["$ref"].is_string())
+    let may_cascade = |setting: &&SettingChange| {
+        let policy = if setting.kind == "policy" { setting.change.after.as_ref() } else { None };
+        policy.is_some_and(|policy| policy["OnDependents"] == "cascade" || policy["$ref"].is_string())
     };
     let cascading = || result.plan.settings.iter().find(may_cascade);
-    (stack.map(|it| format!("the stack `{it}`")))
-        .or_else(|| target().map(|it| format!("the target `{}`, which other stacks may use", it.logical_id)))
-        .or_else(|| policy().map(|it| format!("the shared {} `{}`", it.kind, it.change.name)))
+    (stack.map(|stack| format!("the stack `{stack}`")))
         .or_else(|| {
-            cascading().map(|it| {
-                format!("the policy `{}`, which may destroy resources of other stacks", it.change.name)
+            target().map(|change| format!("the target `{}`, which other stacks may use", change.logical_id))
+        })
+        .or_else(|| policy().map(|setting| format!("the shared {} `{}`", setting.kind, setting.change.name)))
+        .or_else(|| {
+            cascading().map(|setting| {
+                format!("the policy `{}`, which may destroy resources of other stacks", setting.change.name)
             })
         })
 }

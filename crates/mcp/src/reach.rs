@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use std::path::{Path, PathBuf};
 
 /// The namespaces whose types read files, run programs or fetch any URL while they are planned.
-const OF_MACHINE: [&str; 9] = [
+const LOCAL_ACCESS_NAMESPACES: [&str; 9] = [
     formwork_model::module_call::NAMESPACE,
     "TFARCHIVE",
     "TFEXTERNAL",
@@ -21,7 +21,7 @@ const OF_MACHINE: [&str; 9] = [
 ];
 
 /// The words in the name of a target's setting that mark it as a file or a program.
-const WORDS: [&str; 12] = [
+const FILE_WORDS: [&str; 12] = [
     "bundle",
     "command",
     "dir",
@@ -54,18 +54,25 @@ impl Reach {
     /// A sentence that says why it is refused, and quotes no value.
     pub fn check_forma(&self, forma: &Value) -> Result<(), String> {
         let list = |key: &str| forma[key].as_array().into_iter().flatten();
-        list("Resources").try_for_each(|it| self.check_type(&it["Type"]))?;
+        list("Resources").try_for_each(|resource| self.check_type(&resource["Type"]))?;
         list("Targets").try_for_each(|target| {
             let label = target["Label"].as_str().unwrap_or_default();
             let namespace = target["Namespace"].as_str().or(target["Config"]["Type"].as_str());
-            let stored = self.stored.iter().find(|it| it.label == label && Some(&*it.namespace) == namespace);
-            self.check_target(label, namespace, &target["Config"], stored.map(|it| &it.config))
+            let stored = self.stored.iter().find(|stored_target| {
+                stored_target.label == label && Some(&*stored_target.namespace) == namespace
+            });
+            self.check_target(
+                label,
+                namespace,
+                &target["Config"],
+                stored.map(|stored_target| &stored_target.config),
+            )
         })
     }
 
     /// Whether the limits name this namespace.
     pub fn limits(namespace: &str) -> bool {
-        OF_MACHINE.iter().any(|it| it.eq_ignore_ascii_case(namespace))
+        LOCAL_ACCESS_NAMESPACES.iter().any(|name| name.eq_ignore_ascii_case(namespace))
     }
 
     /// Checks a parsed template, with the values that are given for its parameters.
@@ -82,20 +89,25 @@ impl Reach {
             let check =
                 |stored: Option<&Value>| self.check_target(label, namespace, &properties["config"], stored);
             // Several formations may have a target of this name.
-            let mut stored =
-                self.stored.iter().filter(|it| it.label == *label && Some(&*it.namespace) == namespace);
-            if stored.any(|it| check(Some(&it.config)).is_ok()) { Ok(()) } else { check(None) }
+            let mut stored = self.stored.iter().filter(|stored_target| {
+                stored_target.label == *label && Some(&*stored_target.namespace) == namespace
+            });
+            if stored.any(|stored_target| check(Some(&stored_target.config)).is_ok()) {
+                Ok(())
+            } else {
+                check(None)
+            }
         })
     }
 
     fn trusts(&self, namespace: &str) -> bool {
-        self.trusted.iter().any(|it| it.eq_ignore_ascii_case(namespace))
+        self.trusted.iter().any(|name| name.eq_ignore_ascii_case(namespace))
     }
 
     fn check_type(&self, name: &Value) -> Result<(), String> {
         let name = name.as_str().unwrap_or_default();
         let namespace = name.split("::").next().unwrap_or_default().to_ascii_uppercase();
-        if !OF_MACHINE.contains(&namespace.as_str()) || self.trusts(&namespace) {
+        if !LOCAL_ACCESS_NAMESPACES.contains(&namespace.as_str()) || self.trusts(&namespace) {
             return Ok(());
         }
         Err(format!(
@@ -113,7 +125,7 @@ impl Reach {
     ) -> Result<(), String> {
         let namespace = namespace.unwrap_or("NAMESPACE").to_ascii_uppercase();
         let is_in_project =
-            namespace == "LOCAL" && config["Root"].as_str().is_some_and(|it| self.contains(it));
+            namespace == "LOCAL" && config["Root"].as_str().is_some_and(|root| self.contains(root));
         match new_setting(config, stored.unwrap_or(&Value::Null)) {
             Some(key) if !is_in_project && !self.trusts(&namespace) => {
                 let what = if namespace == "LOCAL" {
@@ -129,9 +141,9 @@ impl Reach {
 
     /// Whether a path leads into the project, as far as it exists.
     fn contains(&self, path: &str) -> bool {
-        let exists = |it: &&Path| it.symlink_metadata().is_ok();
-        let real = Path::new(path).ancestors().find(exists).and_then(|it| it.canonicalize().ok());
-        !path.split('/').any(|name| name == "..") && real.is_some_and(|it| it.starts_with(&self.root))
+        let exists = |ancestor: &&Path| ancestor.symlink_metadata().is_ok();
+        let real = Path::new(path).ancestors().find(exists).and_then(|ancestor| ancestor.canonicalize().ok());
+        !path.split('/').any(|name| name == "..") && real.is_some_and(|real| real.starts_with(&self.root))
     }
 }
 
@@ -139,10 +151,12 @@ impl Reach {
 /// null, since the server configures nothing with it. Whatever only the server knows stays as it is written.
 fn resolved(part: &Value, template: &Value, given: &Map<String, Value>) -> Value {
     let parameter = |name: &str| {
-        let declared =
-            template["parameters"].get(name).filter(|_| template["resources"].get(name).is_none())?;
+        if template["resources"].get(name).is_some() {
+            return None;
+        }
+        let declared = template["parameters"].get(name)?;
         let default = || declared.get("use_previous_value").is_none().then(|| &declared["default"]);
-        given.get(name).or_else(default).filter(|it| **it != "").cloned()
+        given.get(name).or_else(default).filter(|value| **value != "").cloned()
     };
     let substituted = |text: &str| {
         let mut pieces = text.split("${");
@@ -158,12 +172,12 @@ fn resolved(part: &Value, template: &Value, given: &Map<String, Value>) -> Value
         Some(Value::from(whole))
     };
     match part {
-        Value::Array(items) => items.iter().map(|it| resolved(it, template, given)).collect(),
+        Value::Array(items) => items.iter().map(|item| resolved(item, template, given)).collect(),
         Value::Object(members) => {
-            let only = |key: &str| part[key].as_str().filter(|_| members.len() == 1);
+            let only = |key: &str| if members.len() == 1 { part[key].as_str() } else { None };
             let known = only("param").and_then(parameter).or_else(|| only("sub").and_then(substituted));
             known.unwrap_or_else(|| {
-                members.iter().map(|(key, it)| (key.clone(), resolved(it, template, given))).collect()
+                members.iter().map(|(key, member)| (key.clone(), resolved(member, template, given))).collect()
             })
         }
         other => other.clone(),
@@ -177,7 +191,7 @@ fn advice(namespace: &str) -> String {
 /// The name of a setting, at any depth, that names a file or a program and is not stored.
 fn new_setting<'v>(config: &'v Value, stored: &Value) -> Option<&'v str> {
     match config {
-        Value::Array(items) => items.iter().enumerate().find_map(|(at, it)| new_setting(it, &stored[at])),
+        Value::Array(items) => items.iter().enumerate().find_map(|(at, item)| new_setting(item, &stored[at])),
         Value::Object(members) => members.iter().find_map(|(key, value)| {
             let is_set =
                 !(value.is_null() || value.is_boolean() || value.as_array().is_some_and(Vec::is_empty));
@@ -190,7 +204,7 @@ fn new_setting<'v>(config: &'v Value, stored: &Value) -> Option<&'v str> {
     }
 }
 
-/// Whether a key in snake case or camel case has one of the [`WORDS`]. Keys with `$` belong to references.
+/// Whether a key in snake case or camel case has one of the [`FILE_WORDS`]. Keys with `$` belong to references.
 fn names_file(key: &str) -> bool {
     let mut words = String::new();
     let mut follows_lower = false;
@@ -201,7 +215,7 @@ fn names_file(key: &str) -> bool {
         follows_lower = letter.is_ascii_lowercase();
         words.push(letter.to_ascii_lowercase());
     }
-    !key.starts_with('$') && words.split('_').any(|word| WORDS.contains(&word))
+    !key.starts_with('$') && words.split('_').any(|word| FILE_WORDS.contains(&word))
 }
 
 #[cfg(test)]
@@ -262,7 +276,7 @@ mod tests {
         ] {
             let target = json!({ "type": "target", "properties": { "namespace": "LOCAL", "config": { "Root": root } } });
             let template = json!({ "parameters": { "R": declared }, "resources": { label: target } });
-            let given = given.map(|it| ("R".to_owned(), Value::from(it))).into_iter().collect();
+            let given = given.map(|value| ("R".to_owned(), Value::from(value))).into_iter().collect();
             assert_eq!(
                 reach(project.path()).check_template(&template, &given).is_ok(),
                 is_allowed,

@@ -2,7 +2,7 @@
 
 use crate::consent::Consent;
 use crate::plans::Plans;
-use crate::tools::{self, Call, Outcome};
+use crate::tools::{self, Call, ToolOutcome};
 use crate::transport::Lines;
 use crate::types::Catalogs;
 use crate::{Backend, limit};
@@ -126,7 +126,7 @@ impl ServerHandler for Server {
         let tools = serde_json::from_value(tools::list(self.0.options.allow_apply));
         tools
             .map(ListToolsResult::with_all_items)
-            .map_err(|it| ErrorData::internal_error(it.to_string(), None))
+            .map_err(|error| ErrorData::internal_error(error.to_string(), None))
     }
 
     async fn call_tool(
@@ -136,12 +136,12 @@ impl ServerHandler for Server {
     ) -> Result<CallToolResponse, ErrorData> {
         let call = Call { state: &self.0, request: &request, context: &context };
         Ok(match with_progress(&context, Box::pin(tools::run(&call))).await {
-            Ok(Outcome::Document(document)) => CallToolResult::structured(limit::fitted(document)).into(),
-            Ok(Outcome::Failed(document)) => {
+            Ok(ToolOutcome::Document(document)) => CallToolResult::structured(limit::fitted(document)).into(),
+            Ok(ToolOutcome::Failed(document)) => {
                 CallToolResult::error(vec![ContentBlock::text(limit::fitted(document).to_string())]).into()
             }
-            Ok(Outcome::Question(question)) => question.into(),
-            Ok(Outcome::NoSuchTool) => {
+            Ok(ToolOutcome::Question(question)) => question.into(),
+            Ok(ToolOutcome::NoSuchTool) => {
                 let name = limit::cut(&request.name, 60);
                 let advice =
                     if name == "apply" { ": the server was started without `--allow-apply`" } else { "" };

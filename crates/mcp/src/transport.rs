@@ -75,11 +75,12 @@ fn parse(line: &[u8]) -> Result<ClientJsonRpcMessage, Value> {
     let value: Value = serde_json::from_slice(line)
         .map_err(|_| error(None, ErrorCode::PARSE_ERROR, "The message is not JSON."))?;
     // The id of a response is one of the server's own, which no error may name.
-    let id = value.get("id").filter(|_| value.get("method").is_some());
+    let id = if value.get("method").is_some() { value.get("id") } else { None };
     let usable = id.filter(|id| id.is_string() || id.is_i64());
     let message = ClientJsonRpcMessage::deserialize(&value).ok();
     // A malformed request must not pass as a notification, which gets no response.
-    let is_whole = |it: &ClientJsonRpcMessage| id.is_none() || matches!(it, ClientJsonRpcMessage::Request(_));
+    let is_whole =
+        |message: &ClientJsonRpcMessage| id.is_none() || matches!(message, ClientJsonRpcMessage::Request(_));
     message.filter(is_whole).ok_or_else(|| {
         error(usable, ErrorCode::INVALID_REQUEST, "The message is not a valid JSON-RPC 2.0 message.")
     })

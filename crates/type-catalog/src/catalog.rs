@@ -310,7 +310,7 @@ pub fn module_addresses(package: &str, directory: &Path) -> Vec<String> {
 
 fn read(path: &Path) -> Option<String> {
     // Opening a pipe would block.
-    path.metadata().ok().filter(|it| it.is_file() && it.len() <= MAX_MODULE)?;
+    path.metadata().ok().filter(|metadata| metadata.is_file() && metadata.len() <= MAX_MODULE)?;
     fs::read_to_string(path).ok()
 }
 
@@ -329,7 +329,9 @@ fn modules_in(directory: &Path) -> Vec<(String, PathBuf)> {
             match entry.file_type() {
                 _ if name.starts_with('.') => {}
                 Ok(kind) if kind.is_dir() => waiting.push((format!("{prefix}{name}/"), path)),
-                Ok(kind) if kind.is_file() && path.extension().is_some_and(|it| it == "pkl") => {
+                Ok(kind)
+                    if kind.is_file() && path.extension().is_some_and(|extension| extension == "pkl") =>
+                {
                     found.push((format!("{prefix}{name}"), path));
                 }
                 _ => {}
@@ -337,7 +339,9 @@ fn modules_in(directory: &Path) -> Vec<(String, PathBuf)> {
         }
     }
     found.sort_by_cached_key(|(relative, _)| {
-        let numbers = relative.split(|it: char| !it.is_ascii_digit()).filter_map(|it| it.parse::<u64>().ok());
+        let numbers = relative
+            .split(|letter: char| !letter.is_ascii_digit())
+            .filter_map(|digits| digits.parse::<u64>().ok());
         (numbers.collect::<Vec<_>>(), relative.clone())
     });
     found

@@ -3,7 +3,7 @@
 use crate::catalog::{Catalog, Entry, TypeKind};
 use crate::example::{self, Import};
 use crate::rank::key;
-use crate::resolve::{Field, Located, Resolver};
+use crate::resolve::{Field, LocatedClass, Resolver};
 use formwork_model::Suggest;
 use serde::Serialize;
 
@@ -191,9 +191,9 @@ impl Catalog {
 /// The innermost class on a path, and the property at which the path ends.
 fn follow(
     resolver: &Resolver<'_>,
-    mut class: Located,
+    mut class: LocatedClass,
     path: &str,
-) -> Result<(Located, Option<Field>), DescribeError> {
+) -> Result<(LocatedClass, Option<Field>), DescribeError> {
     let mut opened: Option<Field> = None;
     for step in path.split('.').filter(|step| !step.is_empty()) {
         if let Some(field) = opened.as_ref().filter(|field| field.shape.block().is_none()) {
@@ -209,7 +209,7 @@ fn follow(
 }
 
 /// The property with a name, which may also be spelt as in Terraform.
-fn field_of(mut fields: Vec<Field>, name: &str, class: &Located) -> Result<Field, DescribeError> {
+fn field_of(mut fields: Vec<Field>, name: &str, class: &LocatedClass) -> Result<Field, DescribeError> {
     let exact = fields.iter().position(|field| field.property.name == name);
     if let Some(position) =
         exact.or_else(|| fields.iter().position(|field| key(&field.property.name) == key(name)))
@@ -225,7 +225,7 @@ fn field_of(mut fields: Vec<Field>, name: &str, class: &Located) -> Result<Field
 }
 
 /// The properties of a class of references that name an attribute.
-fn attributes(resolver: &Resolver<'_>, references: &Located) -> Vec<Field> {
+fn attributes(resolver: &Resolver<'_>, references: &LocatedClass) -> Vec<Field> {
     let mut fields = resolver.fields(references);
     fields.retain(|field| field.property.name != "type");
     fields

@@ -1,6 +1,6 @@
 //! Writes the import of a module, and a minimal forma for a type.
 
-use crate::resolve::{Field, Kind, Located, Resolver, Shape};
+use crate::resolve::{Field, Kind, LocatedClass, Resolver, Shape};
 use crate::vocabulary::SAMPLES;
 use std::fmt::Write as _;
 
@@ -20,14 +20,18 @@ impl<'a> Import<'a> {
         let mut parts = uri.trim_start_matches('@').rsplit('/');
         let name = pkl_parser::import_name(uri);
         let directory = parts.nth(1).unwrap_or_default();
-        let alias = format!("{directory}_{name}").replace(|it: char| !it.is_ascii_alphanumeric(), "_");
         let alias =
-            if alias.starts_with(|it: char| it.is_ascii_digit()) { format!("_{alias}") } else { alias };
+            format!("{directory}_{name}").replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
+        let alias = if alias.starts_with(|letter: char| letter.is_ascii_digit()) {
+            format!("_{alias}")
+        } else {
+            alias
+        };
         Self { uri, alias: (uri != format!("@{name}/{name}.pkl")).then_some(alias) }
     }
 
     pub(crate) fn line(&self) -> String {
-        let alias = self.alias.as_ref().map(|it| format!(" as {it}")).unwrap_or_default();
+        let alias = self.alias.as_ref().map(|alias| format!(" as {alias}")).unwrap_or_default();
         format!("import \"{}\"{alias}", self.uri)
     }
 
@@ -38,7 +42,11 @@ impl<'a> Import<'a> {
 }
 
 /// A whole forma with one resource, with a target, or with both. `config` is the class of the target's configuration.
-pub(crate) fn forma(resolver: &Resolver<'_>, resource: Option<&Located>, config: Option<&Located>) -> String {
+pub(crate) fn forma(
+    resolver: &Resolver<'_>,
+    resource: Option<&LocatedClass>,
+    config: Option<&LocatedClass>,
+) -> String {
     let mut text = "extends \"@formae/forma.pkl\"\n\nimport \"@formae/formae.pkl\"\n".to_owned();
     let mut modules: Vec<&str> = config.into_iter().chain(resource).map(|class| class.uri.as_str()).collect();
     modules.dedup();
@@ -90,7 +98,12 @@ pub(crate) fn usage(field: &Field) -> Option<String> {
 }
 
 /// The lines that set some properties of a class.
-fn body(resolver: &Resolver<'_>, class: &Located, depth: usize, is_wanted: fn(&Field) -> bool) -> String {
+fn body(
+    resolver: &Resolver<'_>,
+    class: &LocatedClass,
+    depth: usize,
+    is_wanted: fn(&Field) -> bool,
+) -> String {
     let margin = "  ".repeat(depth);
     let mut text = String::new();
     for field in resolver.fields(class).into_iter().filter(is_wanted).take(MAX_PROPERTIES) {
@@ -106,7 +119,7 @@ fn body(resolver: &Resolver<'_>, class: &Located, depth: usize, is_wanted: fn(&F
 /// A placeholder: an expression, or a body in braces.
 fn value(resolver: &Resolver<'_>, shape: &Shape, depth: usize) -> String {
     let element = |arguments: &[Shape]| {
-        let value = arguments.last().map(|it| value(resolver, it, depth)).unwrap_or_default();
+        let value = arguments.last().map(|argument| value(resolver, argument, depth)).unwrap_or_default();
         if value.starts_with('{') { format!("new {value}") } else { value }
     };
     match shape.alternatives.first() {

@@ -69,13 +69,13 @@ impl Module {
         let reader = Reader { source, ast, members: &ast[root.members] };
         let uri = |literal| ast.constant(literal).map(str::to_owned);
         let mut module = Self {
-            doc: reader.doc(root.decl.as_ref().and_then(|it| it.doc)),
-            base: root.decl.as_ref().and_then(|it| uri(it.base.as_ref()?.uri)),
+            doc: reader.doc(root.decl.as_ref().and_then(|declaration| declaration.doc)),
+            base: root.decl.as_ref().and_then(|declaration| uri(declaration.base.as_ref()?.uri)),
             ..Self::default()
         };
-        for import in ast[root.imports].iter().filter(|it| !it.glob) {
+        for import in ast[root.imports].iter().filter(|import| !import.glob) {
             let Some(uri) = uri(import.uri) else { continue };
-            let name = import.alias.map_or_else(|| import_name(&uri), |it| reader.name(it)).to_owned();
+            let name = import.alias.map_or_else(|| import_name(&uri), |alias| reader.name(alias)).to_owned();
             module.imports.insert(name, uri);
         }
         for member in reader.members {
@@ -111,7 +111,7 @@ impl<'a> Reader<'a> {
     }
 
     fn doc(&self, doc: Option<DocComment>) -> String {
-        doc.map(|it| it.text(self.source).split_whitespace().collect::<Vec<_>>().join(" "))
+        doc.map(|comment| comment.text(self.source).split_whitespace().collect::<Vec<_>>().join(" "))
             .unwrap_or_default()
     }
 
@@ -121,14 +121,16 @@ impl<'a> Reader<'a> {
             ClassMember::Property(id) => self.property(&self.ast[*id]),
             ClassMember::Method(_) => None,
         });
-        let hint = self
-            .annotation(class.annotations, |it| it.ends_with("ResourceHint") && !it.contains("SubResource"));
-        let resource_type =
-            hint.and_then(|it| self.text(self.members_of(it).find(|(name, _)| *name == "type")?.1));
+        let hint = self.annotation(class.annotations, |name| {
+            name.ends_with("ResourceHint") && !name.contains("SubResource")
+        });
+        let resource_type = hint.and_then(|annotation| {
+            self.text(self.members_of(annotation).find(|(name, _)| *name == "type")?.1)
+        });
         Class {
             name: self.name(class.name).to_owned(),
             doc: self.doc(class.doc),
-            parent: class.superclass.map(|it| self.ast[it].span.text(self.source).to_owned()),
+            parent: class.superclass.map(|id| self.ast[id].span.text(self.source).to_owned()),
             resource_type,
             properties: properties.collect(),
         }
@@ -140,17 +142,18 @@ impl<'a> Reader<'a> {
         if modifiers.contains(ModifierKind::Local) {
             return None;
         }
-        let hint = self.annotation(property.annotations, |it| it.ends_with("FieldHint"));
-        let hints = hint.into_iter().flat_map(|it| self.members_of(it));
+        let hint = self.annotation(property.annotations, |name| name.ends_with("FieldHint"));
+        let hints = hint.into_iter().flat_map(|annotation| self.members_of(annotation));
         let hints = hints.filter(|(_, value)| matches!(self.ast[*value].kind, ExprKind::Bool(true)));
-        let deprecated = self.annotation(property.annotations, |it| it == "Deprecated").map(|it| {
-            let message = self.members_of(it).find(|(name, _)| *name == "message");
-            message.and_then(|(_, value)| self.text(value)).unwrap_or_default()
-        });
+        let deprecated =
+            self.annotation(property.annotations, |name| name == "Deprecated").map(|annotation| {
+                let message = self.members_of(annotation).find(|(name, _)| *name == "message");
+                message.and_then(|(_, value)| self.text(value)).unwrap_or_default()
+            });
         Some(Property {
             name: self.name(property.name).to_owned(),
             doc: self.doc(property.doc),
-            declared: property.ty.map(|it| self.type_of(it, 0)),
+            declared: property.ty.map(|id| self.type_of(id, 0)),
             default: match property.value {
                 PropertyValue::None => None,
                 PropertyValue::Expr(value) => Some(cut(self.ast[value].span.text(self.source), 80)),
@@ -163,7 +166,7 @@ impl<'a> Reader<'a> {
     }
 
     fn annotation(&self, all: List<Annotation>, is_wanted: impl Fn(&str) -> bool) -> Option<&'a Annotation> {
-        self.ast[all].iter().find(|it| is_wanted(self.ast[it.ty].span.text(self.source)))
+        self.ast[all].iter().find(|annotation| is_wanted(self.ast[annotation.ty].span.text(self.source)))
     }
 
     /// The properties that an annotation sets.
@@ -190,7 +193,7 @@ impl<'a> Reader<'a> {
         self.members.iter().find_map(|member| {
             let ModuleMember::Property(id) = member else { return None };
             let PropertyValue::Expr(value) = self.ast[*id].value else { return None };
-            literal(value).filter(|_| self.ast[*id].name.symbol == name.symbol)
+            if self.ast[*id].name.symbol == name.symbol { literal(value) } else { None }
         })
     }
 
@@ -199,7 +202,7 @@ impl<'a> Reader<'a> {
         match &self.ast[id].kind {
             _ if depth > MAX_DEPTH => Type::Other("…".to_owned()),
             TypeKind::Declared { name, args } => {
-                let names: Vec<&str> = self.ast[*name].iter().map(|it| self.name(*it)).collect();
+                let names: Vec<&str> = self.ast[*name].iter().map(|part| self.name(*part)).collect();
                 Type::Named(names.join("."), self.ast[*args].iter().map(inner).collect())
             }
             TypeKind::Nullable(base) => Type::Nullable(Box::new(inner(base))),
@@ -207,7 +210,7 @@ impl<'a> Reader<'a> {
             TypeKind::Union { members, .. } => Type::Union(self.ast[*members].iter().map(inner).collect()),
             TypeKind::Constrained { base, constraints } => {
                 let sources: Vec<&str> =
-                    self.ast[*constraints].iter().map(|it| self.ast[*it].span.text(self.source)).collect();
+                    self.ast[*constraints].iter().map(|id| self.ast[*id].span.text(self.source)).collect();
                 Type::Constrained(Box::new(inner(base)), cut(&sources.join(", "), 80))
             }
             _ => Type::Other(cut(self.ast[id].span.text(self.source), 80)),

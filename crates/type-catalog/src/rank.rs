@@ -1,6 +1,6 @@
 //! Ranks the names of types by the words of a query.
 //!
-//! A query has several readings: as it is, with two words joined, and with synonyms. A name counts with its best.
+//! A query has several variants: as it is, with two words joined, and with synonyms. A name counts with its best.
 
 use crate::vocabulary::{EVERYDAY_TYPES, FILLERS, SYNONYMS, UNNAMED_SERVICES};
 use formwork_model::Suggest;
@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 /// The most words of a query that count.
 const MAX_TERMS: usize = 16;
-/// The most readings of one query.
-const MAX_READINGS: usize = 32;
+/// The most variants of one query.
+const MAX_VARIANTS: usize = 32;
 /// The directory of the modules of a provider's data sources.
 const DATA_SOURCES: &str = "data_source";
 
@@ -77,14 +77,14 @@ struct Term {
 
 /// One way to understand a query.
 #[derive(Clone, PartialEq)]
-struct Reading {
+struct QueryVariant {
     terms: Vec<Term>,
     /// Whether it lacks a word of the query, and so counts only for a name that has no other words.
     is_shortened: bool,
 }
 
-impl Reading {
-    /// The reading with other words in place of `count` terms.
+impl QueryVariant {
+    /// The variant with other words in place of `count` terms.
     fn replaced(&self, start: usize, count: usize, replacement: &str) -> Self {
         let new = replacement.split_whitespace().map(|word| Term { text: word.to_owned(), is_typed: false });
         let mut terms = self.terms[..start].to_vec();
@@ -93,7 +93,7 @@ impl Reading {
         Self { terms, is_shortened: self.is_shortened || replacement.is_empty() }
     }
 
-    /// The reading with other words in place of a phrase, if it has that.
+    /// The variant with other words in place of a phrase, if it has that.
     fn translated(&self, phrase: &str, replacement: &str) -> Option<Self> {
         let phrase: Vec<&str> = phrase.split(' ').collect();
         let is_phrase =
@@ -103,18 +103,18 @@ impl Reading {
     }
 }
 
-fn readings(typed: &[String]) -> Vec<Reading> {
+fn variants(typed: &[String]) -> Vec<QueryVariant> {
     let terms = typed.iter().map(|text| Term { text: text.clone(), is_typed: true }).collect();
-    let literal = Reading { terms, is_shortened: false };
+    let literal = QueryVariant { terms, is_shortened: false };
     let mut all = vec![literal.clone()];
     all.extend(typed.windows(2).enumerate().map(|(start, pair)| literal.replaced(start, 2, &pair.concat())));
     let omissions = UNNAMED_SERVICES.iter().map(|service| (*service, ""));
     for (phrase, replacement) in omissions.chain(SYNONYMS.iter().copied()) {
-        let new: Vec<Reading> =
-            all.iter().filter_map(|reading| reading.translated(phrase, replacement)).collect();
-        for reading in new {
-            if all.len() < MAX_READINGS && !all.contains(&reading) {
-                all.push(reading);
+        let new: Vec<QueryVariant> =
+            all.iter().filter_map(|variant| variant.translated(phrase, replacement)).collect();
+        for variant in new {
+            if all.len() < MAX_VARIANTS && !all.contains(&variant) {
+                all.push(variant);
             }
         }
     }
@@ -157,7 +157,7 @@ fn cover(covered: &mut [bool], words: &[String], term: &str, is_partial: bool) -
     is_found
 }
 
-/// How closely a name fits one reading. Each field counts terms or words, and fewer are better.
+/// How closely a name fits one variant of a query. Each field counts terms or words, and fewer are better.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Fit {
     missing: usize,
@@ -167,10 +167,10 @@ struct Fit {
     extra: usize,
 }
 
-fn fit(name: &SearchName, reading: &Reading) -> Option<Fit> {
+fn fit(name: &SearchName, variant: &QueryVariant) -> Option<Fit> {
     let mut covered = vec![false; name.words.len()];
     let mut fit = Fit::default();
-    for Term { text, is_typed } in &reading.terms {
+    for Term { text, is_typed } in &variant.terms {
         if name.context.contains(text) | cover(&mut covered, &name.words, text, false) {
             continue;
         }
@@ -188,8 +188,8 @@ fn fit(name: &SearchName, reading: &Reading) -> Option<Fit> {
     }
     fit.extra = covered.iter().filter(|is_covered| !**is_covered).count();
     let has_own_word = covered.contains(&true);
-    let is_too_loose = reading.is_shortened && (fit.extra > 0 || fit.missing > 0);
-    (!reading.terms.is_empty() && (fit.missing == 0 || has_own_word) && !is_too_loose).then_some(fit)
+    let is_too_loose = variant.is_shortened && (fit.extra > 0 || fit.missing > 0);
+    (!variant.terms.is_empty() && (fit.missing == 0 || has_own_word) && !is_too_loose).then_some(fit)
 }
 
 /// The order of equally complete matches.
@@ -216,9 +216,9 @@ struct Rank {
     length: usize,
 }
 
-fn rank(name: &SearchName, readings: &[Reading]) -> Option<Rank> {
+fn rank(name: &SearchName, variants: &[QueryVariant]) -> Option<Rank> {
     let Fit { missing, only_in_doc, partial, extra } =
-        readings.iter().filter_map(|reading| fit(name, reading)).min()?;
+        variants.iter().filter_map(|variant| fit(name, variant)).min()?;
     let everyday_position = name.everyday_position();
     let tier = match (name.is_data_source, extra, everyday_position) {
         (false, 0, _) if partial == 0 => Tier::WholeName,
@@ -249,9 +249,9 @@ pub(crate) struct Ranking {
 
 /// The names that have all terms, or else those that lack the fewest.
 fn ranking(names: &[&SearchName], terms: &[String]) -> Ranking {
-    let readings = readings(terms);
+    let variants = variants(terms);
     let ranks =
-        names.iter().enumerate().filter_map(|(position, name)| Some((rank(name, &readings)?, position)));
+        names.iter().enumerate().filter_map(|(position, name)| Some((rank(name, &variants)?, position)));
     let mut ranks: Vec<(Rank, usize)> = ranks.collect();
     ranks.sort();
     let fewest = ranks.first().map(|(rank, _)| rank.missing);

@@ -24,21 +24,21 @@ pub(crate) struct Resolver<'c> {
 
 /// A class with its module.
 #[derive(Clone)]
-pub(crate) struct Located {
+pub(crate) struct LocatedClass {
     pub(crate) uri: String,
     module: Rc<Module>,
     index: usize,
 }
 
-impl Located {
+impl LocatedClass {
     pub(crate) fn class(&self) -> &Class {
         &self.module.classes[self.index]
     }
 
     /// The classes of its module that extend it.
     pub(crate) fn subclasses(&self) -> Vec<&str> {
-        let extends = |it: &&Class| it.parent.as_ref() == Some(&self.class().name);
-        self.module.classes.iter().filter(extends).map(|it| it.name.as_str()).collect()
+        let extends = |class: &&Class| class.parent.as_ref() == Some(&self.class().name);
+        self.module.classes.iter().filter(extends).map(|class| class.name.as_str()).collect()
     }
 }
 
@@ -50,7 +50,7 @@ pub(crate) struct Field {
 
 impl Field {
     pub(crate) fn has_hint(&self, name: &str) -> bool {
-        self.property.hints.iter().any(|it| it == name)
+        self.property.hints.iter().any(|hint| hint == name)
     }
 
     pub(crate) fn is_required(&self) -> bool {
@@ -77,12 +77,12 @@ pub(crate) enum Kind {
     Plain(String),
     /// `Listing`, `Mapping` or the like, with its type arguments.
     Collection(String, Vec<Shape>),
-    Block(Located),
+    Block(LocatedClass),
 }
 
 impl Shape {
     /// The class of the value or of its elements.
-    pub(crate) fn block(&self) -> Option<&Located> {
+    pub(crate) fn block(&self) -> Option<&LocatedClass> {
         self.alternatives.iter().find_map(|kind| match kind {
             Kind::Plain(_) => None,
             Kind::Collection(_, arguments) => arguments.last()?.block(),
@@ -105,8 +105,8 @@ impl Shape {
     }
 }
 
-enum Found {
-    Class(Located),
+enum TypeDefinition {
+    Class(LocatedClass),
     /// The alias is in the module with this URI.
     Alias(String, Type, String),
 }
@@ -122,25 +122,25 @@ impl<'c> Resolver<'c> {
     }
 
     /// The class that a name stands for in a module.
-    pub(crate) fn class(&self, uri: &str, name: &str) -> Option<Located> {
+    pub(crate) fn class(&self, uri: &str, name: &str) -> Option<LocatedClass> {
         match self.find(uri, name)? {
-            Found::Class(located) => Some(located),
-            Found::Alias(uri, aliased, _) => self.shape(&uri, &aliased, 0).block().cloned(),
+            TypeDefinition::Class(located) => Some(located),
+            TypeDefinition::Alias(uri, aliased, _) => self.shape(&uri, &aliased, 0).block().cloned(),
         }
     }
 
-    fn find(&self, uri: &str, name: &str) -> Option<Found> {
+    fn find(&self, uri: &str, name: &str) -> Option<TypeDefinition> {
         let (mut uri, name) = match name.split_once('.') {
             Some((import, name)) => (join(uri, self.module(uri)?.imports.get(import)?), name),
             None => (uri.to_owned(), name),
         };
         for _ in 0..MAX_CHAIN {
             let module = self.module(&uri)?;
-            if let Some(index) = module.classes.iter().position(|it| it.name == name) {
-                return Some(Found::Class(Located { uri, module, index }));
+            if let Some(index) = module.classes.iter().position(|class| class.name == name) {
+                return Some(TypeDefinition::Class(LocatedClass { uri, module, index }));
             }
             if let Some((aliased, doc)) = module.aliases.get(name) {
-                return Some(Found::Alias(uri, aliased.clone(), doc.clone()));
+                return Some(TypeDefinition::Alias(uri, aliased.clone(), doc.clone()));
             }
             uri = join(&uri, module.base.as_ref()?);
         }
@@ -148,19 +148,19 @@ impl<'c> Resolver<'c> {
     }
 
     /// A class and its superclasses, without the base classes of `@formae` unless it is one itself.
-    fn chain(&self, class: &Located) -> Vec<Located> {
-        let parent = |it: &Located| self.class(&it.uri, it.class().parent.as_ref()?);
+    fn chain(&self, class: &LocatedClass) -> Vec<LocatedClass> {
+        let parent = |located: &LocatedClass| self.class(&located.uri, located.class().parent.as_ref()?);
         let all = std::iter::successors(Some(class.clone()), parent).take(MAX_CHAIN);
-        all.take_while(|it| it.uri != FORMAE || class.uri == FORMAE).collect()
+        all.take_while(|located| located.uri != FORMAE || class.uri == FORMAE).collect()
     }
 
     /// The properties of a class that are not fixed, with the inherited ones.
-    pub(crate) fn fields(&self, class: &Located) -> Vec<Field> {
+    pub(crate) fn fields(&self, class: &LocatedClass) -> Vec<Field> {
         let mut fields: Vec<Field> = Vec::new();
         for located in self.chain(class).iter().rev() {
             for property in &located.class().properties {
-                let shape = property.declared.as_ref().map(|it| self.shape(&located.uri, it, 0));
-                let Some(known) = fields.iter_mut().find(|it| it.property.name == property.name) else {
+                let shape = property.declared.as_ref().map(|written| self.shape(&located.uri, written, 0));
+                let Some(known) = fields.iter_mut().find(|field| field.property.name == property.name) else {
                     let untyped =
                         || Shape { alternatives: vec![Kind::Plain("Any".to_owned())], ..Shape::default() };
                     fields.push(Field { property: property.clone(), shape: shape.unwrap_or_else(untyped) });
@@ -173,7 +173,7 @@ impl<'c> Resolver<'c> {
                 }
             }
         }
-        fields.retain(|it| !it.property.is_fixed);
+        fields.retain(|field| !field.property.is_fixed);
         fields
     }
 
@@ -190,7 +190,7 @@ impl<'c> Resolver<'c> {
                 shape.is_nullable = true;
                 self.add(shape, uri, inner, depth);
             }
-            Type::Union(members) => members.iter().for_each(|it| self.add(shape, uri, it, depth)),
+            Type::Union(members) => members.iter().for_each(|member| self.add(shape, uri, member, depth)),
             Type::Constrained(inner, constraints) => {
                 let before = shape.alternatives.len();
                 self.add(shape, uri, inner, depth);
@@ -199,26 +199,28 @@ impl<'c> Resolver<'c> {
                 }
             }
             Type::Named(name, arguments) if !arguments.is_empty() => {
-                let arguments = arguments.iter().map(|it| self.shape(uri, it, depth)).collect();
+                let arguments = arguments.iter().map(|argument| self.shape(uri, argument, depth)).collect();
                 shape.alternatives.push(Kind::Collection(unqualified(name), arguments));
             }
-            Type::Named(name, _) => self.add_named(shape, (uri, name), depth),
+            Type::Named(name, _) => self.add_named(shape, uri, name, depth),
         }
     }
 
-    fn add_named(&self, shape: &mut Shape, (uri, name): (&str, &str), depth: usize) {
+    fn add_named(&self, shape: &mut Shape, uri: &str, name: &str, depth: usize) {
         match self.find(uri, name) {
-            Some(Found::Class(it)) if it.uri == FORMAE && DEFERRED.contains(&it.class().name.as_str()) => {
-                shape.takes_references |= it.class().name == "Resolvable";
-                shape.is_secret |= it.class().name == "SecretValue";
+            Some(TypeDefinition::Class(located))
+                if located.uri == FORMAE && DEFERRED.contains(&located.class().name.as_str()) =>
+            {
+                shape.takes_references |= located.class().name == "Resolvable";
+                shape.is_secret |= located.class().name == "SecretValue";
             }
             // Its many alternatives say less than its name.
-            Some(Found::Alias(uri, ..)) if uri == FORMAE && name.ends_with("Dependency") => {
+            Some(TypeDefinition::Alias(uri, ..)) if uri == FORMAE && name.ends_with("Dependency") => {
                 shape.takes_references = true;
                 shape.alternatives.push(Kind::Plain(name.to_owned()));
             }
-            Some(Found::Class(located)) => shape.alternatives.push(Kind::Block(located)),
-            Some(Found::Alias(uri, aliased, doc))
+            Some(TypeDefinition::Class(located)) => shape.alternatives.push(Kind::Block(located)),
+            Some(TypeDefinition::Alias(uri, aliased, doc))
                 if depth < MAX_CHAIN && self.expansions.get() < MAX_EXPANSIONS =>
             {
                 self.expansions.set(self.expansions.get() + 1);
@@ -244,7 +246,7 @@ fn join(base: &str, import: &str) -> String {
     }
     let mut parts: Vec<&str> = base.split('/').collect();
     parts.pop();
-    for part in import.split('/').filter(|it| *it != ".") {
+    for part in import.split('/').filter(|part| *part != ".") {
         if part == ".." {
             parts.pop();
         } else {

@@ -12,9 +12,9 @@ pub type Observed = Tree<ObservedLeaf>;
 pub enum ObservedLeaf {
     /// A reference to a property of another resource.
     Reference {
-        /// To what.
+        /// The reference.
         to: Ref,
-        /// What it gave, if that is known and no secret.
+        /// The value that it resolved to, if that is known and no secret.
         gave: Option<Json>,
     },
     /// A string with embedded references.
@@ -94,7 +94,7 @@ fn public_parts(parts: &[Part]) -> Option<Vec<ObservedPart>> {
     parts.iter().map(public).collect()
 }
 
-/// A secret: what it is made of is none.
+/// Keeps the structure of a secret value, and replaces each scalar other than null by a placeholder.
 fn hidden(secret: &Json) -> Observed {
     match secret {
         Json::Null => Observed::Plain(Json::Null),

@@ -48,18 +48,19 @@ pub enum ImportIds {
 impl ExtractRequest<'_> {
     /// The `importId` to write for a resource, if any.
     pub fn import_id_of<'r>(&self, resource: &'r FoundResource) -> Option<&'r NativeId> {
-        resource.native_id.as_ref().filter(|_| match self.import_ids {
+        let is_imported = match self.import_ids {
             ImportIds::Never => false,
             ImportIds::Unmanaged => resource.managed_stack().is_none(),
             ImportIds::All => true,
-        })
+        };
+        if is_imported { resource.native_id.as_ref() } else { None }
     }
 
     /// The flags that a resource must set to keep its deletion policy. An unmanaged one inherits those of its stack.
     pub fn safeguards_of(&self, resource: &FoundResource) -> Safeguards {
         let Some(label) = resource.managed_stack() else { return Safeguards::default() };
         let stack = self.stacks.iter().find(|stack| *stack.label == *label);
-        Safeguards::giving(resource.deletion_policy, stack.map(|it| it.safeguards).unwrap_or_default())
+        Safeguards::giving(resource.deletion_policy, stack.map(|stack| stack.safeguards).unwrap_or_default())
     }
 }
 
@@ -289,22 +290,28 @@ impl Loss {
 /// them. `resources` may or may not include those that were left out.
 pub fn deletions(reports: &[Report], resources: &[FoundResource]) -> Vec<Report> {
     let left_out = || reports.iter().filter(|report| report.loss == Loss::LeftOut);
-    let gone: BTreeSet<_> =
-        left_out().map(|it| (it.stack.as_deref(), it.type_name.as_deref(), &*it.label)).collect();
-    let is_written = |it: &&FoundResource| {
-        !gone.contains(&(it.stack.as_deref(), Some(it.type_name.as_str()), it.label.as_str()))
+    let gone: BTreeSet<_> = left_out()
+        .map(|report| (report.stack.as_deref(), report.type_name.as_deref(), &*report.label))
+        .collect();
+    let is_written = |resource: &&FoundResource| {
+        !gone.contains(&(
+            resource.stack.as_deref(),
+            Some(resource.type_name.as_str()),
+            resource.label.as_str(),
+        ))
     };
     let stacks: BTreeSet<&str> =
         resources.iter().filter(is_written).filter_map(FoundResource::managed_stack).collect();
-    let deleted = left_out().filter(|it| it.stack.as_deref().is_some_and(|stack| stacks.contains(stack)));
+    let deleted =
+        left_out().filter(|report| report.stack.as_deref().is_some_and(|stack| stacks.contains(stack)));
     let message =
         "the extract lacks it, so `--mode reconcile` would delete it: add it, or use `--mode patch`";
     deleted
-        .map(|it| Report {
+        .map(|report| Report {
             path: String::new(),
             loss: Loss::WouldDelete,
             message: message.to_owned(),
-            ..it.clone()
+            ..report.clone()
         })
         .collect()
 }

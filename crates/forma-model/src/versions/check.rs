@@ -24,31 +24,38 @@ pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<
     manifests.retain(|namespace, _| !is_own(namespace));
     for (namespace, versions) in &forma.package_versions {
         manifests.extend(
-            SchemaManifest::of(versions.iter().map(String::as_str)).map(|it| (namespace.clone(), it)),
+            SchemaManifest::of(versions.iter().map(String::as_str))
+                .map(|manifest| (namespace.clone(), manifest)),
         );
     }
     let mut configs = existing;
     configs.retain(|target, _| forma.resources.iter().any(|resource| resource.target == *target));
     let declared = forma.targets.iter();
-    configs.extend(declared.map(|it| (it.label.clone(), (it.namespace.to_string(), it.config.clone()))));
-    let mut known = Known { schemas, fields: BTreeMap::new() };
+    configs.extend(
+        declared.map(|target| (target.label.clone(), (target.namespace.to_string(), target.config.clone()))),
+    );
+    let mut known = FieldCache { schemas, fields: BTreeMap::new() };
     let mut found = Vec::new();
     for (target, (namespace, config)) in &configs {
         match speaks(&Speaker { target, namespace, config }, &manifests) {
             Ok(Some((_, version))) => {
-                let is_checked = is_own(namespace) && forma.targets.iter().any(|it| it.label == *target);
-                let manifest = manifest_of(namespace, &installed).filter(|it| it.versions.contains(&version));
-                let Some(manifest) = manifest.filter(|_| !is_checked && !schemas.has_all_classes(&version))
-                else {
+                let is_checked =
+                    is_own(namespace) && forma.targets.iter().any(|declared| declared.label == *target);
+                let manifest = manifest_of(namespace, &installed)
+                    .filter(|manifest| manifest.versions.contains(&version));
+                let Some(manifest) = manifest else { continue };
+                if is_checked || schemas.has_all_classes(&version) {
                     continue;
-                };
+                }
                 let api = Api { namespace, manifest, version };
-                for resource in forma.resources.iter().filter(|it| it.target == *target) {
+                for resource in forma.resources.iter().filter(|resource| resource.target == *target) {
                     found.extend(known.lacking(&api, resource)?);
                 }
             }
             Ok(None) => {}
-            Err(error) => found.push(unknown(forma, target, &error, schemas.adding_command(namespace))),
+            Err(error) => {
+                found.push(unknown_version_error(forma, target, &error, schemas.adding_command(namespace)))
+            }
         }
     }
     let mut placed = Diagnostics::default();
@@ -59,9 +66,14 @@ pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<
     Ok(placed)
 }
 
-/// That a target speaks a version for which there is no schema.
-fn unknown(forma: &Forma, target: &TargetName, error: &VersionError, adding: Option<String>) -> Diagnostic {
-    let path = forma.targets.iter().find(|it| it.label == *target).and_then(|target| {
+/// The error for a target that uses a version for which there is no schema.
+fn unknown_version_error(
+    forma: &Forma,
+    target: &TargetName,
+    error: &VersionError,
+    adding: Option<String>,
+) -> Diagnostic {
+    let path = forma.targets.iter().find(|declared| declared.label == *target).and_then(|target| {
         let key = VERSION_KEYS.into_iter().find(|key| target.config.at(&Path::of([key])).is_some())?;
         Some(target.path.key("Config").key(key))
     });
@@ -71,39 +83,42 @@ fn unknown(forma: &Forma, target: &TargetName, error: &VersionError, adding: Opt
         .hint(error.hint() + &adding)
 }
 
-/// An API as one target speaks it.
+/// The API version that one target uses.
 struct Api<'a> {
     namespace: &'a str,
     manifest: &'a SchemaManifest,
     version: String,
 }
 
-/// What the types of each namespace and version have, as far as somebody asked.
-struct Known<'s> {
+/// The fields of each type, by namespace and version, loaded on demand.
+struct FieldCache<'s> {
     schemas: &'s dyn Schemas,
     fields: BTreeMap<(String, String), BTreeMap<String, Fields>>,
 }
 
-impl Known<'_> {
+impl FieldCache<'_> {
     fn fields(&mut self, namespace: &str, version: &str, type_name: &str) -> Result<Option<&Fields>, String> {
         let key = (namespace.to_owned(), version.to_owned());
         if !self.fields.contains_key(&key) {
             let types = self.schemas.types(namespace, &Narrowing::to(version))?.into_iter();
-            self.fields.insert(key.clone(), types.map(|it| (it.type_name, Fields::of(&it.schema))).collect());
+            self.fields.insert(
+                key.clone(),
+                types.map(|descriptor| (descriptor.type_name, Fields::of(&descriptor.schema))).collect(),
+            );
         }
         Ok(self.fields[&key].get(type_name))
     }
 
-    /// What a resource says that only other versions have.
+    /// Reports a resource's type or fields if only other versions have them.
     fn lacking(&mut self, api: &Api<'_>, resource: &Resource) -> Result<Vec<Diagnostic>, String> {
         let type_name = resource.type_name.as_str();
         let placed = |(field, path)| (Some(field), properties_path(&resource.path).join(&path));
-        let strange = match self.fields(api.namespace, &api.version, type_name)? {
-            Some(fields) => used(&resource.properties, fields).into_iter().map(placed).collect(),
+        let missing = match self.fields(api.namespace, &api.version, type_name)? {
+            Some(fields) => unknown_fields(&resource.properties, fields).into_iter().map(placed).collect(),
             None => vec![(None, resource.path.clone())],
         };
         let mut found = Vec::new();
-        for (field, path) in strange {
+        for (field, path) in missing {
             let with = self.versions_with(api, type_name, field.as_deref())?;
             if !with.is_empty() {
                 let what = field.as_deref().unwrap_or(type_name);
@@ -140,7 +155,7 @@ fn in_words(with: &[String], all: &[String]) -> String {
     let (Some(first), Some(last)) = (with.first(), with.last()) else {
         return "is not in any version".to_owned();
     };
-    let position = |version: &String| all.iter().position(|it| it == version).unwrap_or_default();
+    let position = |version: &String| all.iter().position(|other| other == version).unwrap_or_default();
     let from = position(first);
     let to = position(last);
     match (with.len() == to - from + 1, from, to + 1 == all.len()) {
@@ -151,8 +166,8 @@ fn in_words(with: &[String], all: &[String]) -> String {
 }
 
 /// The fields that a resource sets and that are not among those of its type: outermost ones, in nested objects too.
-fn used(properties: &Expr, fields: &Fields) -> BTreeMap<String, Path> {
-    let mut strange = BTreeMap::new();
+fn unknown_fields(properties: &Expr, fields: &Fields) -> BTreeMap<String, Path> {
+    let mut missing = BTreeMap::new();
     let mut waiting = vec![(Part::of(properties), String::new(), Path::root())];
     while let Some((value, outer, path)) = waiting.pop() {
         for (name, member) in value.members() {
@@ -160,13 +175,13 @@ fn used(properties: &Expr, fields: &Fields) -> BTreeMap<String, Path> {
             if fields.contains(&field) {
                 waiting.push((member, field, path.key(name)));
             } else if fields.is_object(&outer) {
-                strange.entry(field).or_insert_with(|| path.key(name));
+                missing.entry(field).or_insert_with(|| path.key(name));
             }
         }
         let elements = value.elements().into_iter().enumerate();
         waiting.extend(elements.map(|(at, element)| (element, outer.clone(), path.index(at))));
     }
-    strange
+    missing
 }
 
 /// A borrowed part of a value. [`Expr::members`] would copy a large value once for each of its levels.
@@ -223,8 +238,8 @@ mod tests {
             "name": "n", "labels": { "spec.mode": "x" }, "spec": { "size": 1, "mode": 2 },
             "rules": [{ "id": 1 }, { "id": 2, "port": { "from": 1 } }], "policy": { "deep": 1 },
         }));
-        let strange = used(&properties, &Fields(fields));
-        let told: Vec<String> = strange.iter().map(|(field, path)| format!("{field} at {path}")).collect();
+        let missing = unknown_fields(&properties, &Fields(fields));
+        let told: Vec<String> = missing.iter().map(|(field, path)| format!("{field} at {path}")).collect();
         assert_eq!(told, ["policy at policy", "rules.port at rules[1].port", "spec.mode at spec.mode"]);
     }
 }

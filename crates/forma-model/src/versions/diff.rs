@@ -84,19 +84,21 @@ impl SchemaDiff {
 }
 
 fn by_name(types: &[ResourceDescriptor]) -> BTreeMap<&str, &ResourceDescriptor> {
-    types.iter().map(|it| (it.type_name.as_str(), it)).collect()
+    types.iter().map(|descriptor| (descriptor.type_name.as_str(), descriptor)).collect()
 }
 
 impl TypeDiff {
     fn between(before: &ResourceDescriptor, after: &ResourceDescriptor) -> Option<Self> {
-        let fields =
-            |it: &ResourceDescriptor| -> BTreeSet<String> { it.schema.fields.iter().cloned().collect() };
+        let fields = |descriptor: &ResourceDescriptor| -> BTreeSet<String> {
+            descriptor.schema.fields.iter().cloned().collect()
+        };
         let was = fields(before);
         let is = fields(after);
         let gone = topmost(was.difference(&is));
         let new = topmost(is.difference(&was));
         let renamed = renamed(before, after, &gone, &new);
-        let stays = |name: &&String| !renamed.iter().any(|it| it.from == **name || it.to == **name);
+        let stays =
+            |name: &&String| !renamed.iter().any(|rename| rename.from == **name || rename.to == **name);
         let changed = was.intersection(&is).filter_map(|field| ChangedField::between(field, before, after));
         let diff = Self {
             type_name: after.type_name.clone(),
@@ -157,8 +159,9 @@ fn renamed(
 
 impl ChangedField {
     fn between(field: &str, before: &ResourceDescriptor, after: &ResourceDescriptor) -> Option<Self> {
-        let hints = |it: &ResourceDescriptor| {
-            let hint = it.schema.hints.get(field).map(|hint| serde_json::to_value(hint).unwrap_or_default());
+        let hints = |descriptor: &ResourceDescriptor| {
+            let hint =
+                descriptor.schema.hints.get(field).map(|hint| serde_json::to_value(hint).unwrap_or_default());
             hint.unwrap_or_default()
         };
         let was = hints(before);
@@ -251,7 +254,8 @@ mod tests {
         );
         let [pod] = diff.changed.as_slice() else { panic!("{diff:?}") };
         assert_eq!((pod.added.join(" "), pod.removed.join(" ")), ("policy".to_owned(), "old".to_owned()));
-        let renamed: Vec<_> = pod.renamed.iter().map(|it| (it.from.as_str(), it.to.as_str())).collect();
+        let renamed: Vec<_> =
+            pod.renamed.iter().map(|rename| (rename.from.as_str(), rename.to.as_str())).collect();
         assert_eq!(renamed, [("cpu", "processor"), ("spec.size", "spec.extent")]);
         let changed = json!(pod.changed);
         let hint = json!({ "hint": "CreateOnly", "before": true, "after": false });

@@ -71,7 +71,8 @@ impl Dispatch {
         for (target, (namespace, config)) in &mut configs {
             let spoken = speaks(&Speaker { target, namespace, config }, manifests);
             if let Err(VersionError::Unknown { version, .. }) = spoken
-                && let Some(manifest) = manifest_of(namespace, manifests).filter(|_| is_extensible(namespace))
+                && let Some(manifest) = manifest_of(namespace, manifests)
+                && is_extensible(namespace)
             {
                 *config = Expr::Plain(json!({ "ApiVersion": manifest.nearest(&version) }));
             }

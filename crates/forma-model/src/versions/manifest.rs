@@ -25,15 +25,15 @@ impl SchemaManifest {
 
     /// The package's spelling of a version, whether it is given with its `v` or without.
     pub fn find(&self, version: &str) -> Option<&str> {
-        let found = self.versions.iter().find(|it| {
-            it.as_str() == version || it.strip_prefix('v').is_some_and(|number| number == version)
+        let found = self.versions.iter().find(|known| {
+            known.as_str() == version || known.strip_prefix('v').is_some_and(|number| number == version)
         });
         found.map(String::as_str)
     }
 
     /// The highest of its versions that is not above this one, or else the lowest.
     pub fn nearest(&self, version: &str) -> &str {
-        let below = self.versions.iter().rfind(|it| version_order(it, version).is_le());
+        let below = self.versions.iter().rfind(|known| version_order(known, version).is_le());
         below.or(self.versions.first()).unwrap_or(&self.default)
     }
 }

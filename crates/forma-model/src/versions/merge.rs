@@ -46,10 +46,10 @@ fn add_older(newer: &mut ResourceDescriptor, older: ResourceDescriptor) {
             }
         }
         for (position, (key, hint)) in hints.iter_mut().enumerate() {
-            let in_both = older.get(key).filter(|_| position < in_newer);
-            hint.required &= in_both.is_some_and(|it| it.required);
-            hint.required_on_create &= in_both.is_some_and(|it| it.required_on_create);
-            hint.required_on_update &= in_both.is_some_and(|it| it.required_on_update);
+            let in_both = if position < in_newer { older.get(key) } else { None };
+            hint.required &= in_both.is_some_and(|older_hint| older_hint.required);
+            hint.required_on_create &= in_both.is_some_and(|older_hint| older_hint.required_on_create);
+            hint.required_on_update &= in_both.is_some_and(|older_hint| older_hint.required_on_update);
         }
     }
     for (texts, older) in [(&mut newer.names, older.names), (&mut newer.descriptions, older.descriptions)] {

@@ -60,7 +60,10 @@ impl Narrowing {
     /// The patterns for the directories that are not a version's tree, such as `helm/`: all versions share their types.
     pub fn shared_globs(&self) -> Vec<String> {
         let directories = if self.version.is_some() { &["[!v]*", "v[!0-9]*"][..] } else { &[] };
-        directories.iter().flat_map(|it| [format!("{it}/*.pkl"), format!("{it}/**/*.pkl")]).collect()
+        directories
+            .iter()
+            .flat_map(|directory| [format!("{directory}/*.pkl"), format!("{directory}/**/*.pkl")])
+            .collect()
     }
 
     /// Returns the version that a module belongs to, if any.

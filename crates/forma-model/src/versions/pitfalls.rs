@@ -43,15 +43,15 @@ pub fn pitfalls<'a>(modules: impl IntoIterator<Item = &'a str>) -> Vec<Pitfall> 
     }
     for (directory, _) in modules.iter().filter_map(|path| path.split_once('/')) {
         found.extend(
-            meant(directory)
+            corrected_version_name(directory)
                 .map(|should_be| Pitfall::VersionName { directory: directory.to_owned(), should_be }),
         );
     }
     found.into_iter().collect()
 }
 
-/// The name that a directory should have that is meant as a version but isn't called as one.
-fn meant(directory: &str) -> Option<String> {
+/// The correct name for a directory that looks like a misspelt version, such as `v1.2` for `1_2`.
+fn corrected_version_name(directory: &str) -> Option<String> {
     let numbers = directory.strip_prefix('v').unwrap_or(directory);
     let is_numbers = numbers
         .split(['.', '_'])

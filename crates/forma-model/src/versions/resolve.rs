@@ -78,18 +78,18 @@ pub fn resolve(
     targets: &[Speaker<'_>],
     manifests: &BTreeMap<String, SchemaManifest>,
 ) -> Result<Versions, VersionError> {
-    let mut said: BTreeMap<String, (&TargetName, String)> = BTreeMap::new();
+    let mut configured: BTreeMap<String, (&TargetName, String)> = BTreeMap::new();
     let mut versions = Versions::new();
     for speaker in targets {
         let Speaker { target, namespace, config } = speaker;
         let namespace = namespace.to_uppercase();
         let Some(manifest) = manifest_of(&namespace, manifests) else { continue };
-        if !matches!(said_by(config), Said::Version(_)) {
+        if !matches!(version_setting(config), VersionSetting::Version(_)) {
             versions.entry(namespace).or_insert_with(|| manifest.default.clone());
             continue;
         }
         let Some((_, version)) = speaks(speaker, manifests)? else { continue };
-        match said.get(&namespace) {
+        match configured.get(&namespace) {
             Some((_, known)) if *known == version => {}
             Some((first, known)) => {
                 return Err(VersionError::Conflict {
@@ -102,7 +102,7 @@ pub fn resolve(
             }
             None => {
                 versions.insert(namespace.clone(), version.clone());
-                said.insert(namespace, (target, version));
+                configured.insert(namespace, (target, version));
             }
         }
     }
@@ -120,10 +120,10 @@ pub fn speaks<'m>(
 ) -> Result<Option<(&'m SchemaManifest, String)>, VersionError> {
     let namespace = speaker.namespace.to_uppercase();
     let Some(manifest) = manifest_of(&namespace, manifests) else { return Ok(None) };
-    match said_by(speaker.config) {
-        Said::Nothing => Ok(Some((manifest, manifest.default.clone()))),
-        Said::Later => Ok(None),
-        Said::Version(version) => {
+    match version_setting(speaker.config) {
+        VersionSetting::Unset => Ok(Some((manifest, manifest.default.clone()))),
+        VersionSetting::Deferred => Ok(None),
+        VersionSetting::Version(version) => {
             if let Some(version) = manifest.find(&version) {
                 return Ok(Some((manifest, version.to_owned())));
             }
@@ -141,19 +141,19 @@ pub(super) fn manifest_of<'m>(
     manifests.iter().find(|(name, _)| name.eq_ignore_ascii_case(namespace)).map(|(_, manifest)| manifest)
 }
 
-/// What a configuration says of its version.
-enum Said {
-    Nothing,
+/// The API version that a target's configuration sets.
+enum VersionSetting {
+    Unset,
     /// The version comes from a reference.
-    Later,
+    Deferred,
     Version(String),
 }
 
-fn said_by(config: &Expr) -> Said {
+fn version_setting(config: &Expr) -> VersionSetting {
     match VERSION_KEYS.iter().find_map(|key| config.child(&Segment::Key((*key).into()))) {
-        None | Some(Expr::Plain(Json::Null)) => Said::Nothing,
-        Some(Expr::Plain(Json::String(version))) if version.is_empty() => Said::Nothing,
-        Some(Expr::Plain(Json::String(version))) => Said::Version(version),
-        Some(_) => Said::Later,
+        None | Some(Expr::Plain(Json::Null)) => VersionSetting::Unset,
+        Some(Expr::Plain(Json::String(version))) if version.is_empty() => VersionSetting::Unset,
+        Some(Expr::Plain(Json::String(version))) => VersionSetting::Version(version),
+        Some(_) => VersionSetting::Deferred,
     }
 }

@@ -116,7 +116,9 @@ fn glob_code_block_with_a_version_takes_the_root_and_its_tree() {
 
 /// The dispatch for targets that say these versions and are called by them.
 fn dispatch(location: SchemaLocation, versions: &[&str]) -> Result<Dispatch, VersionError> {
-    let config = |it: &&str| (TargetName::from(*it), ("K8S".to_owned(), json!({ "ApiVersion": it }).into()));
+    let config = |version: &&str| {
+        (TargetName::from(*version), ("K8S".to_owned(), json!({ "ApiVersion": version }).into()))
+    };
     Dispatch::of(&versions.iter().map(config).collect(), &manifests(), location)
 }
 
@@ -178,7 +180,8 @@ fn a_version_that_only_a_project_has_is_extracted_with_the_nearest_one() {
         let configs: Configs = [("t".into(), ("K8S".to_owned(), json!({ "ApiVersion": own }).into()))].into();
         let with = |is_extensible: bool| {
             let configs = Dispatch::with_nearest_versions(&configs, &manifests(), &|_| is_extensible);
-            Dispatch::of(&configs, &manifests(), SchemaLocation::Local).map(|it| it.narrowing("K8S"))
+            Dispatch::of(&configs, &manifests(), SchemaLocation::Local)
+                .map(|dispatch| dispatch.narrowing("K8S"))
         };
         assert_eq!(with(true), Ok(Narrowing::to(nearest)));
         assert_eq!(with(false).is_ok(), own == nearest);

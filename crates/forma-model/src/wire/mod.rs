@@ -219,7 +219,9 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
         stacks: stacks.map(|(index, stack)| reader.stack(index, stack)).collect::<Result<_, _>>()?,
         targets: targets.map(|(index, target)| reader.target(index, target)).collect::<Result<_, _>>()?,
         policies: policies.map(|(index, policy)| Reader::policy(index, policy)).collect::<Result<_, _>>()?,
-        resources: resources.map(|(index, it)| reader.resource(index, it)).collect::<Result<_, _>>()?,
+        resources: resources
+            .map(|(index, resource)| reader.resource(index, resource))
+            .collect::<Result<_, _>>()?,
         known_stacks,
         known_targets,
         source_map: Arc::default(),
@@ -319,11 +321,15 @@ impl Reader<'_> {
     ) -> Result<Lifecycle, WireError> {
         let wrong = |key: &str, message| WireError::Value { path: path.key(key).to_string(), message };
         let dependency = |json: &Json| {
-            let envelope =
-                Envelope::read(json).and_then(Envelope::of_whole_resource).filter(|it| it.stack.is_some());
+            let envelope = Envelope::read(json)
+                .and_then(Envelope::of_whole_resource)
+                .filter(|envelope| envelope.stack.is_some());
             let envelope =
                 envelope.ok_or_else(|| "each must refer to a resource, with its type and stack".to_owned());
-            envelope.and_then(|it| self.reference(&it)).map(|it| it.to).map_err(|why| wrong("DependsOn", why))
+            envelope
+                .and_then(|envelope| self.reference(&envelope))
+                .map(|reference| reference.to)
+                .map_err(|why| wrong("DependsOn", why))
         };
         let pattern = |text: &String| {
             text.parse::<PathPattern>()
@@ -389,13 +395,14 @@ impl Reader<'_> {
                 }
                 if json.get("$embed") == Some(&Json::Bool(true)) {
                     let template = json.get("$template").and_then(Json::as_str).unwrap_or_default();
-                    let value = references::parts(template, &mut |it| self.reference(&it)).map_err(wrong)?;
+                    let value = references::parts(template, &mut |envelope| self.reference(&envelope))
+                        .map_err(wrong)?;
                     let is_opaque = json.get("$opaque") == Some(&Json::Bool(true));
                     return Ok(if is_opaque { secret(value) } else { value });
                 }
                 let Json::Object(members) = json else { return Ok(json.into()) };
-                if let Some(held) = held(&members) {
-                    return Ok(held);
+                if let Some(wrapped_value) = wrapped_value(&members) {
+                    return Ok(wrapped_value);
                 }
                 let members = members.into_iter().map(|(key, member)| {
                     let key: Arc<str> = key.into();
@@ -416,7 +423,7 @@ impl Reader<'_> {
     }
 }
 
-/// Whether a value has a key with which a reference, an embedding or a [`held`] value is written.
+/// Whether a value has a key with which a reference, an embedding or a [`wrapped_value`] value is written.
 fn may_have_leaf(json: &Json) -> bool {
     match json {
         Json::Array(items) => items.iter().any(may_have_leaf),
@@ -427,8 +434,8 @@ fn may_have_leaf(json: &Json) -> bool {
     }
 }
 
-/// A value with what must be known to handle it; `None` if the members are data.
-fn held(members: &serde_json::Map<String, Json>) -> Option<Expr> {
+/// Reads a `$value` wrapper with its visibility and strategy; `None` if the members are plain data.
+fn wrapped_value(members: &serde_json::Map<String, Json>) -> Option<Expr> {
     let value = members.get("$value")?;
     let visibility = members.get("$visibility")?;
     let strategy = members.get("$strategy")?;

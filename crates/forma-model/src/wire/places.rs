@@ -11,10 +11,10 @@ use std::str::{FromStr, SplitAsciiWhitespace};
 use std::sync::Arc;
 
 /// How deep values may be nested.
-const DEEPEST: usize = 256;
+const MAX_DEPTH: usize = 256;
 
 /// How many bytes the names of all members may have together. Each is hashed, and a short text can use a long one often.
-const MOST_NAMED: usize = 256 << 20;
+const MAX_NAME_BYTES: usize = 256 << 20;
 
 /// The encoded source locations of a forma's values.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -37,7 +37,7 @@ struct File {
 #[error("the forma's source locations are malformed")]
 pub struct Malformed;
 
-/// The start and end of a name that there is not: those of no range.
+/// The start and end that encode a node without a key. No real range ends before it starts.
 const NONE: (u32, u32) = (1, 0);
 
 impl Places {
@@ -91,7 +91,7 @@ impl Places {
     /// The encoding was not produced by [`of`](Self::of).
     pub fn into_map(self) -> Result<SourceMap, Malformed> {
         let mut items = self.nodes.split_ascii_whitespace();
-        let root = node(&mut items, &mut Names { all: self.names, left: MOST_NAMED }, 0)?;
+        let root = node(&mut items, &mut Names { all: self.names, left: MAX_NAME_BYTES }, 0)?;
         if items.next().is_some() {
             return Err(Malformed);
         }
@@ -123,13 +123,13 @@ fn node(
     names: &mut Names,
     depth: usize,
 ) -> Result<SourceNode, Malformed> {
-    if depth > DEEPEST {
+    if depth > MAX_DEPTH {
         return Err(Malformed);
     }
     let file = number(items)?;
     let [start, end, key_start, key_end] = [number(items)?, number(items)?, number(items)?, number(items)?];
     let key = ((key_start, key_end) != NONE).then_some(Span { file, start: key_start, end: key_end });
-    // The count may be a lie, so no room is made by it.
+    // The count is untrusted, so no capacity is reserved from it.
     let [kind, count]: [u32; 2] = [number(items)?, number(items)?];
     let children = match kind {
         0 => Children::None,
@@ -178,7 +178,7 @@ mod tests {
     #[test]
     fn a_long_name_cannot_be_used_without_end() {
         let using = |count: usize| Places {
-            names: ["a".repeat(MOST_NAMED / 256).into()].into(),
+            names: ["a".repeat(MAX_NAME_BYTES / 256).into()].into(),
             nodes: format!("0 0 0 1 0 1 {count} {}", "0 0 0 0 1 0 0 0 ".repeat(count)),
             ..Places::default()
         };
@@ -197,7 +197,7 @@ mod tests {
             "70000 0 0 0 0 0 0",
             "0 -1 x 0 0 0 0",
             "0 0 0 0 0 1 1 5 0 0 0 0 0 0 0",
-            &("0 0 0 0 0 2 1 ".repeat(DEEPEST + 1) + "0 0 0 0 0 0 0"),
+            &("0 0 0 0 0 2 1 ".repeat(MAX_DEPTH + 1) + "0 0 0 0 0 0 0"),
         ] {
             let places = Places { nodes: nodes.to_owned(), ..Places::default() };
             assert_eq!(places.into_map().err(), Some(Malformed), "{nodes}");

@@ -32,12 +32,12 @@ enum Secrets {
     Masked,
 }
 
-/// What stands for a secret.
+/// The text that is shown in place of a secret.
 pub(crate) const MASK: &str = "(secret)";
 
 fn written(forma: &Forma, secrets: Secrets) -> Json {
     let stacks = forma.stacks.iter().map(|stack| {
-        present([
+        object_without_nulls([
             ("Label", json!(stack.label)),
             ("Alias", json!(stack.alias)),
             ("Description", json!(stack.description)),
@@ -54,7 +54,7 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
             schemas.insert(name.to_owned(), json!(resource.schema.schema));
         }
     }
-    if secrets == Secrets::Clear && forma.resources.iter().any(|it| !it.lifecycle.is_empty()) {
+    if secrets == Secrets::Clear && forma.resources.iter().any(|declared| !declared.lifecycle.is_empty()) {
         schemas
             .insert("$requires".to_owned(), json!("a newer Formwork, for `dependsOn` and `ignoreChanges`"));
     }
@@ -67,22 +67,27 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
         Secrets::Masked => Json::Null,
     };
     let known = |list: &[crate::Named]| list.iter().map(|named| json!(named.label)).collect::<Vec<_>>();
-    present([
+    object_without_nulls([
         (
             "Description",
-            json!(forma.description.as_ref().map(|it| json!({ "Text": it.text, "Confirm": it.confirm }))),
+            json!(
+                forma
+                    .description
+                    .as_ref()
+                    .map(|description| json!({ "Text": description.text, "Confirm": description.confirm }))
+            ),
         ),
         ("Properties", variables),
         ("Stacks", stacks.collect()),
-        ("Targets", forma.targets.iter().map(|it| target(it, secrets)).collect()),
+        ("Targets", forma.targets.iter().map(|declared| target(declared, secrets)).collect()),
         ("Policies", forma.policies.iter().map(|policy| policy.config.clone()).collect()),
         ("Schemas", Json::Object(schemas)),
-        ("Resources", forma.resources.iter().map(|it| resource(it, secrets)).collect()),
+        ("Resources", forma.resources.iter().map(|declared| resource(declared, secrets)).collect()),
         ("KnownStacks", json!(known(&forma.known_stacks))),
         ("KnownTargets", json!(known(&forma.known_targets))),
         ("Outputs", outputs(&forma.outputs, secrets)),
         ("HasIgnoredOutputs", json!(forma.has_ignored_outputs.then_some(true))),
-        ("SourceInputs", json!(forma.inputs.as_ref().filter(|_| secrets == Secrets::Clear))),
+        ("SourceInputs", if secrets == Secrets::Clear { json!(forma.inputs) } else { Json::Null }),
         (
             "PackageVersions",
             json!(Some(&forma.package_versions).filter(|all| secrets == Secrets::Clear && !all.is_empty())),
@@ -95,7 +100,7 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
 
 /// Null if there are none.
 fn outputs(outputs: &IndexMap<Arc<str>, Expr>, secrets: Secrets) -> Json {
-    let members = outputs.iter().map(|(name, it)| (name.to_string(), value(it, secrets)));
+    let members = outputs.iter().map(|(name, output)| (name.to_string(), value(output, secrets)));
     if outputs.is_empty() { Json::Null } else { Json::Object(members.collect()) }
 }
 
@@ -104,7 +109,7 @@ fn listed(items: impl ExactSizeIterator<Item = Json>) -> Json {
     if items.len() == 0 { Json::Null } else { items.collect() }
 }
 
-fn present<const N: usize>(members: [(&str, Json); N]) -> Json {
+fn object_without_nulls<const N: usize>(members: [(&str, Json); N]) -> Json {
     let members = members.into_iter().filter(|(_, value)| !value.is_null());
     Json::Object(members.map(|(name, value)| (name.to_owned(), value)).collect())
 }
@@ -114,7 +119,7 @@ fn target(target: &Target, secrets: Secrets) -> Json {
         Secrets::Clear => (target.config.clone(), Some(&target.secret_keys).filter(|keys| !keys.is_empty())),
         Secrets::Masked => (target.shown_config(), None),
     };
-    present([
+    object_without_nulls([
         ("Label", json!(target.label.as_str())),
         ("Namespace", json!(target.namespace)),
         ("Config", value(&config, secrets)),
@@ -130,7 +135,7 @@ fn resource(resource: &Resource, secrets: Secrets) -> Json {
         Secrets::Clear => Cow::Borrowed(&resource.properties),
         Secrets::Masked => resource.shown_properties(),
     };
-    present([
+    object_without_nulls([
         ("Label", json!(resource.label.as_str())),
         ("Group", json!(resource.group)),
         ("Type", json!(resource.type_name.as_str())),
@@ -145,7 +150,10 @@ fn resource(resource: &Resource, secrets: Secrets) -> Json {
             "DependsOn",
             listed(resource.lifecycle.depends_on.iter().map(|on| references::envelope(&Ref::to(on.clone())))),
         ),
-        ("IgnoreChanges", listed(resource.lifecycle.ignore_changes.iter().map(|it| it.to_string().into()))),
+        (
+            "IgnoreChanges",
+            listed(resource.lifecycle.ignore_changes.iter().map(|pattern| pattern.to_string().into())),
+        ),
         ("Managed", json!(true)),
         ("Properties", value(&properties, secrets)),
     ])
@@ -167,7 +175,7 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
     match leaf {
         ExprLeaf::Ref(reference) => references::envelope(reference),
         ExprLeaf::Template(parts) if secrets == Secrets::Masked && has_plaintext(parts) => {
-            held(&MASK.into(), "Opaque", strategy)
+            wrapped_value(&MASK.into(), "Opaque", strategy)
         }
         ExprLeaf::Template(parts) => {
             let template =
@@ -178,22 +186,22 @@ fn leaf(leaf: &ExprLeaf, strategy: &str, secrets: Secrets) -> Json {
         ExprLeaf::Formula(_, operands)
             if secrets == Secrets::Masked && (has_plaintext(operands) || has_opaque_reference(operands)) =>
         {
-            held(&MASK.into(), "Opaque", strategy)
+            wrapped_value(&MASK.into(), "Opaque", strategy)
         }
         ExprLeaf::Formula(formula, operands) => {
             let write = if strategy == "SetOnce" { frames::formula_once } else { frames::formula };
             // The reader makes every reference of an opaque string secret. A formula's keep their own visibility.
             json!({ "$embed": true, "$template": write(formula, operands), "$opaque": false })
         }
-        ExprLeaf::Secret(_) if secrets == Secrets::Masked => held(&MASK.into(), "Opaque", strategy),
-        ExprLeaf::Secret(secret) => held(secret.expose(), "Opaque", strategy),
+        ExprLeaf::Secret(_) if secrets == Secrets::Masked => wrapped_value(&MASK.into(), "Opaque", strategy),
+        ExprLeaf::Secret(secret) => wrapped_value(secret.expose(), "Opaque", strategy),
         ExprLeaf::KeepPrevious => {
             json!({ "$value": "", "$visibility": "Opaque", "$strategy": strategy, "$hashed": true })
         }
         ExprLeaf::Once(inner) => match &**inner {
-            Expr::Plain(plain) => held(plain, "Clear", "SetOnce"),
+            Expr::Plain(plain) => wrapped_value(plain, "Clear", "SetOnce"),
             Expr::Leaf(inner) => self::leaf(inner, "SetOnce", secrets),
-            // What is written once is a text, a secret or a reference.
+            // A `setOnce` value is a text, a secret or a reference.
             other => value(other, secrets),
         },
     }
@@ -209,6 +217,6 @@ fn has_opaque_reference(parts: &[Part]) -> bool {
         .any(|part| matches!(part, Part::Ref(reference) if reference.visibility == Visibility::Opaque))
 }
 
-fn held(value: &Json, visibility: &str, strategy: &str) -> Json {
+fn wrapped_value(value: &Json, visibility: &str, strategy: &str) -> Json {
     json!({ "$value": value, "$visibility": visibility, "$strategy": strategy })
 }

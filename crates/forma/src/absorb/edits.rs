@@ -2,7 +2,7 @@
 //! its syntax together.
 
 use super::Modules;
-use super::syntax::{Site, Syntax, bytes};
+use super::syntax::{BodyMember, Syntax, bytes};
 use crate::extract::write::fragment::{Fragment, Fragments, Slot, multiline};
 use formwork_absorb::{Change, Edit, Obstacle, Step, has_mask, indentation, steps};
 use formwork_core_model::{Json, Path, Segment, SourceNode};
@@ -71,14 +71,16 @@ impl<'a> Editor<'a> {
     }
 
     /// Finds the member that defines a part.
-    fn site(&self, part: &Part<'a, '_>) -> Option<Site<'a>> {
+    fn site(&self, part: &Part<'a, '_>) -> Option<BodyMember<'a>> {
         let Object { node, syntax, body, .. } = *part.of;
         let node = node.child(part.segment);
         match part.segment {
             Segment::Key(key) => {
                 let named = node.and_then(|node| self.modules.site(node.key?));
                 named.or_else(|| match part.slot {
-                    Slot::Property(member) => syntax.sites(body).find(|it| it.name() == Some(&member.name)),
+                    Slot::Property(member) => {
+                        syntax.sites(body).find(|site| site.name() == Some(&member.name))
+                    }
                     _ => syntax.sites(body).find(|site| site.key() == Some(key)),
                 })
             }
@@ -97,7 +99,7 @@ impl<'a> Editor<'a> {
 
     /// The new value of a whole part, if all of it can be written as plain data.
     fn whole(&self, part: &Part<'a, '_>) -> Result<Json, Obstacle> {
-        self.modules.demand_data(self.change, |leaf| part.path.contains(leaf))?;
+        self.modules.ensure_plain_data(self.change, |leaf| part.path.contains(leaf))?;
         let wanted = self.change.wanted(&part.path).unwrap_or_default();
         if has_mask(&wanted) { Err(Obstacle::Secret) } else { Ok(wanted) }
     }
@@ -106,7 +108,7 @@ impl<'a> Editor<'a> {
         self.fragments.write(part.slot, part.segment, new, part.of.infers).map_err(Obstacle::Unwritable)
     }
 
-    fn added(&self, part: &Part<'a, '_>, next: Option<Site<'_>>, new: &Json) -> Result<Edit, Obstacle> {
+    fn added(&self, part: &Part<'a, '_>, next: Option<BodyMember<'_>>, new: &Json) -> Result<Edit, Obstacle> {
         let list = part.of.syntax.list(part.of.body);
         let code = self.written(part, new)?.member;
         let code =
@@ -115,9 +117,9 @@ impl<'a> Editor<'a> {
         Ok(Edit::Add(list, index, code))
     }
 
-    fn removed(part: &Part<'a, '_>, site: Site<'_>) -> Result<Edit, Obstacle> {
+    fn removed(part: &Part<'a, '_>, site: BodyMember<'_>) -> Result<Edit, Obstacle> {
         let value = site.value().ok_or(Obstacle::Generated)?;
-        site.syntax.demand_literal(site.syntax.followed(value))?;
+        site.syntax.ensure_literal(site.syntax.followed(value))?;
         match part.slot {
             // Without the member, the property would have the value that it inherits.
             Slot::Property(member) if member.valued || site.syntax.amends(site.body) => {
@@ -127,36 +129,37 @@ impl<'a> Editor<'a> {
         }
     }
 
-    fn replaced(&self, part: &Part<'a, '_>, site: Site<'_>, new: &Json) -> Result<Edit, Obstacle> {
+    fn replaced(&self, part: &Part<'a, '_>, site: BodyMember<'_>, new: &Json) -> Result<Edit, Obstacle> {
         let syntax = site.syntax;
         let old = syntax.followed(site.value().ok_or(Obstacle::Generated)?);
-        syntax.demand_literal(old)?;
+        syntax.ensure_literal(old)?;
         let span = syntax.span(old);
         if syntax.has_comment(span) {
             return Err(Obstacle::Commented);
         }
         let code = self.written(part, new)?.value;
-        let code =
-            match new.as_str().filter(|_| code.starts_with('"')).and_then(|it| requoted(syntax, old, it)) {
-                Some(code) => code,
-                None if span.text(&syntax.text).contains('\n') => {
-                    indented(&code, indentation(&syntax.text, span.start as usize))
-                }
-                None => one_line(&code),
-            };
+        let new_text = if code.starts_with('"') { new.as_str() } else { None };
+        let code = match new_text.and_then(|text| requoted(syntax, old, text)) {
+            Some(code) => code,
+            None if span.text(&syntax.text).contains('\n') => {
+                indented(&code, indentation(&syntax.text, span.start as usize))
+            }
+            None => one_line(&code),
+        };
         Ok(put(syntax, old, &code))
     }
 }
 
 /// Views a part as an object whose members are sent unchanged; `None` if it has no body or is transformed.
-fn entered<'a>(part: &Part<'a, '_>, site: Site<'a>) -> Option<Object<'a>> {
+fn entered<'a>(part: &Part<'a, '_>, site: BodyMember<'a>) -> Option<Object<'a>> {
     if matches!(part.slot, Slot::Property(member) if member.sent != "same") {
         return None;
     }
     let syntax = site.syntax;
     let value = syntax.followed(site.value()?);
     let body = syntax.body(value)?;
-    let infers = !syntax.sites(body).filter_map(Site::value).chain([value]).any(|it| syntax.names_class(it));
+    let infers =
+        !syntax.sites(body).filter_map(BodyMember::value).chain([value]).any(|item| syntax.names_class(item));
     let node = part.of.node.child(part.segment)?;
     Some(Object { path: part.path.clone(), node, slot: part.slot, syntax, body, infers })
 }

@@ -18,7 +18,7 @@ use pkl_core::Evaluator;
 use pkl_core::reader::file_uri;
 use std::cell::OnceCell;
 use std::collections::HashMap;
-use syntax::{Site, Syntax};
+use syntax::{BodyMember, Syntax};
 use verify::{IntendedChanges, declared};
 
 /// A forma, with everything needed to evaluate it again.
@@ -53,7 +53,10 @@ pub fn absorb<'d>(
     // The edited forma is compared before its secrets are marked, so the original must be too.
     let unmarked = forma.has_secret_variables().then(|| evaluate(evaluator, &request)).transpose()?;
     let first = unmarked.as_ref().map_or(forma, |(forma, _)| forma);
-    let names = forma.resources.iter().map(|it| [&*it.stack, it.type_name.as_str(), it.label.as_str()]);
+    let names = forma
+        .resources
+        .iter()
+        .map(|resource| [&*resource.stack, resource.type_name.as_str(), resource.label.as_str()]);
     let modules = Modules {
         editable,
         before: [declared(first), declared(&again)],
@@ -63,7 +66,10 @@ pub fn absorb<'d>(
     };
     let absorbed = formwork_absorb::absorb(&modules, drifted, guard);
     drafts.set(
-        absorbed.files.iter().filter_map(|it| Some((request.file_uri(&it.name)?, it.after.as_str().into()))),
+        absorbed
+            .files
+            .iter()
+            .filter_map(|file| Some((request.file_uri(&file.name)?, file.after.as_str().into()))),
     );
     Ok(absorbed)
 }
@@ -91,8 +97,8 @@ struct Modules<'a> {
 }
 
 impl Modules<'_> {
-    fn resource(&self, it: &Drifted) -> Option<(usize, &Resource)> {
-        let index = *self.resources.get(&[it.stack.as_deref()?, &it.type_name, &it.label])?;
+    fn resource(&self, drifted: &Drifted) -> Option<(usize, &Resource)> {
+        let index = *self.resources.get(&[drifted.stack.as_deref()?, &drifted.type_name, &drifted.label])?;
         Some((index, &self.editable.forma.resources[index]))
     }
 
@@ -102,7 +108,7 @@ impl Modules<'_> {
     }
 
     /// Finds the member whose name or value starts at `span`; `None` if its module is not a file.
-    fn site(&self, span: Span) -> Option<Site<'_>> {
+    fn site(&self, span: Span) -> Option<BodyMember<'_>> {
         let number = usize::from(span.file);
         let file = self.files().get(number)?;
         self.editable.request.file_uri(&file.name)?;
@@ -110,7 +116,7 @@ impl Modules<'_> {
     }
 
     /// The member that sets a resource's label. The body that contains it is the resource's own.
-    fn label(&self, resource: &Drifted) -> Option<Site<'_>> {
+    fn label(&self, resource: &Drifted) -> Option<BodyMember<'_>> {
         self.site(self.node(resource, "Label")?.span)
     }
 
@@ -135,7 +141,7 @@ impl Modules<'_> {
 
     /// Fails if a path selected by `counts` holds a reference, a secret or a `setOnce` value, which an edit
     /// would overwrite.
-    fn demand_data(&self, change: Change<'_>, counts: impl Fn(&Path) -> bool) -> Result<(), Obstacle> {
+    fn ensure_plain_data(&self, change: Change<'_>, counts: impl Fn(&Path) -> bool) -> Result<(), Obstacle> {
         let (_, resource) = self.resource(change.resource).ok_or(Obstacle::Foreign)?;
         let mut found = Ok(());
         resource.properties.for_each_leaf(&mut |path, leaf| {
@@ -156,7 +162,7 @@ impl Modules<'_> {
         let parts: Vec<(Segment, &Json)> = match value {
             Json::Array(items) => (0..).map(Segment::Index).zip(items).collect(),
             Json::Object(members) => {
-                members.iter().map(|(key, it)| (Segment::Key(key.as_str().into()), it)).collect()
+                members.iter().map(|(key, member)| (Segment::Key(key.as_str().into()), member)).collect()
             }
             _ => return,
         };
@@ -178,7 +184,9 @@ impl Source for Modules<'_> {
 
     fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile> {
         let mut spans = Vec::new();
-        for (resource, node) in drifted.iter().filter_map(|it| Some((it, self.node(it, "Properties")?))) {
+        for (resource, node) in
+            drifted.iter().filter_map(|resource| Some((resource, self.node(resource, "Properties")?)))
+        {
             self.masked(&resource.declared, node, &mut spans);
         }
         let conceal = |(file, number): (SourceFile, u16)| {
@@ -193,15 +201,15 @@ impl Source for Modules<'_> {
 
     fn place(&self, change: Change<'_>) -> Option<Place> {
         let (_, resource) = self.resource(change.resource)?;
-        self.editable.forma.declared_at(resource, change.property.map(|it| &*it.name))
+        self.editable.forma.declared_at(resource, change.property.map(|property| &*property.name))
     }
 
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
-        let Site { syntax, body, .. } = self.label(change.resource).ok_or(Obstacle::Foreign)?;
+        let BodyMember { syntax, body, .. } = self.label(change.resource).ok_or(Obstacle::Foreign)?;
         if change.property.is_none() {
             return syntax.undeclared(body);
         }
-        self.demand_data(change, |leaf| change.touches(leaf))?;
+        self.ensure_plain_data(change, |leaf| change.touches(leaf))?;
         let node = self.node(change.resource, "Properties").ok_or(Obstacle::Foreign)?;
         let slot = Slot::Resource(&change.resource.type_name);
         let editor = Editor { modules: self, fragments: self.fragments(syntax), change };
@@ -210,13 +218,14 @@ impl Source for Modules<'_> {
 
     fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle> {
         let Editable { forma, request, evaluator, drafts } = self.editable;
-        let changes = changes.iter().filter_map(|it| Some((self.resource(it.resource)?.0, *it))).collect();
+        let changes =
+            changes.iter().filter_map(|change| Some((self.resource(change.resource)?.0, *change))).collect();
         let intended = IntendedChanges { forma, changes };
-        intended.demand_unneeded()?;
+        intended.ensure_removable()?;
         drafts.set(edited.iter().filter_map(|file| Some((request.file_uri(&file.name)?, file.text.clone()))));
         let evaluated = evaluate(evaluator, &request);
         drafts.set(std::iter::empty());
-        intended.demand_declared(&self.before, &evaluated.map_err(|_| Obstacle::Invalid)?.0)
+        intended.ensure_only_intended_changes(&self.before, &evaluated.map_err(|_| Obstacle::Invalid)?.0)
     }
 
     fn fragment(&self, change: Change<'_>) -> Option<String> {
@@ -230,14 +239,21 @@ impl Source for Modules<'_> {
                 &change.resource.declared,
                 &segment,
             );
-            fragments.write(slot, &segment, &wanted, true).ok().filter(|_| matches!(slot, Slot::Property(_)))
+            if matches!(slot, Slot::Property(_)) {
+                fragments.write(slot, &segment, &wanted, true).ok()
+            } else {
+                None
+            }
         });
         if let Some(typed) = typed {
             return Some(edits::indented(&typed.member, ""));
         }
         let nothing = Imported::new(Vec::new(), "", HashMap::new());
         let plain = Fragments::new(&nothing).write(Slot::Resource(""), &segment, &wanted, false).ok()?;
-        let name = self.resource(change.resource).and_then(|(_, it)| it.schema.names.get(key)).unwrap_or(key);
+        let name = self
+            .resource(change.resource)
+            .and_then(|(_, resource)| resource.schema.names.get(key))
+            .unwrap_or(key);
         Some(format!("{name} = {}", edits::indented(&plain.value, "")))
     }
 }

@@ -29,7 +29,7 @@ pub(super) struct Syntax {
 
 /// A member of an object's body.
 #[derive(Clone, Copy)]
-pub(super) struct Site<'s> {
+pub(super) struct BodyMember<'s> {
     pub(super) syntax: &'s Syntax,
     pub(super) body: &'s Body,
     pub(super) index: usize,
@@ -63,9 +63,9 @@ impl Syntax {
     }
 
     /// The member whose name or value begins at a byte.
-    pub(super) fn site(&self, start: u32) -> Option<Site<'_>> {
+    pub(super) fn site(&self, start: u32) -> Option<BodyMember<'_>> {
         let (body, index) = *self.members.get(&start)?;
-        Some(Site { syntax: self, body: &self.ast.bodies()[body], index })
+        Some(BodyMember { syntax: self, body: &self.ast.bodies()[body], index })
     }
 
     /// The local names of the module's imports, except glob imports, by their URIs as written.
@@ -74,7 +74,7 @@ impl Syntax {
         let named = single.filter_map(|import| {
             let uri = self.ast.constant(import.uri)?;
             let alias =
-                import.alias.map_or(import_name(uri), |it| it.span.text(&self.text).trim_matches('`'));
+                import.alias.map_or(import_name(uri), |name| name.span.text(&self.text).trim_matches('`'));
             Some((uri.to_owned(), alias.to_owned()))
         });
         named.collect()
@@ -118,7 +118,7 @@ impl Syntax {
 
     /// Whether a value is an object that names its class.
     pub(super) fn names_class(&self, value: MemberValue) -> bool {
-        matches!(value, MemberValue::Expr(it) if matches!(self.ast[it].kind, ExprKind::New { ty: Some(_), .. }))
+        matches!(value, MemberValue::Expr(id) if matches!(self.ast[id].kind, ExprKind::New { ty: Some(_), .. }))
     }
 
     /// Whether a body amends another object, from which it inherits the members that it does not set.
@@ -136,22 +136,24 @@ impl Syntax {
     }
 
     /// Fails unless the value is a literal, since overwriting an expression would lose its author's intent.
-    pub(super) fn demand_literal(&self, value: MemberValue) -> Result<(), Obstacle> {
+    pub(super) fn ensure_literal(&self, value: MemberValue) -> Result<(), Obstacle> {
         if self.is_literal(value) {
             return Ok(());
         }
         let span = self.span(value);
         let text = span.text(&self.text);
         let (tokens, _) = tokenize(text);
-        let is_given = tokens.iter().any(|it| matches!(it.span.text(text), "properties" | "read" | "read?"));
+        let is_given =
+            tokens.iter().any(|token| matches!(token.span.text(text), "properties" | "read" | "read?"));
         Err(if is_given { Obstacle::Parameter } else { self.computed(span) })
     }
 
     /// The obstacle for code that is not a literal: `Generated` inside a `for` loop, otherwise `Computed`.
     fn computed(&self, span: Span) -> Obstacle {
         let mut members = self.ast.bodies().iter().flat_map(|body| &self.ast[body.members]);
-        let is_looped =
-            members.any(|it| matches!(it.kind, ObjectMemberKind::For { .. }) && it.span.contains(span.start));
+        let is_looped = members.any(|member| {
+            matches!(member.kind, ObjectMemberKind::For { .. }) && member.span.contains(span.start)
+        });
         if is_looped { Obstacle::Generated } else { Obstacle::Computed }
     }
 
@@ -159,7 +161,7 @@ impl Syntax {
         let is_data = |body: &Body| {
             self.ast[body.members]
                 .iter()
-                .all(|it| value_of(&self.ast, it).is_some_and(|it| self.is_literal(it)))
+                .all(|member| value_of(&self.ast, member).is_some_and(|inner| self.is_literal(inner)))
         };
         let is_literal = |expr: &ExprId| self.is_literal(MemberValue::Expr(*expr));
         match value {
@@ -180,17 +182,18 @@ impl Syntax {
 
     pub(super) fn has_comment(&self, span: Span) -> bool {
         let (tokens, _) = tokenize(span.text(&self.text));
-        tokens.iter().any(|it| {
-            matches!(it.kind, TokenKind::LineComment | TokenKind::BlockComment | TokenKind::DocComment)
+        tokens.iter().any(|token| {
+            matches!(token.kind, TokenKind::LineComment | TokenKind::BlockComment | TokenKind::DocComment)
         })
     }
 
     /// Returns the edits that remove the object with this body: its entry in the listing, and the `local`
     /// property that the entry names, if any.
     pub(super) fn undeclared(&self, body: &Body) -> Result<Vec<Edit>, Obstacle> {
-        let is_it = |value| self.body(self.followed(value)).is_some_and(|it| it.span == body.span);
+        let has_this_body =
+            |value| self.body(self.followed(value)).is_some_and(|other| other.span == body.span);
         let mut sites = self.ast.bodies().iter().flat_map(|body| self.sites(body));
-        let listed = sites.find(|site| site.is_element() && site.value().is_some_and(is_it));
+        let listed = sites.find(|site| site.is_element() && site.value().is_some_and(has_this_body));
         let listed = listed.ok_or_else(|| self.computed(body.span))?;
         if self.computed(listed.member().span) == Obstacle::Generated {
             return Err(Obstacle::Generated);
@@ -210,7 +213,7 @@ impl Syntax {
             return Some(site.removal());
         }
         let properties = self.ast[self.module.members].iter().filter_map(|member| match member {
-            ModuleMember::Property(it) => Some(bytes(self.ast[*it].span)),
+            ModuleMember::Property(id) => Some(bytes(self.ast[*id].span)),
             _ => None,
         });
         let items: Vec<_> = properties.collect();
@@ -220,12 +223,12 @@ impl Syntax {
     }
 
     /// The members of a body.
-    pub(super) fn sites<'s>(&'s self, body: &'s Body) -> impl Iterator<Item = Site<'s>> {
-        (0..body.members.len()).map(move |index| Site { syntax: self, body, index })
+    pub(super) fn sites<'s>(&'s self, body: &'s Body) -> impl Iterator<Item = BodyMember<'s>> {
+        (0..body.members.len()).map(move |index| BodyMember { syntax: self, body, index })
     }
 }
 
-impl<'s> Site<'s> {
+impl<'s> BodyMember<'s> {
     pub(super) fn member(self) -> &'s ObjectMember {
         &self.syntax.ast[self.body.members][self.index]
     }

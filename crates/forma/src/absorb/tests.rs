@@ -66,7 +66,8 @@ impl Project {
             expander: None,
         };
         let (forma, _) = &evaluate(evaluator, &request).unwrap();
-        let drifted: Vec<_> = changes.iter().map(|(label, it)| drifted(forma, label, it.clone())).collect();
+        let drifted: Vec<_> =
+            changes.iter().map(|(label, amendment)| drifted(forma, label, amendment.clone())).collect();
         let absorbed = absorb(Editable { forma, request, evaluator, drafts }, &drifted, &|_| Ok(())).unwrap();
         match absorbed.outcomes.into_iter().find_map(|outcome| outcome.refusal) {
             Some(refusal) => Err(refusal.obstacle),
@@ -82,10 +83,12 @@ impl Project {
 }
 
 fn drifted(forma: &Forma, label: &str, amendment: Option<Amendment>) -> Drifted {
-    let index = forma.resources.iter().position(|it| it.label.as_str() == label).unwrap();
-    let drift = amendment.map_or(Unabsorbed::Gone, |it| {
-        let Segment::Key(name) = it.path.segments()[0].clone() else { panic!("a path begins with a name") };
-        Unabsorbed::Changed(vec![DriftedProperty { name, conflict: false, amendments: vec![it] }])
+    let index = forma.resources.iter().position(|resource| resource.label.as_str() == label).unwrap();
+    let drift = amendment.map_or(Unabsorbed::Gone, |amendment| {
+        let Segment::Key(name) = amendment.path.segments()[0].clone() else {
+            panic!("a path begins with a name")
+        };
+        Unabsorbed::Changed(vec![DriftedProperty { name, conflict: false, amendments: vec![amendment] }])
     });
     let declared = declared(forma)["Resources"][index]["Properties"].take();
     Drifted { stack: Some("s".into()), label: label.into(), type_name: "T::A::Thing".into(), declared, drift }
@@ -93,7 +96,8 @@ fn drifted(forma: &Forma, label: &str, amendment: Option<Amendment>) -> Drifted 
 
 /// An amendment at a path whose segments have spaces between them.
 fn op(op: &str, path: &str, value: impl Into<Json>) -> Amendment {
-    let path: Json = path.split(' ').map(|it| it.parse::<u64>().map_or(json!(it), Json::from)).collect();
+    let path: Json =
+        path.split(' ').map(|segment| segment.parse::<u64>().map_or(json!(segment), Json::from)).collect();
     serde_json::from_value(json!({ "op": op, "path": path, "value": value.into() })).unwrap()
 }
 

@@ -35,10 +35,13 @@ impl IntendedChanges<'_> {
     }
 
     /// Fails if a removed resource is still referenced, or is the last one in its stack.
-    pub(super) fn demand_unneeded(&self) -> Result<(), Obstacle> {
+    pub(super) fn ensure_removable(&self) -> Result<(), Obstacle> {
         for gone in self.gone().into_iter().map(|index| &self.forma.resources[index]) {
-            let targets = self.forma.targets.iter().map(|it| (it.label.as_str(), &it.config));
-            let mut others = self.kept().map(|(_, it)| (it.label.as_str(), &it.properties)).chain(targets);
+            let targets = self.forma.targets.iter().map(|target| (target.label.as_str(), &target.config));
+            let mut others = self
+                .kept()
+                .map(|(_, resource)| (resource.label.as_str(), &resource.properties))
+                .chain(targets);
             if let Some((label, _)) = others.find(|(_, value)| refers(value, gone)) {
                 return Err(Obstacle::Referenced(label.to_owned()));
             }
@@ -51,7 +54,11 @@ impl IntendedChanges<'_> {
 
     /// Fails if the edited forma differs from the two evaluations of the original in anything but the
     /// changes.
-    pub(super) fn demand_declared(&self, before: &[Json; 2], edited: &Forma) -> Result<(), Obstacle> {
+    pub(super) fn ensure_only_intended_changes(
+        &self,
+        before: &[Json; 2],
+        edited: &Forma,
+    ) -> Result<(), Obstacle> {
         let expected = before.each_ref().map(|before| self.expected(before));
         difference(expected.each_ref(), &declared(edited)).map_or(Ok(()), |path| Err(self.obstacle(&path)))
     }
@@ -81,8 +88,9 @@ impl IntendedChanges<'_> {
             _ => None,
         };
         let Some(((index, resource), name)) = differing else { return Obstacle::Shared(path.to_string()) };
-        if self.changes.iter().any(|(of, it)| *of == index && it.property.is_some_and(|it| it.name == *name))
-        {
+        if self.changes.iter().any(|(of, change)| {
+            *of == index && change.property.is_some_and(|property| property.name == *name)
+        }) {
             return Obstacle::Ineffective;
         }
         Obstacle::Shared(format!("{}.{name}", resource.label))
@@ -93,15 +101,15 @@ fn refers(value: &Expr, to: &Resource) -> bool {
     let is_to = |reference: &Ref| {
         let RefTarget::Resource { stack, type_name, label } = &reference.to else { return false };
         *label == to.label
-            && type_name.as_ref().is_none_or(|it| *it == to.type_name)
-            && stack.as_ref().is_none_or(|it| *it.name == *to.stack)
+            && type_name.as_ref().is_none_or(|type_name| *type_name == to.type_name)
+            && stack.as_ref().is_none_or(|stack| *stack.name == *to.stack)
     };
     let mut found = false;
     value.for_each_leaf(&mut |_, leaf| {
         found |= match leaf {
             ExprLeaf::Ref(reference) => is_to(reference),
             ExprLeaf::Template(parts) | ExprLeaf::Formula(_, parts) => {
-                parts.iter().any(|part| matches!(part, Part::Ref(it) if is_to(it)))
+                parts.iter().any(|part| matches!(part, Part::Ref(reference) if is_to(reference)))
             }
             ExprLeaf::Once(inner) => refers(inner, to),
             ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => false,

@@ -32,8 +32,10 @@ pub fn shapes() -> Result<PackageShapes, ExtractError> {
 /// The module can't be evaluated.
 pub fn types() -> Result<Vec<ResourceDescriptor>, ExtractError> {
     let types: Vec<ResourceDescriptor> = evaluated(&evaluator(), &program("extractor"), "Resources")?;
-    let renamed =
-        |it: ResourceDescriptor| ResourceDescriptor { type_name: type_name(&it.type_name).to_owned(), ..it };
+    let renamed = |descriptor: ResourceDescriptor| ResourceDescriptor {
+        type_name: type_name(&descriptor.type_name).to_owned(),
+        ..descriptor
+    };
     Ok(types.into_iter().map(renamed).collect())
 }
 

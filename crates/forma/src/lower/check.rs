@@ -130,8 +130,8 @@ impl Walk<'_, '_, '_> {
             declared: forma
                 .stacks
                 .iter()
-                .map(|it| &*it.label)
-                .chain(known_stacks.iter().map(|it| &**it))
+                .map(|stack| &*stack.label)
+                .chain(known_stacks.iter().map(|label| &**label))
                 .collect(),
         };
         let targets = DeclaredLabels {
@@ -140,8 +140,8 @@ impl Walk<'_, '_, '_> {
             declared: forma
                 .targets
                 .iter()
-                .map(|it| it.label.as_str())
-                .chain(known_targets.iter().map(|it| &**it))
+                .map(|target| target.label.as_str())
+                .chain(known_targets.iter().map(|label| &**label))
                 .collect(),
         };
         for resource in &forma.resources {
@@ -172,10 +172,11 @@ impl Walk<'_, '_, '_> {
     /// Checks renames: an alias is claimed by only one resource, differs from its label, and is no longer used as a
     /// label.
     fn check_aliases(&mut self, forma: &Forma) {
-        let key = |label: &str, it: &crate::Resource| {
-            (it.stack.clone(), it.type_name.clone(), Arc::<str>::from(label))
+        let key = |label: &str, resource: &crate::Resource| {
+            (resource.stack.clone(), resource.type_name.clone(), Arc::<str>::from(label))
         };
-        let labels: HashSet<_> = forma.resources.iter().map(|it| key(it.label.as_str(), it)).collect();
+        let labels: HashSet<_> =
+            forma.resources.iter().map(|resource| key(resource.label.as_str(), resource)).collect();
         let mut claimed: HashMap<_, &crate::Resource> = HashMap::new();
         for resource in &forma.resources {
             let Some(alias) = &resource.alias else { continue };
@@ -200,21 +201,24 @@ impl Walk<'_, '_, '_> {
 
     /// Warns of references into the forma's own stacks that match no declared resource.
     fn check_references(&mut self, forma: &Forma, suggest: &mut Suggest) {
-        let own: HashSet<&str> = forma.stacks.iter().map(|it| &*it.label).collect();
-        let known: HashSet<&str> = forma.known_stacks.iter().map(|it| &*it.label).collect();
+        let own: HashSet<&str> = forma.stacks.iter().map(|stack| &*stack.label).collect();
+        let known: HashSet<&str> = forma.known_stacks.iter().map(|stack| &*stack.label).collect();
         let mut labels: BTreeMap<(&str, &str), BTreeMap<&str, usize>> = BTreeMap::new();
         for (index, resource) in forma.resources.iter().enumerate() {
             let key = (&*resource.stack, resource.type_name.as_str());
             labels.entry(key).or_default().insert(resource.label.as_str(), index);
         }
-        let configs = forma.targets.iter().map(|it| (&it.config, it.path.key("Config")));
-        let properties = forma.resources.iter().map(|it| (&it.properties, it.path.key("Properties")));
+        let configs = forma.targets.iter().map(|target| (&target.config, target.path.key("Config")));
+        let properties =
+            forma.resources.iter().map(|resource| (&resource.properties, resource.path.key("Properties")));
         let dependency = |resource: &crate::Resource, on: &RefTarget| {
             let path = resource.path.key("DependsOn").key(formwork_core_model::Lifecycle::address(on));
             (Expr::Leaf(ExprLeaf::Ref(Ref::to(on.clone()))), path)
         };
-        let dependencies =
-            forma.resources.iter().flat_map(|it| it.lifecycle.depends_on.iter().map(|on| dependency(it, on)));
+        let dependencies = forma
+            .resources
+            .iter()
+            .flat_map(|resource| resource.lifecycle.depends_on.iter().map(|on| dependency(resource, on)));
         let dependencies: Vec<_> = dependencies.collect();
         let mut unknown = Vec::new();
         for (value, base) in
@@ -259,11 +263,15 @@ impl Walk<'_, '_, '_> {
                 else {
                     return;
                 };
-                let at = forma
-                    .resources
-                    .iter()
-                    .find(|it| it.label == *label && it.type_name == *type_name && *it.stack == *stack.name);
-                needs.entry(target.label.as_str()).or_default().extend(at.map(|it| it.target.as_str()));
+                let at = forma.resources.iter().find(|resource| {
+                    resource.label == *label
+                        && resource.type_name == *type_name
+                        && *resource.stack == *stack.name
+                });
+                needs
+                    .entry(target.label.as_str())
+                    .or_default()
+                    .extend(at.map(|resource| resource.target.as_str()));
             });
         }
         for target in &forma.targets {

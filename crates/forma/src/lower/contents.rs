@@ -50,7 +50,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let forma = walk.forma().map_err(|stop| walk.explained_stop(stop))?;
         let secrets = walk.unread_secrets();
         let files =
-            walk.sources.into_files().into_iter().map(|it| super::hints::masked(it, &secrets)).collect();
+            walk.sources.into_files().into_iter().map(|file| super::hints::masked(file, &secrets)).collect();
         let source_map = SourceMap { files, root: walk.nodes.into_root() };
         Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found))
     }

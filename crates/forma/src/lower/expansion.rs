@@ -105,7 +105,7 @@ impl Walk<'_, '_, '_> {
                 self.has_unexpanded_source = true;
                 continue;
             }
-            if let Some(first) = expanded.iter().find(|it| it.label == source.label) {
+            if let Some(first) = expanded.iter().find(|other| other.label == source.label) {
                 let message = format!("The source `{}` is declared more than once", source.label);
                 let error = Diagnostic::error(DiagnosticCode::DuplicateKey, Path::root(), message)
                     .refined(ErrorCode::DuplicateDeclaration);
@@ -140,7 +140,8 @@ impl Walk<'_, '_, '_> {
             }
             let envelope =
                 Envelope { label: Some(label), type_name: Some(type_name), stack, ..Envelope::default() };
-            let reference = envelope.of_whole_resource().and_then(|it| it.resolved(self.project).ok());
+            let reference =
+                envelope.of_whole_resource().and_then(|envelope| envelope.resolved(self.project).ok());
             addresses.push(reference.ok_or_else(|| Stop::unexpected("Source"))?.to);
         }
         self.source_resources.insert(Arc::clone(&source.label), addresses);
@@ -278,9 +279,13 @@ impl Walk<'_, '_, '_> {
         else {
             return None;
         };
-        let head = heads.iter().find(|it| {
-            (&*it.label, &*it.type_name) == (label.as_str(), type_name.as_str())
-                && it.stack.as_ref().or(self.default_stack.as_ref()).is_some_and(|it| **it == *stack.name)
+        let head = heads.iter().find(|head| {
+            (&*head.label, &*head.type_name) == (label.as_str(), type_name.as_str())
+                && head
+                    .stack
+                    .as_ref()
+                    .or(self.default_stack.as_ref())
+                    .is_some_and(|name| **name == *stack.name)
         })?;
         let schema = self.classes.schema(self.session, head.class).ok()?;
         let identifier = schema.schema.identifier.strip_prefix("$.")?;
@@ -358,13 +363,13 @@ impl Walk<'_, '_, '_> {
     /// apart from the summaries.
     fn origins(&mut self, resources: &[Expanded]) -> Vec<Option<Span>> {
         let mut files: IndexMap<&Arc<str>, Vec<&Origin>> = IndexMap::new();
-        for origin in resources.iter().filter_map(|it| it.origin.as_ref()) {
+        for origin in resources.iter().filter_map(|resource| resource.origin.as_ref()) {
             files.entry(&origin.file).or_default().push(origin);
         }
         let mut spans = HashMap::new();
         for (name, mut origins) in files {
-            origins.sort_by_key(|it| it.line);
-            origins.dedup_by_key(|it| it.line);
+            origins.sort_by_key(|origin| origin.line);
+            origins.dedup_by_key(|origin| origin.line);
             let mut outline = String::new();
             let mut line = 1;
             let mut ranges = Vec::new();
@@ -382,6 +387,6 @@ impl Walk<'_, '_, '_> {
             }
         }
         let span = |origin: &Origin| spans.get(&(&origin.file, origin.line)).copied();
-        resources.iter().map(|it| it.origin.as_ref().and_then(span)).collect()
+        resources.iter().map(|resource| resource.origin.as_ref().and_then(span)).collect()
     }
 }

@@ -71,7 +71,7 @@ struct Findings {
 }
 
 fn has_signature(text: &str) -> bool {
-    text.contains("eyIk") && SIGNATURES.iter().any(|it| text.contains(it))
+    text.contains("eyIk") && SIGNATURES.iter().any(|signature| text.contains(signature))
 }
 
 /// Whether a text has the members of a reference or a `formae.Value`.
@@ -83,7 +83,7 @@ fn has_members(text: &str) -> bool {
 fn has_printout(text: &str) -> bool {
     text.split("$visibility = ").skip(1).any(|rest| {
         let value = rest.trim_start_matches(['\\', '"']);
-        ["Clear", "Opaque", "?"].iter().any(|it| value.starts_with(it))
+        ["Clear", "Opaque", "?"].iter().any(|visibility| value.starts_with(visibility))
     })
 }
 
@@ -97,7 +97,7 @@ fn pieces(text: &str) -> Option<(Vec<&str>, Vec<&str>)> {
         frames.push(frame);
         literals.push(rest);
     }
-    (!literals.iter().any(|it| it.contains(CLOSING))).then_some((literals, frames))
+    (!literals.iter().any(|literal| literal.contains(CLOSING))).then_some((literals, frames))
 }
 
 /// Whether a pattern looks like the placeholder of a text template, such as `{{host}}` or `HOST`.
@@ -129,53 +129,55 @@ fn advice(member: &str) -> String {
 }
 
 /// How a call on a string with references is judged.
-enum Verdict {
+enum CallVerdict {
     Right,
     /// It is right only if it was not meant for the value of a reference.
     Doubtful,
     Wrong,
 }
 
-fn verdict(kind: Kind, receiver: &str, call: &GuardedCall<'_>) -> Verdict {
+fn verdict(kind: Kind, receiver: &str, call: &GuardedCall<'_>) -> CallVerdict {
     let pattern = call.argument.unwrap_or_default();
     let Some((literals, frames)) = pieces(receiver).filter(|(_, frames)| !frames.is_empty()) else {
-        return Verdict::Right;
+        return CallVerdict::Right;
     };
-    let is_bare = literals.iter().all(|it| it.is_empty());
+    let is_bare = literals.iter().all(|literal| literal.is_empty());
     let is_unchanged = call.results == [receiver];
-    let kept =
-        || call.results.iter().map(|it| pieces(it).map(|(_, frames)| frames)).collect::<Option<Vec<_>>>();
+    let kept = || {
+        call.results.iter().map(|result| pieces(result).map(|(_, frames)| frames)).collect::<Option<Vec<_>>>()
+    };
     match kind {
-        Kind::Capitalizes if receiver.starts_with(OPENING) => Verdict::Wrong,
-        Kind::Reads if is_bare => Verdict::Wrong,
-        Kind::Cuts if is_unchanged && is_bare => Verdict::Doubtful,
+        Kind::Capitalizes if receiver.starts_with(OPENING) => CallVerdict::Wrong,
+        Kind::Reads if is_bare => CallVerdict::Wrong,
+        Kind::Cuts if is_unchanged && is_bare => CallVerdict::Doubtful,
         Kind::Cuts => {
             // A result without separators may still come from the middle of a frame.
             let is_inside = |result: &&str| {
-                frames.iter().any(|it| it.contains(result)) && !literals.iter().any(|it| it.contains(result))
+                frames.iter().any(|frame| frame.contains(result))
+                    && !literals.iter().any(|literal| literal.contains(result))
             };
             if is_bare || kept().is_none() || call.results.iter().any(is_inside) {
-                Verdict::Wrong
+                CallVerdict::Wrong
             } else {
-                Verdict::Right
+                CallVerdict::Right
             }
         }
         // Such a pattern is about the frames themselves.
-        Kind::Replaces | Kind::Splits if has_frame(pattern) => Verdict::Right,
+        Kind::Replaces | Kind::Splits if has_frame(pattern) => CallVerdict::Right,
         Kind::Replaces | Kind::Splits => {
             let kept = kept().unwrap_or_default().concat();
             let mut rest = kept.iter();
-            let is_intact = frames.iter().all(|frame| rest.any(|it| it == frame));
-            let is_layout =
-                ["\\n", "\\r", "\\s"].iter().any(|it| pattern.contains(it)) || pattern.trim().is_empty();
+            let is_intact = frames.iter().all(|frame| rest.any(|other| other == frame));
+            let is_layout = ["\\n", "\\r", "\\s"].iter().any(|escape| pattern.contains(escape))
+                || pattern.trim().is_empty();
             match (is_intact, is_bare) {
-                (true, false) if is_placeholder(pattern) => Verdict::Right,
-                (true, true) if is_placeholder(pattern) => Verdict::Doubtful,
-                (true, false) if is_layout || !is_unchanged => Verdict::Doubtful,
-                _ => Verdict::Wrong,
+                (true, false) if is_placeholder(pattern) => CallVerdict::Right,
+                (true, true) if is_placeholder(pattern) => CallVerdict::Doubtful,
+                (true, false) if is_layout || !is_unchanged => CallVerdict::Doubtful,
+                _ => CallVerdict::Wrong,
             }
         }
-        _ => Verdict::Right,
+        _ => CallVerdict::Right,
     }
 }
 
@@ -205,7 +207,7 @@ impl StringGuard for Leaks {
 
     fn concerns(&self, text: &str) -> bool {
         // `@formae` renders and encodes the JSON of each frame.
-        !TOKENS.iter().any(|it| text.starts_with(it)) && (has_signature(text) || has_members(text))
+        !TOKENS.iter().any(|token| text.starts_with(token)) && (has_signature(text) || has_members(text))
     }
 
     fn check(&self, call: &GuardedCall<'_>) -> Result<(), String> {
@@ -214,10 +216,13 @@ impl StringGuard for Leaks {
             return Ok(());
         };
         let Some(receiver) = call.receiver else {
-            for result in call.results.iter().filter(|_| *kind == Kind::Renders) {
+            if *kind != Kind::Renders {
+                return Ok(());
+            }
+            for result in &call.results {
                 self.0.has_rendered.set(self.0.has_rendered.get() || has_members(result));
                 let frames = pieces(result).map(|(_, frames)| frames).unwrap_or_default();
-                if frames.iter().any(|it| it.contains('\\')) {
+                if frames.iter().any(|frame| frame.contains('\\')) {
                     return Err(RENDERED.to_owned());
                 }
                 if !frames.is_empty() {
@@ -227,7 +232,7 @@ impl StringGuard for Leaks {
             return Ok(());
         };
         let verdict = match kind {
-            Kind::Converts if has_frame(receiver) => Verdict::Wrong,
+            Kind::Converts if has_frame(receiver) => CallVerdict::Wrong,
             Kind::Converts if self.is_in(receiver) => return Err(RENDERED.to_owned()),
             // A warning, since the caller may be a schema that the user cannot change.
             Kind::Measures if has_frame(receiver) => {
@@ -235,17 +240,17 @@ impl StringGuard for Leaks {
                     "`{member}` counts the characters of a reference's placeholder, because its value is not known \
                      yet. Measure only known text"
                 ));
-                Verdict::Right
+                CallVerdict::Right
             }
             kind => verdict(*kind, receiver, call),
         };
         match verdict {
-            Verdict::Right => {}
-            Verdict::Doubtful => self.warn(format!(
+            CallVerdict::Right => {}
+            CallVerdict::Doubtful => self.warn(format!(
                 "`{member}` affects only the text around a reference, not its value. For the value, {}",
                 advice(member)
             )),
-            Verdict::Wrong => {
+            CallVerdict::Wrong => {
                 return Err(format!(
                     "`{member}` is applied to a string with a reference, whose value is not known yet: {}",
                     advice(member)
@@ -316,24 +321,27 @@ impl Walk<'_, '_, '_> {
     /// Checks the labels and the other strings of a forma that are not values.
     pub(super) fn check_names(&mut self, forma: &Forma) {
         let mut names: Vec<(&str, Option<&str>, &Path, &str)> = Vec::new();
-        for it in &forma.stacks {
-            names.push(("A label", Some(&it.label), &it.path, "Label"));
-            names.push(("An alias", it.alias.as_deref(), &it.path, "Alias"));
-            names.push(("A description", it.description.as_deref(), &it.path, "Description"));
+        for stack in &forma.stacks {
+            names.push(("A label", Some(&stack.label), &stack.path, "Label"));
+            names.push(("An alias", stack.alias.as_deref(), &stack.path, "Alias"));
+            names.push(("A description", stack.description.as_deref(), &stack.path, "Description"));
         }
-        names.extend(forma.targets.iter().map(|it| ("A label", Some(it.label.as_str()), &it.path, "Label")));
-        names.extend(forma.policies.iter().map(|it| ("A label", Some(&*it.label), &it.path, "Label")));
-        for it in &forma.resources {
-            names.push(("A label", Some(it.label.as_str()), &it.path, "Label"));
-            names.push((
-                "An alias",
-                it.alias.as_ref().map(formwork_core_model::Label::as_str),
-                &it.path,
-                "Alias",
-            ));
-            names.push(("A group", it.group.as_deref(), &it.path, "Group"));
-            let id = it.import_id.as_ref().map(formwork_core_model::NativeId::as_str);
-            names.push(("An `importId`", id, &it.path, "import"));
+        names.extend(
+            forma
+                .targets
+                .iter()
+                .map(|target| ("A label", Some(target.label.as_str()), &target.path, "Label")),
+        );
+        names.extend(
+            forma.policies.iter().map(|policy| ("A label", Some(&*policy.label), &policy.path, "Label")),
+        );
+        for resource in &forma.resources {
+            names.push(("A label", Some(resource.label.as_str()), &resource.path, "Label"));
+            let alias = resource.alias.as_ref().map(formwork_core_model::Label::as_str);
+            names.push(("An alias", alias, &resource.path, "Alias"));
+            names.push(("A group", resource.group.as_deref(), &resource.path, "Group"));
+            let id = resource.import_id.as_ref().map(formwork_core_model::NativeId::as_str);
+            names.push(("An `importId`", id, &resource.path, "import"));
         }
         for (what, name, path, key) in names {
             if let Some(message) = name.and_then(|name| self.referring_name(what, name)) {

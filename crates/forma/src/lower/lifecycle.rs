@@ -39,7 +39,7 @@ impl Walk<'_, '_, '_> {
         for (name, found) in [("dependsOn", &mut dependencies), ("ignoreChanges", &mut paths)] {
             for holder in holders.into_iter().skip(usize::from(!plan.has_option(name))).flatten() {
                 if let Some(value) = self.session.find_property(holder, name)? {
-                    self.flatten((value, span), 0, found)?;
+                    self.flatten(value, span, 0, found)?;
                 }
             }
         }
@@ -67,7 +67,7 @@ impl Walk<'_, '_, '_> {
         let mut listed = Vec::new();
         let mut found = Vec::new();
         let value = self.session.property(source, "dependsOn")?;
-        self.flatten((value, span), 0, &mut listed)?;
+        self.flatten(value, span, 0, &mut listed)?;
         for (value, span) in listed {
             found.extend(self.depended_on(value, span)?);
         }
@@ -78,7 +78,7 @@ impl Walk<'_, '_, '_> {
     fn depended_on(&mut self, value: Handle, span: Span) -> Result<Vec<RefTarget>, Stop> {
         let class = self.session.class(value)?;
         if !matches!(self.classes.meaning(self.session, class)?, Meaning::Source) {
-            return Ok(self.dependency(value, span)?.map(|it| it.to).into_iter().collect());
+            return Ok(self.dependency(value, span)?.map(|reference| reference.to).into_iter().collect());
         }
         let label = self.optional_text(value, "label")?.unwrap_or_default();
         let resources = self.source_resources.get(&label).cloned();
@@ -95,7 +95,7 @@ impl Walk<'_, '_, '_> {
             return Ok(None);
         }
         let mut listed = Vec::new();
-        self.flatten((value, at.span), 0, &mut listed)?;
+        self.flatten(value, at.span, 0, &mut listed)?;
         let mut values = Vec::new();
         let mut nodes = Vec::new();
         for (value, span) in listed {
@@ -103,7 +103,7 @@ impl Walk<'_, '_, '_> {
             let lowered: Vec<Expr> = match self.classes.meaning(self.session, class)? {
                 Meaning::Resource => self
                     .dependency(value, span)?
-                    .map(|it| Expr::Leaf(ExprLeaf::Ref(it)))
+                    .map(|reference| Expr::Leaf(ExprLeaf::Ref(reference)))
                     .into_iter()
                     .collect(),
                 Meaning::Source => {
@@ -120,7 +120,13 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Collects the values in lists and mappings. Each has the location of its outermost entry.
-    fn flatten(&mut self, (value, span): Listed, depth: usize, into: &mut Vec<Listed>) -> Result<(), Stop> {
+    fn flatten(
+        &mut self,
+        value: Handle,
+        span: Span,
+        depth: usize,
+        into: &mut Vec<Listed>,
+    ) -> Result<(), Stop> {
         let mut parts = Vec::new();
         match self.session.view(value)? {
             View::Null => {}
@@ -135,10 +141,8 @@ impl Walk<'_, '_, '_> {
                 if matches!(object.kind, pkl_core::Members::Elements | pkl_core::Members::Entries) =>
             {
                 for member in &object.members {
-                    let own = member
-                        .place
-                        .filter(|_| depth == 0)
-                        .and_then(|code| self.sources.own(self.session, code));
+                    let code = if depth == 0 { member.place } else { None };
+                    let own = code.and_then(|code| self.sources.own(self.session, code));
                     let span = own.unwrap_or(span);
                     let item = self.session.value_of(member);
                     parts.extend(self.evaluated(item, span)?.map(|item| (item, span)));
@@ -146,7 +150,7 @@ impl Walk<'_, '_, '_> {
             }
             _ => into.push((value, span)),
         }
-        parts.into_iter().try_for_each(|part| self.flatten(part, depth + 1, into))
+        parts.into_iter().try_for_each(|(part, span)| self.flatten(part, span, depth + 1, into))
     }
 
     /// A reference to the resource that a dependency names. Returns `None`, after reporting it, if it names none.
@@ -162,7 +166,8 @@ impl Walk<'_, '_, '_> {
         };
         let label = if type_name.is_some() { self.optional_text(value, "label")? } else { None };
         let envelope = Envelope { label, type_name, stack, ..Envelope::default() }.of_whole_resource();
-        let resolved = envelope.ok_or_else(|| NOT_A_DEPENDENCY.to_owned()).and_then(|it| self.enveloped(it));
+        let resolved =
+            envelope.ok_or_else(|| NOT_A_DEPENDENCY.to_owned()).and_then(|envelope| self.enveloped(envelope));
         Ok(resolved.map_err(|message| self.report(span, DiagnosticCode::UnknownReference, message)).ok())
     }
 

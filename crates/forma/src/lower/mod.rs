@@ -183,7 +183,7 @@ struct ResourceHead {
 /// A resource's stack, and whether it uses the forma's default because it sets none.
 type StackAssignment = (Option<Arc<str>>, bool);
 
-/// A walk through one forma.
+/// The state of one walk through an evaluated forma, which converts ("lowers") its Pkl values to a [`Forma`].
 struct Walk<'w, 's, 'ir> {
     session: &'w mut DetailedSession<'s, 'ir>,
     project: &'w ProjectId,

@@ -83,10 +83,11 @@ impl Walk<'_, '_, '_> {
     /// The module's `outputs`. If any part of it cannot be stored, all of it is ignored with a warning: it may be a
     /// helper value of a forma that is older than outputs.
     fn top_level_outputs(&mut self, forma: &mut Forma) -> Result<Option<Lowered>, Stop> {
-        let outer = (std::mem::take(&mut self.found), self.reported.clone());
+        let outer_found = std::mem::take(&mut self.found);
+        let outer_reported = self.reported.clone();
         let lowered = self.outputs_block(self.contents, self.session.module());
         let lowered = self.recovered(lowered, Span::default());
-        let found = std::mem::replace(&mut self.found, outer.0);
+        let found = std::mem::replace(&mut self.found, outer_found);
         let lowered = lowered?.flatten();
         let problem = found.errors().next().map(|error| match &error.place {
             Some(place) => format!("{} ({place})", error.message),
@@ -94,15 +95,15 @@ impl Walk<'_, '_, '_> {
         });
         let problem = problem.or_else(|| {
             let mut members = lowered.as_ref()?.value.members()?.into_iter();
-            let (name, _) =
-                members.find(|(_, it)| wire::read_value(wire::write_value(it), self.project).is_err())?;
+            let (name, _) = members
+                .find(|(_, value)| wire::read_value(wire::write_value(value), self.project).is_err())?;
             Some(format!("`{name}` has a key that is reserved for references and secrets"))
         });
         let Some(problem) = problem else {
             self.found.extend(found.iter().cloned());
             return Ok(lowered);
         };
-        self.reported = outer.1;
+        self.reported = outer_reported;
         forma.has_ignored_outputs = true;
         // No excerpt is shown, since the secrets of an ignored value are not masked.
         let message = "The top-level `outputs` is ignored, because it cannot be stored";
@@ -122,7 +123,7 @@ impl Walk<'_, '_, '_> {
 
     /// The property `outputs` of `holder`, which the forma writes in `owner`; `None` if it is null or missing.
     fn outputs_block(&mut self, holder: Handle, owner: Handle) -> Result<Option<Lowered>, Stop> {
-        let span = self.own_node(owner, "outputs").map_or_else(Span::default, |it| it.span);
+        let span = self.own_node(owner, "outputs").map_or_else(Span::default, |node| node.span);
         let nothing = || Some(object(Vec::new(), span));
         let outputs = self.session.find_property(holder, "outputs");
         let Some(outputs) = self.evaluated(outputs, span)? else { return Ok(nothing()) };
@@ -130,7 +131,9 @@ impl Walk<'_, '_, '_> {
         let has_names = match self.session.view(outputs)? {
             View::Null => return Ok(None),
             View::Map(_) => true,
-            View::Object(object) => object.members.iter().all(|it| !matches!(it.key, Key::Element(_))),
+            View::Object(object) => {
+                object.members.iter().all(|member| !matches!(member.key, Key::Element(_)))
+            }
             _ => false,
         };
         if !has_names {

@@ -61,7 +61,9 @@ impl Walk<'_, '_, '_> {
             (Some(happened), Some(reached), _) if is_hinted && is_own && is_within(&happened, &reached) => {
                 (Some(happened), None, "")
             }
-            (happened, Some(reached), Some(words)) => (Some(reached), happened.filter(|_| is_own), words),
+            (happened, Some(reached), Some(words)) => {
+                (Some(reached), if is_own { happened } else { None }, words)
+            }
             (happened @ Some(_), reached, None) if is_own => (happened, reached, "used here"),
             (happened, reached, _) => (reached.or(happened), None, ""),
         };

@@ -50,7 +50,7 @@ impl Walk<'_, '_, '_> {
         let target = target.or_else(|| {
             let (namespace, _) = schema.type_name.as_str().split_once("::")?;
             // A module call uses a provider's target, so another namespace is no mistake.
-            self.only_target(namespace, forma).filter(|_| !may_borrow_target(&schema.type_name))
+            if may_borrow_target(&schema.type_name) { None } else { self.only_target(namespace, forma) }
         });
         let type_name = schema.type_name.as_str().into();
         Ok(ResourceHead { value, class, span, label, type_name, stack, target })

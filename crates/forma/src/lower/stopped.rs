@@ -20,7 +20,8 @@ impl Invalid {
         text: impl FnOnce(&str) -> Option<String>,
     ) -> Option<Self> {
         let mut found = Diagnostics::default();
-        let Some(place) = error.trace.iter().map(|frame| &frame.place).find(|it| !is_foreign(&it.uri)) else {
+        let Some(place) = error.trace.iter().map(|frame| &frame.place).find(|place| !is_foreign(&place.uri))
+        else {
             // `@formae` rejects a property's type or value before any line of the forma runs.
             let thrower = &error.trace.first()?.place.uri;
             found.push(to_diagnostic(error));

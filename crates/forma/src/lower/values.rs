@@ -158,7 +158,10 @@ impl Walk<'_, '_, '_> {
             Meaning::Reference => {
                 let reference = self.reference(value, at.span);
                 let reference = self.recovered(reference, at.span)?.flatten();
-                Ok(reference.map_or_else(|| Lowered::null(at.span), |it| leaf(ExprLeaf::Ref(it), at.span)))
+                Ok(reference.map_or_else(
+                    || Lowered::null(at.span),
+                    |reference| leaf(ExprLeaf::Ref(reference), at.span),
+                ))
             }
             Meaning::StackReference | Meaning::TargetReference => {
                 let label = self.session.property(value, "label")?;
@@ -231,7 +234,7 @@ impl Walk<'_, '_, '_> {
 
     /// The location of a nested value that `code` defines, falling back to the enclosing value's.
     fn within(&mut self, code: Option<CodeSpan>, at: At) -> At {
-        let own = code.filter(|_| !at.pinned).and_then(|code| self.sources.own(self.session, code));
+        let own = if at.pinned { None } else { code.and_then(|code| self.sources.own(self.session, code)) };
         At { span: own.unwrap_or(at.span), depth: at.depth + 1, ..at }
     }
 

@@ -42,7 +42,7 @@ pub(super) fn screen(text: &str) -> Result<(), Rejected<'_>> {
         let has_operands = || {
             let next = rest[1..].trim_start_matches(' ');
             (previous.is_ascii_digit() || previous == ')')
-                && next.starts_with(|it: char| it.is_ascii_digit() || it == '(')
+                && next.starts_with(|character: char| character.is_ascii_digit() || character == '(')
         };
         match first {
             '"' => length = quoted(rest).ok_or_else(template)?,
@@ -62,7 +62,8 @@ pub(super) fn screen(text: &str) -> Result<(), Rejected<'_>> {
                 return Err(rejected(Some("an operation")));
             }
             _ if is_in_word(first) => {
-                length = rest.find(|it| !is_in_word(it) && it != '-').unwrap_or(rest.len());
+                length =
+                    rest.find(|character| !is_in_word(character) && character != '-').unwrap_or(rest.len());
                 word = &rest[..length];
             }
             _ => {}
@@ -90,8 +91,10 @@ fn blank(rest: &str) -> Option<usize> {
 
 /// The length of the number at the start, with the sign of its exponent.
 fn number(rest: &str) -> usize {
-    let is_part = |(at, it): &(usize, char)| {
-        it.is_ascii_digit() || ".eE".contains(*it) || "+-".contains(*it) && rest[..*at].ends_with(['e', 'E'])
+    let is_part = |(at, character): &(usize, char)| {
+        character.is_ascii_digit()
+            || ".eE".contains(*character)
+            || "+-".contains(*character) && rest[..*at].ends_with(['e', 'E'])
     };
     rest.char_indices().take_while(is_part).count()
 }
@@ -120,7 +123,9 @@ fn heredoc(rest: &str) -> Option<usize> {
     for line in lines {
         end += line.len();
         let after = line.trim_start_matches([' ', '\t']).strip_prefix(delimiter);
-        if let Some(after) = after.filter(|after| !after.starts_with(|it| is_in_word(it) || it == '-')) {
+        if let Some(after) =
+            after.filter(|after| !after.starts_with(|character| is_in_word(character) || character == '-'))
+        {
             end -= after.len();
             break;
         }

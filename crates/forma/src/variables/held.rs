@@ -64,7 +64,7 @@ impl Held {
             Diagnostic::error(DiagnosticCode::InvalidValue, Path::root().key(Arc::clone(name)), message)
                 .hint("compute it from a variable that is not `@Sensitive`")
         };
-        real.filter(|(name, text)| other.and_then(|it| it.get(*name)) != Some(*text))
+        real.filter(|(name, text)| other.and_then(|texts| texts.get(*name)) != Some(*text))
             .map(|(name, _)| error(name))
             .collect()
     }
@@ -118,7 +118,8 @@ impl Expander for Holding<'_> {
         let mut held = self.held();
         if has_secrets && !held.is_released {
             let settings = call.settings.members().unwrap_or_default().into_iter();
-            let texts = settings.filter_map(|(name, it)| Some((name, it.as_plain()?.as_str()?.to_owned())));
+            let texts =
+                settings.filter_map(|(name, value)| Some((name, value.as_plain()?.as_str()?.to_owned())));
             let seen = if is_real { &mut held.real } else { &mut held.with_stand_ins };
             seen.insert(
                 call.label.to_owned(),

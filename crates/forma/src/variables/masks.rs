@@ -29,7 +29,7 @@ impl<'s> Masks<'s> {
 
     /// A text with a mask for everything between the words that it shares with `other` at its start and its end.
     pub(super) fn text(&self, text: &str, other: &str) -> String {
-        let [own, others] = [text, other].map(|it| it.split_inclusive([' ', '\n']).collect::<Vec<_>>());
+        let [own, others] = [text, other].map(|text| text.split_inclusive([' ', '\n']).collect::<Vec<_>>());
         let is_same = |(own, other): &(&&str, &&str)| own == other;
         let start = own.iter().zip(&others).take_while(is_same).count();
         let end = own[start..].iter().rev().zip(others[start..].iter().rev()).take_while(is_same).count();
@@ -72,16 +72,19 @@ impl<'s> Masks<'s> {
 
     pub(super) fn diagnostics(&self, found: &Diagnostics, others: &Diagnostics) -> Diagnostics {
         let mut masked = Diagnostics::default();
-        masked.extend(found.iter().map(|it| {
-            let mut here = others.iter().filter(|other| other.place == it.place && other.code == it.code);
-            let other = here.clone().find(|other| other.message == it.message).or_else(|| here.next());
-            self.diagnostic(it, other)
+        masked.extend(found.iter().map(|diagnostic| {
+            let mut here = others
+                .iter()
+                .filter(|other| other.place == diagnostic.place && other.code == diagnostic.code);
+            let other =
+                here.clone().find(|other| other.message == diagnostic.message).or_else(|| here.next());
+            self.diagnostic(diagnostic, other)
         }));
         masked
     }
 
     fn diagnostic(&self, found: &Diagnostic, other: Option<&Diagnostic>) -> Diagnostic {
-        let notes = found.notes.iter().zip(other.iter().flat_map(|it| &it.notes));
+        let notes = found.notes.iter().zip(other.iter().flat_map(|other| &other.notes));
         let message =
             self.message(&found.message, found.detail.as_ref(), other.map(|other| other.message.as_str()));
         Diagnostic {
@@ -98,7 +101,9 @@ impl<'s> Masks<'s> {
                 .and_then(|other| other.precise_code)
                 .filter(|code| found.precise_code == Some(*code)),
             hint: self.hint(found.hint.as_deref(), other.and_then(|other| other.hint.as_deref())),
-            path: other.filter(|it| it.path == found.path).map_or_else(Path::root, |it| it.path.clone()),
+            path: other
+                .filter(|other| other.path == found.path)
+                .map_or_else(Path::root, |other| other.path.clone()),
             ..found.clone()
         }
     }

@@ -11,7 +11,7 @@ const STAND_INS: &str = "prop:$standIns";
 const LOCAL: [&str; 8] =
     ["prop", "env", "file", "libext", "tfvars", "modulepath", "package", "projectpackage"];
 
-type Answer = Result<Option<Resource>, ReadError>;
+type ReadResult = Result<Option<Resource>, ReadError>;
 
 /// The record of the real evaluation. It has no `Debug`, since the answers may be secret.
 #[derive(Default)]
@@ -25,7 +25,7 @@ pub(super) struct Record {
     /// The lines of `trace` since a secret variable was met.
     pub(super) traces: Vec<String>,
     /// For each URI, its answers, and how many of them have been repeated.
-    answers: HashMap<String, (Vec<Answer>, usize)>,
+    answers: HashMap<String, (Vec<ReadResult>, usize)>,
 }
 
 impl Record {
@@ -36,7 +36,7 @@ impl Record {
         self.answers.values_mut().for_each(|(_, repeated)| *repeated = 0);
     }
 
-    fn repeat(&mut self, uri: &str) -> Option<Answer> {
+    fn repeat(&mut self, uri: &str) -> Option<ReadResult> {
         let (answers, repeated) = self.answers.get_mut(uri)?;
         *repeated += 1;
         answers.get(*repeated - 1).or(answers.last()).cloned()
@@ -68,7 +68,7 @@ impl ResourceReader for Replaying {
         self.reader.is_hierarchical()
     }
 
-    fn read(&self, uri: &str) -> Answer {
+    fn read(&self, uri: &str) -> ReadResult {
         let mut record = self.record.lock();
         let is_active = record.is_active;
         let stand_in = record.stand_in;

@@ -19,7 +19,7 @@ use std::sync::Arc;
 /// further ones of `@formae` keep so much of it that a part, such as a password in a document, would not be noticed.
 const STAND_INS: u8 = 3;
 
-type Outcome = Result<(Forma, Diagnostics), FormaError>;
+type EvaluationResult = Result<(Forma, Diagnostics), FormaError>;
 
 /// The link between an evaluator and the protection of its forma's secret variables.
 #[derive(Clone)]
@@ -68,12 +68,13 @@ impl Secrecy {
         evaluator: &Evaluator,
         request: &FormaRequest<'_>,
         mut repeating: impl FnMut(&mut dyn FnMut()),
-    ) -> Outcome {
+    ) -> EvaluationResult {
         let holding = request.expander.map(|expander| Holding::new(expander, &self.record));
-        let request = &FormaRequest { expander: holding.as_ref().map(|it| it as &dyn Expander), ..*request };
+        let request =
+            &FormaRequest { expander: holding.as_ref().map(|holding| holding as &dyn Expander), ..*request };
         self.activate();
         let mut real = evaluate(evaluator, request);
-        if let Some(holding) = holding.as_ref().filter(|it| it.awaits_stand_ins()) {
+        if let Some(holding) = holding.as_ref().filter(|holding| holding.awaits_stand_ins()) {
             repeating(&mut || {
                 for stand_in in (0..STAND_INS).take_while(|_| holding.awaits_stand_ins()) {
                     self.record.lock().rewind(stand_in);
@@ -146,7 +147,7 @@ impl Secrecy {
         evaluator: &Evaluator,
         request: &FormaRequest<'_>,
         real: Option<&Forma>,
-    ) -> (Outcome, Option<Result<Forma, Vec<Diagnostic>>>) {
+    ) -> (EvaluationResult, Option<Result<Forma, Vec<Diagnostic>>>) {
         let mut stand_in = 0;
         loop {
             self.record.lock().rewind(stand_in);
@@ -162,7 +163,7 @@ impl Secrecy {
     }
 }
 
-fn is_over_limit(outcome: &Outcome) -> bool {
+fn is_over_limit(outcome: &EvaluationResult) -> bool {
     matches!(outcome, Err(FormaError::Evaluate(error)) if error.code == ErrorCode::LimitExceeded)
 }
 
@@ -184,7 +185,8 @@ fn untraceable(cause: Option<&FormaError>) -> Diagnostic {
                 .hint("loosen its constraint, or remove `@Sensitive`")
         }
         Some(FormaError::Evaluate(cause)) => {
-            let own = cause.trace.iter().map(|frame| &frame.place).find(|it| it.uri.starts_with("file:"));
+            let own =
+                cause.trace.iter().map(|frame| &frame.place).find(|place| place.uri.starts_with("file:"));
             own.into_iter().fold(error, |error, at| {
                 error.note(format!("another value fails at {}, line {}", at.uri, at.line))
             })

@@ -51,10 +51,10 @@ impl Generator {
     }
 
     fn text(&mut self) -> String {
-        let piece = |it: &mut Self| match it.below(40) {
+        let piece = |generator: &mut Self| match generator.below(40) {
             0 => "long".repeat(300),
-            1..=4 => char::from_u32(u32::try_from(it.below(0x3000)).unwrap()).unwrap().to_string(),
-            _ => FRAGMENTS[it.below(FRAGMENTS.len())].to_owned(),
+            1..=4 => char::from_u32(u32::try_from(generator.below(0x3000)).unwrap()).unwrap().to_string(),
+            _ => FRAGMENTS[generator.below(FRAGMENTS.len())].to_owned(),
         };
         (0..self.below(4)).map(|_| piece(self)).collect()
     }
@@ -83,7 +83,7 @@ impl Generator {
                 let (before, rest) = text.split_at(text.chars().next().map_or(0, char::len_utf8));
                 format!("({} + \"\\({})\")", literal(before), self.reference(rest.into()))
             }
-            _ => written(value, &mut |it| self.referring(it)),
+            _ => written(value, &mut |member| self.referring(member)),
         }
     }
 
@@ -104,7 +104,7 @@ impl Generator {
             };
             let text = (0..6).map(|_| FRAGMENTS[self.below(FRAGMENTS.len())]).collect::<String>();
             let receiver = Twins { plain: literal(&text), referring: self.reference(text.into()) };
-            return receiver.map(|it| format!("{it}{chain}"));
+            return receiver.map(|code| format!("{code}{chain}"));
         }
         let inner = self.nested(depth - 1);
         let beside = self.value(1);
@@ -115,15 +115,15 @@ impl Generator {
             referring: pair(&inner.referring, &beside.referring),
         };
         match self.below(3) {
-            0 => inner.map(|it| format!("formae.base64({it})")),
-            1 => both.map(|it| format!("formae.json({it})")),
-            _ => both.map(|it| format!("formae.yaml({it})")),
+            0 => inner.map(|code| format!("formae.base64({code})")),
+            1 => both.map(|code| format!("formae.json({code})")),
+            _ => both.map(|code| format!("formae.yaml({code})")),
         }
     }
 }
 
 fn literal(text: &str) -> String {
-    pkl_data::literal::with_code_points(text, |it| !it.is_ascii_graphic())
+    pkl_data::literal::with_code_points(text, |letter| !letter.is_ascii_graphic())
 }
 
 fn plain(value: &Json) -> String {
@@ -135,7 +135,7 @@ fn written(value: &Json, child: &mut dyn FnMut(&Json) -> String) -> String {
         Json::String(text) => literal(text),
         Json::Array(items) => format!("List({})", items.iter().map(child).collect::<Vec<_>>().join(", ")),
         Json::Object(members) => {
-            let members = members.iter().map(|(key, it)| format!("{}, {}", literal(key), child(it)));
+            let members = members.iter().map(|(key, member)| format!("{}, {}", literal(key), child(member)));
             format!("Map({})", members.collect::<Vec<_>>().join(", "))
         }
         scalar => scalar.to_string(),
@@ -145,7 +145,7 @@ fn written(value: &Json, child: &mut dyn FnMut(&Json) -> String) -> String {
 /// Evaluates expressions as the outputs of a forma, and passes them through the wire format.
 fn evaluated(expressions: &[&str]) -> Vec<Expr> {
     let outputs: Vec<String> =
-        expressions.iter().enumerate().map(|(at, it)| format!("o{at} = {it}")).collect();
+        expressions.iter().enumerate().map(|(at, code)| format!("o{at} = {code}")).collect();
     let text = format!(
         r#"amends "formae:/forma.pkl"
 import "formae:/formae.pkl"
@@ -169,7 +169,7 @@ forma {{ new formae.Stack {{ label = "s"; outputs {{
         Err(formwork_forma::FormaError::Invalid(invalid)) => panic!("{:#?}", invalid.found),
         Err(error) => panic!("{error}"),
     };
-    let sent = |it: &Expr| wire::read_value(wire::write_value(it), &project).unwrap();
+    let sent = |value: &Expr| wire::read_value(wire::write_value(value), &project).unwrap();
     forma.stacks[0].outputs.values().map(sent).collect()
 }
 
@@ -199,7 +199,8 @@ fn json_of(tree: &Tree) -> Json {
         Tree::String(text) => json!(text),
         Tree::Listing(items) => items.iter().map(json_of).collect(),
         Tree::Mapping(entries) => {
-            let member = |(key, it): &(Tree, Tree)| (json_of(key).as_str().unwrap().to_owned(), json_of(it));
+            let member =
+                |(key, member): &(Tree, Tree)| (json_of(key).as_str().unwrap().to_owned(), json_of(member));
             Json::Object(entries.iter().map(member).collect())
         }
         other => panic!("{other:?}"),
@@ -213,15 +214,15 @@ fn a_resolved_document_equals_the_plain_one_and_parses_back() {
         .map(|seed| {
             let mut generator = Generator { state: seed, referred: Vec::new() };
             let value = generator.value(3);
-            let json = generator.twins(&value).map(|it| format!("formae.json({it})"));
-            let yaml = generator.twins(&value).map(|it| format!("formae.yaml({it})"));
+            let json = generator.twins(&value).map(|code| format!("formae.json({code})"));
+            let yaml = generator.twins(&value).map(|code| format!("formae.yaml({code})"));
             let depth = 1 + generator.below(3);
             (value, [json, yaml, generator.nested(depth)], generator.referred)
         })
         .collect();
     let twins = cases.iter().flat_map(|(_, twins, _)| twins);
     let outputs =
-        evaluated(&twins.flat_map(|it| [it.plain.as_str(), it.referring.as_str()]).collect::<Vec<_>>());
+        evaluated(&twins.flat_map(|pair| [pair.plain.as_str(), pair.referring.as_str()]).collect::<Vec<_>>());
     assert_eq!(outputs.len(), 6 * cases.len());
     for (seed, ((value, twins, referred), outputs)) in cases.iter().zip(outputs.chunks(6)).enumerate() {
         let texts: Vec<&str> =
@@ -273,6 +274,6 @@ fn an_interpolated_value_is_its_text_and_a_secret_one_stays_secret() {
     for (output, expected) in outputs.iter().zip(expected) {
         assert_eq!(resolved(output, &[json!("h")]), expected);
         let Expr::Leaf(ExprLeaf::Formula(_, parts)) = output else { panic!("{output:?}") };
-        assert_eq!(parts.iter().filter(|it| matches!(it, Part::Secret(_))).count(), 1, "{parts:?}");
+        assert_eq!(parts.iter().filter(|part| matches!(part, Part::Secret(_))).count(), 1, "{parts:?}");
     }
 }

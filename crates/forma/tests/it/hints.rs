@@ -56,7 +56,9 @@ fn diagnosed(text: &str) -> (Diagnostics, String) {
 /// The messages, hints and notes of a forma, and anything that it traces.
 fn said(text: &str) -> String {
     let (found, traced) = diagnosed(text);
-    let lines = found.iter().flat_map(|it| std::iter::once(&it.message).chain(&it.hint).chain(&it.notes));
+    let lines = found.iter().flat_map(|diagnostic| {
+        std::iter::once(&diagnostic.message).chain(&diagnostic.hint).chain(&diagnostic.notes)
+    });
     let mut lines: Vec<String> = lines.cloned().collect();
     lines.push(traced);
     lines.join("\n").trim().to_owned()

@@ -56,27 +56,34 @@ fn reference_shown(reference: &Ref) -> Json {
 
 /// A forma as JSON, without its source locations.
 fn told(forma: &Forma) -> Json {
-    let stacks = forma.stacks.iter().map(|it| json!([it.label, it.description, it.policies]));
-    let targets = forma.targets.iter().map(|it| {
-        let hints = it.config_schema.as_ref().map(|schema| serde_json::to_value(schema).unwrap());
-        json!([it.label.as_str(), it.namespace, shown(&it.config), hints, it.discoverable, it.reaping])
+    let stacks = forma.stacks.iter().map(|stack| json!([stack.label, stack.description, stack.policies]));
+    let targets = forma.targets.iter().map(|target| {
+        let hints = target.config_schema.as_ref().map(|schema| serde_json::to_value(schema).unwrap());
+        json!([
+            target.label.as_str(),
+            target.namespace,
+            shown(&target.config),
+            hints,
+            target.discoverable,
+            target.reaping
+        ])
     });
-    let policies = forma.policies.iter().map(|it| json!([it.label, it.config]));
-    let resources = forma.resources.iter().map(|it| {
+    let policies = forma.policies.iter().map(|policy| json!([policy.label, policy.config]));
+    let resources = forma.resources.iter().map(|resource| {
         json!({
-            "label": it.label.as_str(),
-            "type": it.type_name.as_str(),
-            "stack": it.stack,
-            "target": it.target.as_str(),
-            "group": it.group,
-            "alias": it.alias.as_ref().map(formwork_core_model::Label::as_str),
-            "lifecycle": formwork_core_model::Metadata::new(None, it.lifecycle.clone()),
-            "properties": shown(&it.properties),
-            "schema": serde_json::to_value(&it.schema.schema).unwrap(),
+            "label": resource.label.as_str(),
+            "type": resource.type_name.as_str(),
+            "stack": resource.stack,
+            "target": resource.target.as_str(),
+            "group": resource.group,
+            "alias": resource.alias.as_ref().map(formwork_core_model::Label::as_str),
+            "lifecycle": formwork_core_model::Metadata::new(None, resource.lifecycle.clone()),
+            "properties": shown(&resource.properties),
+            "schema": serde_json::to_value(&resource.schema.schema).unwrap(),
         })
     });
     json!({
-        "description": forma.description.as_ref().map(|it| json!([it.text, it.confirm])),
+        "description": forma.description.as_ref().map(|description| json!([description.text, description.confirm])),
         "properties": forma.properties,
         "stacks": stacks.collect::<Vec<_>>(),
         "targets": targets.collect::<Vec<_>>(),

@@ -39,7 +39,7 @@ fn declared(name: &str) -> PackageDescriptor {
         resources: Vec<ResourceDescriptor>,
         configs: Vec<ConfigDescriptor>,
     }
-    let found = PACKAGES.iter().find(|it| it.package.name == name).unwrap();
+    let found = PACKAGES.iter().find(|known| known.package.name == name).unwrap();
     let Output { resources, configs } = serde_json::from_str(&found.written).unwrap();
     PackageDescriptor { resources, configs }
 }
@@ -70,7 +70,8 @@ fn ours(module: &Path) -> String {
 }
 
 fn resource<'a>(descriptor: &'a PackageDescriptor, module: &str, class: &str) -> &'a ResourceDescriptor {
-    let found = descriptor.resources.iter().find(|it| it.module == module && it.class == class);
+    let found =
+        descriptor.resources.iter().find(|resource| resource.module == module && resource.class == class);
     found.unwrap_or_else(|| panic!("there is no {class} in {module}"))
 }
 
@@ -153,8 +154,8 @@ fn each_version_of_a_cluster_has_types_of_its_own() {
     let versions: Vec<&str> = cluster
         .resources
         .iter()
-        .filter(|it| it.type_name == "CLUSTER::Core::Pod")
-        .map(|it| it.version.as_deref().unwrap())
+        .filter(|resource| resource.type_name == "CLUSTER::Core::Pod")
+        .map(|resource| resource.version.as_deref().unwrap())
         .collect();
     assert_eq!(versions.len(), 16);
     let key = "spec.resizePolicy";

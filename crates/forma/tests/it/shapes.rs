@@ -12,7 +12,7 @@ use pkl_corpus::Oracle;
 use serde_json::json;
 
 fn package(name: &str) -> schemas::Package {
-    let package = schemas::all().into_iter().find(|it| it.name == name).unwrap();
+    let package = schemas::all().into_iter().find(|package| package.name == name).unwrap();
     assert!(package.forma().exists());
     package
 }
@@ -79,11 +79,11 @@ fn a_narrowed_package_includes_the_directories_that_all_versions_share() {
 }
 
 fn class<'a>(shapes: &'a [ClassShape], name: &str) -> &'a ClassShape {
-    shapes.iter().find(|it| it.name == name).unwrap_or_else(|| panic!("there is no {name}"))
+    shapes.iter().find(|class| class.name == name).unwrap_or_else(|| panic!("there is no {name}"))
 }
 
 fn member<'a>(class: &'a ClassShape, name: &str) -> &'a MemberShape {
-    class.members.iter().find(|it| it.name == name).unwrap_or_else(|| panic!("there is no {name}"))
+    class.members.iter().find(|member| member.name == name).unwrap_or_else(|| panic!("there is no {name}"))
 }
 
 #[test]
@@ -96,10 +96,10 @@ fn a_cloud_is_told_with_its_defaults_references_and_transformations() {
     assert_eq!(member(thing, "tags").sent, "capitalizedMembers");
     assert_eq!(member(thing, "document").sent, "json");
     assert!(member(thing, "password").opaque && member(thing, "settings").amendable);
-    let names: Vec<&str> = thing.references.iter().map(|it| it.property.as_str()).collect();
+    let names: Vec<&str> = thing.references.iter().map(|reference| reference.property.as_str()).collect();
     assert_eq!(names, ["Id", "Arn", "Endpoints"]);
     let config = class(&shapes, "Config");
-    let source = |key: &str| config.sources.iter().find(|it| it.key == key).unwrap();
+    let source = |key: &str| config.sources.iter().find(|source| source.key == key).unwrap();
     assert_eq!(
         (&*source("Region").members, source("Region").prefix.as_deref()),
         (&["region".to_owned()][..], Some(""))
@@ -115,14 +115,14 @@ fn a_cloud_is_told_with_its_defaults_references_and_transformations() {
 #[test]
 fn a_narrowed_cluster_is_told_without_other_versions() {
     let shapes = shapes("cluster", &Narrowing::to("v1.34"));
-    assert_eq!(shapes.iter().filter(|it| it.name == "Pod").count(), 1);
+    assert_eq!(shapes.iter().filter(|class| class.name == "Pod").count(), 1);
     let map = class(&shapes, "ConfigMap");
     assert_eq!(member(map, "binaryData").sent, "base64");
     assert_eq!(member(class(&shapes, "Container"), "env").sent, "pairs name value");
     assert!(class(&shapes, "Auth").is_abstract);
     let source = |key: &str| {
         let config = class(&shapes, "Config");
-        config.sources.iter().find(|it| it.key == key).unwrap_or_else(|| panic!("no {key}")).clone()
+        config.sources.iter().find(|source| source.key == key).unwrap_or_else(|| panic!("no {key}")).clone()
     };
     let version = source("ApiVersion");
     assert_eq!((&*version.members[0], version.prefix.as_deref()), ("clusterVersion", Some("v")));

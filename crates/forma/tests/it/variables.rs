@@ -43,12 +43,20 @@ fn evaluated(module: &ModuleSource, given: &[(&str, &str)]) -> (Option<Forma>, S
         FormaRequest { module, base: None, project: &ProjectId::from("p"), drawn: None, expander: None };
     let (forma, said) = match secrecy.evaluate(&evaluator(given, &secrecy), &request, |again| again()) {
         Ok((forma, warnings)) => {
-            let said = warnings.iter().map(|it| render_human(it, &forma.drawable(), Color::Never)).collect();
+            let said = warnings
+                .iter()
+                .map(|warning| render_human(warning, &forma.drawable(), Color::Never))
+                .collect();
             (Some(forma), said)
         }
-        Err(FormaError::Invalid(it)) => {
-            (None, it.found.iter().map(|found| render_human(found, &it.source_map, Color::Never)).collect())
-        }
+        Err(FormaError::Invalid(invalid)) => (
+            None,
+            invalid
+                .found
+                .iter()
+                .map(|found| render_human(found, &invalid.source_map, Color::Never))
+                .collect(),
+        ),
         Err(error) => (None, error.to_string()),
     };
     let traces = traces.lock().unwrap();
@@ -100,7 +108,7 @@ fn data_is_converted_by_the_declared_type() {
         let mut value = shown(&module, &[("v", text)])["Properties"]["v"]["Value"].take();
         for object in ["/my_key/0", "/1"] {
             if let Some(object) = value.pointer_mut(object).and_then(Value::as_object_mut) {
-                object.retain(|_, it| !it.is_null());
+                object.retain(|_, value| !value.is_null());
             }
         }
         assert_eq!(value, expected, "{type_name}");
@@ -127,8 +135,10 @@ fn a_mistake_has_its_path() {
     ] {
         let module = module(&format!("{CLASSES}\nclass P {{ v: {type_name} }}"), "");
         let found = findings(&evaluator(&[("v", text)], &Secrecy::new(|_| ())), &module).mistakes;
-        let found: Vec<_> =
-            found.iter().map(|it| format!("{} {}", it.mistake.path(), it.mistake.problem)).collect();
+        let found: Vec<_> = found
+            .iter()
+            .map(|finding| format!("{} {}", finding.mistake.path(), finding.mistake.problem))
+            .collect();
         assert_eq!(found, [expected], "{type_name}");
     }
 }
@@ -142,7 +152,10 @@ fn a_default_that_fails_beside_a_secret_is_explained_without_its_value() {
     ] {
         let module = module(&format!("class P {{ @formae.Sensitive v: {declaration} }}"), "");
         let found = findings(&evaluator(&[], &Secrecy::new(|_| ())), &module).mistakes;
-        assert_eq!(found.iter().map(|it| it.mistake.problem.as_str()).collect::<Vec<_>>(), [expected]);
+        assert_eq!(
+            found.iter().map(|finding| finding.mistake.problem.as_str()).collect::<Vec<_>>(),
+            [expected]
+        );
     }
 }
 
@@ -168,7 +181,7 @@ fn whatever_is_computed_from_a_secret_is_secret_and_nothing_else() {
     let properties = &document["Resources"][0]["Properties"];
     let options = properties["options"].as_object().unwrap();
     let secret: Vec<_> =
-        options.iter().filter(|(_, it)| it["$value"] == "(secret)").map(|(key, _)| key).collect();
+        options.iter().filter(|(_, value)| value["$value"] == "(secret)").map(|(key, _)| key).collect();
     assert_eq!(secret, ["whole", "derived", "encoded", "part", "keyed"]);
     assert_eq!((&options["list"][0], &options["list"][1]["$value"]), (&json!("ops"), &json!("(secret)")));
     assert_eq!(properties["owner"], "ops");

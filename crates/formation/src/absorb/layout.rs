@@ -1,4 +1,4 @@
-//! How a value is written: what spans don't tell, since messages don't need it.
+//! The exact layout of a template's values in its text. Edits need it; the spans for diagnostics lack it.
 
 use formwork_absorb::{List, Obstacle, Separator, line_end};
 use formwork_core_model::{Children, Segment, SourceNode};
@@ -23,7 +23,7 @@ pub(super) enum Shape {
 }
 
 impl Layout {
-    /// Of a document.
+    /// The layout of a whole document.
     pub(super) fn of(text: &str, root: &SourceNode) -> Self {
         Self::after(text, root.span.start as usize, root)
     }
@@ -51,7 +51,8 @@ impl Layout {
         let mut children = HashMap::new();
         let mut end = open;
         for (segment, child) in in_order(node) {
-            let (begins, lead) = match child.key.filter(|_| matches!(segment, Segment::Key(_))) {
+            let key = if matches!(segment, Segment::Key(_)) { child.key } else { None };
+            let (begins, lead) = match key {
                 // A merge key brought it from further up.
                 Some(key) if (key.start as usize) < end => continue,
                 Some(key) => (key.start as usize, past(text, key.end as usize, &[':'])),
@@ -88,13 +89,14 @@ impl Layout {
     }
 }
 
-/// What is in a collection, in the order of the text.
+/// The members or elements of a collection, in the order of the text.
 fn in_order(node: &SourceNode) -> Vec<(Segment, &SourceNode)> {
     match &node.children {
         Children::None => Vec::new(),
         Children::Array(items) => (0..).map(Segment::Index).zip(items).collect(),
         Children::Object(members) => {
-            let mut all: Vec<_> = members.iter().map(|(key, it)| (Segment::Key(key.clone()), it)).collect();
+            let mut all: Vec<_> =
+                members.iter().map(|(key, member)| (Segment::Key(key.clone()), member)).collect();
             all.sort_by_key(|(_, member)| member.key.map(|key| key.start));
             all
         }
@@ -114,7 +116,7 @@ fn content(text: &str, mut at: usize) -> usize {
     }
 }
 
-/// The byte after one of some signs, if that comes next.
+/// The offset after the next character if that is one of `signs`, or else `at`.
 fn past(text: &str, at: usize, signs: &[char]) -> usize {
     let next = content(text, at);
     if text[next..].starts_with(signs) { next + 1 } else { at }

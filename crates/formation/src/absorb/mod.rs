@@ -1,4 +1,4 @@
-//! Drift written into a template's text.
+//! Absorbs drift (changes made outside Formwork) by editing a template's text.
 
 mod layout;
 mod write;
@@ -13,7 +13,7 @@ use layout::Layout;
 use std::collections::HashMap;
 use write::Writer;
 
-/// Edits a template so that it says what a plan of it found changed out of band. All other bytes stay.
+/// Edits a template to match the drift that a plan found. All other bytes are preserved.
 ///
 /// # Errors
 /// The text is neither JSON nor YAML.
@@ -75,7 +75,7 @@ impl Template<'_> {
         Ok(edits)
     }
 
-    /// What an expression is, as a reason not to write over it.
+    /// The reason why an expression must not be overwritten.
     fn obstacle(&self, form: Form<'_>) -> Obstacle {
         let is_parameter = |name: &&str| self.document.value["parameters"].get(name).is_some();
         match form {
@@ -94,8 +94,9 @@ impl Source for Template<'_> {
 
     /// Only the server knows all types, so a value is shown only if its plan shows it.
     fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile> {
-        let resource = |it: &Drifted| serde_json::json!({ "type": it.type_name, "properties": it.declared });
-        let resources: HashMap<_, _> = drifted.iter().map(|it| (&it.label, resource(it))).collect();
+        let resource =
+            |item: &Drifted| serde_json::json!({ "type": item.type_name, "properties": item.declared });
+        let resources: HashMap<_, _> = drifted.iter().map(|item| (&item.label, resource(item))).collect();
         let public = serde_json::json!({ "resources": resources });
         let conceal = |file: &SourceFile| {
             let mut bytes = file.text.as_bytes().to_vec();
@@ -106,7 +107,7 @@ impl Source for Template<'_> {
     }
 
     fn place(&self, change: Change<'_>) -> Option<Place> {
-        self.document.declared_at(&change.resource.label, change.property.map(|it| &*it.name))
+        self.document.declared_at(&change.resource.label, change.property.map(|property| &*property.name))
     }
 
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
@@ -132,7 +133,7 @@ impl Source for Template<'_> {
         let Some(path) = difference([&expected, &expected], &found.value) else { return Ok(()) };
         let is_meant = |change: &Change<'_>| {
             let properties = properties_of(&change.resource.label);
-            change.property.is_some_and(|it| properties.key(it.name.clone()).contains(&path))
+            change.property.is_some_and(|property| properties.key(property.name.clone()).contains(&path))
         };
         Err(if changes.iter().any(is_meant) {
             Obstacle::Ineffective
@@ -147,7 +148,7 @@ impl Source for Template<'_> {
     }
 }
 
-/// What a template is to become.
+/// The template's value after the changes.
 fn expected(template: &Json, changes: &[Change<'_>]) -> Result<Json, Obstacle> {
     let mut expected = template.clone();
     let mut gone = Vec::new();
@@ -158,7 +159,7 @@ fn expected(template: &Json, changes: &[Change<'_>]) -> Result<Json, Obstacle> {
         } else if let Some(properties) = properties_of(label).get_mut(&mut expected) {
             let before = expressions(properties, &Path::root()).len();
             amend(properties, change.amendments());
-            // Whoever can change an object must not get an expression into the template by that.
+            // Write access to an object must not allow injecting an expression into the template.
             if expressions(properties, &Path::root()).len() != before {
                 return Err(Obstacle::Unwritable("it would be read as an expression".to_owned()));
             }
@@ -198,17 +199,17 @@ fn names(form: Form<'_>) -> Vec<&str> {
 fn expressions<'v>(value: &'v Json, path: &Path) -> Vec<(Path, Form<'v>)> {
     match (Form::of(value), value) {
         (Form::Data, Json::Object(members)) => {
-            members.iter().flat_map(|(key, it)| expressions(it, &path.key(key.as_str()))).collect()
+            members.iter().flat_map(|(key, member)| expressions(member, &path.key(key.as_str()))).collect()
         }
         (Form::Data, Json::Array(items)) => {
-            items.iter().enumerate().flat_map(|(index, it)| expressions(it, &path.index(index))).collect()
+            items.iter().enumerate().flat_map(|(index, item)| expressions(item, &path.index(index))).collect()
         }
         (Form::Data | Form::Plain, _) => Vec::new(),
         (form, _) => vec![(path.clone(), form)],
     }
 }
 
-/// Blanks the scalars of a value that are not in what is public of it.
+/// Masks the scalars of a value that `public` does not have.
 fn blank(text: &mut [u8], node: &SourceNode, value: &Json, public: &Json) {
     if same(value, public) || expression_kind(value).is_some_and(|kind| kind != "sub" || public.is_string()) {
         return;

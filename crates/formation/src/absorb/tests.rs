@@ -6,7 +6,7 @@ use serde_json::json;
 fn drifted(text: &str, amendments: &[Json]) -> [Drifted; 1] {
     let document = parse("t", text.as_bytes(), &Limits::default()).unwrap();
     let amendments: Vec<_> =
-        amendments.iter().map(|it| serde_json::from_value(it.clone()).unwrap()).collect();
+        amendments.iter().map(|amendment| serde_json::from_value(amendment.clone()).unwrap()).collect();
     let drift = match amendments[..] {
         [] => Unabsorbed::Gone,
         _ => Unabsorbed::Changed(vec![DriftedProperty { name: "p".into(), conflict: false, amendments }]),
@@ -22,12 +22,12 @@ fn absorbed(text: &str, amendments: &[Json]) -> Result<String, Obstacle> {
         .outcomes
         .remove(0)
         .refusal
-        .map_or_else(|| Ok(absorbed.files.remove(0).after), |it| Err(it.obstacle))
+        .map_or_else(|| Ok(absorbed.files.remove(0).after), |refusal| Err(refusal.obstacle))
 }
 
 /// An amendment within `p`, at a path whose segments have spaces between them.
 fn op(op: &str, path: &str, value: impl Into<Json>) -> Json {
-    let segment = |it: &str| it.parse::<u64>().map_or(json!(it), Json::from);
+    let segment = |segment: &str| segment.parse::<u64>().map_or(json!(segment), Json::from);
     let path: Json = ["p"].into_iter().chain(path.split_whitespace()).map(segment).collect();
     json!({ "op": op, "path": path, "value": value.into() })
 }
@@ -84,7 +84,7 @@ fn any_two_amendments_can_be_made_in_any_notation() {
     }
     all.extend(
         ["a 0", "a 1", "a 2", "a 0 z", "a 0 y 1", "a 1 1", "b z", "c z", "z"]
-            .map(|it| op("add", it, new.clone())),
+            .map(|path| op("add", path, new.clone())),
     );
     let flow = template(&format!("p: {}", value["resources"]["R"]["properties"]["p"]));
     for text in [block, flow, value.to_string(), format!("{value:#}")] {

@@ -1,4 +1,4 @@
-//! New values in the style of what is around them.
+//! Writes new values into a template, in the JSON or YAML style of the text around them.
 
 use super::layout::{Layout, Shape};
 use crate::document::looks_like_json;
@@ -63,7 +63,10 @@ impl<'t> Writer<'t> {
         let margin = indentation(self.text, body.end - self.text[body.clone()].trim_start().len());
         let whole = new.as_str().unwrap_or_default();
         let (text, sign) = whole.strip_suffix('\n').map_or((whole, "|-"), |text| (text, "|"));
-        if text.is_empty() || text.trim() != text || text.contains(|it| it != '\n' && is_unprintable(it)) {
+        if text.is_empty()
+            || text.trim() != text
+            || text.contains(|letter| letter != '\n' && is_unprintable(letter))
+        {
             return vec![put(header, self.flow(new)), put(body, String::new())];
         }
         let lines = text.split('\n').flat_map(|line| ["\n", if line.is_empty() { "" } else { margin }, line]);
@@ -77,7 +80,8 @@ impl<'t> Writer<'t> {
                 format!("[{}]", items.iter().map(|item| self.flow(item)).collect::<Vec<_>>().join(", "))
             }
             Json::Object(members) if !members.is_empty() => {
-                let members: Vec<_> = members.iter().map(|(key, it)| self.flow_member(key, it)).collect();
+                let members: Vec<_> =
+                    members.iter().map(|(key, member)| self.flow_member(key, member)).collect();
                 format!("{{ {} }}", members.join(", "))
             }
             other => other.to_string(),
@@ -88,11 +92,13 @@ impl<'t> Writer<'t> {
         format!("{}: {}", self.string(key), self.flow(value))
     }
 
-    /// A collection as a block, one level in; `None` for what has no items.
+    /// A collection as a YAML block, indented by one level; `None` for a scalar or an empty collection.
     fn block(&self, value: &Json) -> Option<String> {
         let items: Vec<String> = match value {
             Json::Array(items) => items.iter().map(|item| self.block_element(item)).collect(),
-            Json::Object(members) => members.iter().map(|(key, it)| self.block_member(key, it)).collect(),
+            Json::Object(members) => {
+                members.iter().map(|(key, member)| self.block_member(key, member)).collect()
+            }
             _ => Vec::new(),
         };
         (!items.is_empty()).then(|| items.join("\n").replace('\n', "\n  "))
@@ -107,7 +113,7 @@ impl<'t> Writer<'t> {
         format!("- {}", self.block(value).unwrap_or_else(|| self.flow(value)))
     }
 
-    /// Without quotes where it is the same text so, in a block and between brackets.
+    /// Writes a string without quotes if it reads back the same, both in a block and between brackets.
     fn string(&self, text: &str) -> String {
         let is_plain = !self.is_json
             && text.starts_with(char::is_alphanumeric)

@@ -102,7 +102,7 @@ impl Checker<'_> {
         length
     }
 
-    /// Reports what a default violates. A sensitive one is in no message, as no value of it is.
+    /// Reports the constraints that a default violates. No message quotes the default, which may be secret.
     pub(super) fn default_fits(
         &mut self,
         name: &str,

@@ -24,7 +24,7 @@ impl Checker<'_> {
                 "A target cannot have `ignore_changes`"
             }
             // The paths are stored beside the members of the metadata.
-            Some(_) if metadata.is_some_and(|it| !it.value.is_object()) => {
+            Some(_) if metadata.is_some_and(|item| !item.value.is_object()) => {
                 "A resource with `ignore_changes` must have an object as its `metadata`"
             }
             Some(entries) => {
@@ -58,7 +58,9 @@ impl Checker<'_> {
             Ok([] | [Selector::Each, ..]) => return parsed.ok(),
             Ok([Selector::Index(_), ..]) => ("has an index where a name is expected".to_owned(), None),
             Ok([Selector::Name(name) | Selector::Key(name), rest @ ..]) => match schema.property(name) {
-                Some(it) if rest.is_empty() || matches!(it.kind, Kind::Array | Kind::Object | Kind::Any) => {
+                Some(property)
+                    if rest.is_empty() || matches!(property.kind, Kind::Array | Kind::Object | Kind::Any) =>
+                {
                     return parsed.ok();
                 }
                 Some(_) => (format!("leads into `{name}`, which has no parts"), None),

@@ -12,8 +12,8 @@ mod targets;
 
 pub use properties::{attributes, is_required};
 
-pub(crate) use properties::{Declared, TypeInfo, Types, check_properties};
-pub(crate) use resources::{DELETION_POLICIES, LONGEST_ID, import_id};
+pub(crate) use properties::{DeclaredProperties, TypeInfo, Types, check_properties};
+pub(crate) use resources::{DELETION_POLICIES, MAX_ID_BYTES, import_id};
 
 use crate::item::{Item, Name};
 use crate::report::Report;
@@ -34,7 +34,7 @@ const TEMPLATE_KEYS: [&str; 4] = ["parameters", "resources", "outputs", "metadat
 /// The most characters of a name that the author of a template chooses.
 pub(crate) const LONGEST_NAME: usize = 255;
 
-/// What a check came to.
+/// The result of checking a template.
 #[derive(Clone, Debug)]
 pub struct Checked {
     /// The template; `None` if there was an error.
@@ -60,18 +60,18 @@ pub fn check(document: Document, catalog: &dyn Catalog) -> Checked {
     let resources = checker.template(&document.value, &source.root);
     let parameters = checker.parameters;
     let found = checker.report.finish();
-    let template = resources.filter(|_| !found.has_errors()).map(|resources| Template {
-        document,
-        parameters,
-        resources,
-    });
+    let template = if found.has_errors() {
+        None
+    } else {
+        resources.map(|resources| Template { document, parameters, resources })
+    };
     Checked { template, found }
 }
 
 struct Checker<'c> {
     report: Report<'c>,
     suggest: Suggest,
-    /// The namespaces of plugins that are missed, each told once.
+    /// The namespaces whose plugin is missing, so that each is reported once.
     missed: BTreeSet<String>,
     types: Types<'c>,
     parameters: IndexMap<Arc<str>, Parameter>,
@@ -166,5 +166,5 @@ impl Checker<'_> {
     }
 }
 
-/// The labels of all resources, right or wrong: a reference to a broken one is no second error.
+/// The labels of all resources, valid or not, so that a reference to an invalid one is not a second error.
 type Labels = Map<String, Json>;

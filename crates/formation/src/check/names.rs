@@ -1,16 +1,16 @@
-//! What the names in expressions stand for while a template is checked: parameters have no value
-//! yet, and a name that stands for nothing is an error.
+//! Resolves the names in expressions while a template is checked. Parameters have no value yet, and an unknown name
+//! is an error.
 
 use super::properties::Types;
 use super::{Checker, Labels};
 use crate::report::Report;
 use crate::template::Parameter;
-use crate::walk::{Meaning, Names, Spot, Value, output_ref};
+use crate::walk::{ExpressionSite, Meaning, Names, Value, output_ref};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Label, Path, Ref, Span, Suggest, TypeName};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
-/// The names that one part of the template can use, and what was met in it.
+/// The names that one part of the template can use, with a record of those that it does use.
 pub(super) struct CheckNames<'n, 's> {
     labels: &'n Labels,
     parameters: &'n IndexMap<Arc<str>, Parameter>,
@@ -18,7 +18,7 @@ pub(super) struct CheckNames<'n, 's> {
     report: &'n mut Report<'s>,
     suggest: &'n mut Suggest,
     types: &'n mut Types<'s>,
-    /// Whether a `ref_attr` may stand here: in the properties of what a plugin makes.
+    /// Whether a `ref_attr` is allowed here, as it is in the properties of a plugin's resource.
     pub(super) takes_attributes: bool,
     /// The path shown in messages, regardless of how deep the expression is.
     site: Path,
@@ -55,7 +55,7 @@ impl CheckNames<'_, '_> {
         true
     }
 
-    fn edge(&mut self, name: &str, spot: &Spot<'_>) -> Label {
+    fn edge(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Label {
         let label = Label::from(name);
         self.edges.push((label.clone(), spot.path()));
         label
@@ -67,7 +67,7 @@ impl CheckNames<'_, '_> {
         self.report.push(span, diagnostic);
     }
 
-    fn misplaced(&mut self, spot: &Spot<'_>) {
+    fn misplaced(&mut self, spot: &ExpressionSite<'_>) {
         let message = "`ref_attr` can only be the whole value of an output";
         let diagnostic = Diagnostic::error(DiagnosticCode::MisplacedExpression, spot.path(), message)
             .note("for data of this form, write { \"literal\": { \"ref_attr\": … } }");
@@ -75,7 +75,7 @@ impl CheckNames<'_, '_> {
     }
 
     /// The span of `${name}` within the text of a `sub`, where the text shows it as it is.
-    fn token_span(&self, name: &str, spot: &Spot<'_>) -> Span {
+    fn token_span(&self, name: &str, spot: &ExpressionSite<'_>) -> Span {
         let whole = spot.text_span();
         let text = self.report.source().files.get(usize::from(whole.file)).map(|file| &*file.text);
         let token = format!("${{{name}}}");
@@ -94,7 +94,7 @@ impl CheckNames<'_, '_> {
 }
 
 impl Names for CheckNames<'_, '_> {
-    fn parameter(&mut self, name: &str, spot: &Spot<'_>) -> Value {
+    fn parameter(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Value {
         if self.uses_parameter(name) {
             return Value::Unresolved;
         }
@@ -110,7 +110,7 @@ impl Names for CheckNames<'_, '_> {
         Value::Unresolved
     }
 
-    fn resource(&mut self, name: &str, spot: &Spot<'_>) -> Option<Label> {
+    fn resource(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Option<Label> {
         if self.labels.contains_key(name) {
             return Some(self.edge(name, spot));
         }
@@ -124,7 +124,7 @@ impl Names for CheckNames<'_, '_> {
         None
     }
 
-    fn meaning(&mut self, name: &str, spot: &Spot<'_>) -> Meaning {
+    fn meaning(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Meaning {
         let is_resource = self.labels.contains_key(name);
         if self.uses_parameter(name) {
             if is_resource {
@@ -157,7 +157,7 @@ impl Names for CheckNames<'_, '_> {
         Meaning::Nothing
     }
 
-    fn stray(&mut self, spot: &Spot<'_>) {
+    fn stray(&mut self, spot: &ExpressionSite<'_>) {
         let message = "This `${` is kept as literal text: it has no closing `}`, or the name is empty";
         let code = DiagnosticCode::InvalidExpression;
         let warning = Diagnostic::warning(code, self.site.clone(), message);
@@ -167,7 +167,7 @@ impl Names for CheckNames<'_, '_> {
 
     /// A reference to an attribute. In properties this is allowed only between resources that plugins provide;
     /// otherwise attributes can be used only in outputs.
-    fn attribute(&mut self, text: &str, spot: &Spot<'_>) -> Option<Ref> {
+    fn attribute(&mut self, text: &str, spot: &ExpressionSite<'_>) -> Option<Ref> {
         if !self.takes_attributes {
             self.misplaced(spot);
             return None;
@@ -182,7 +182,7 @@ impl Names for CheckNames<'_, '_> {
         };
         let label = self.resource(name, spot)?;
         let type_name = self.labels.get(name)?.get("type")?.as_str()?;
-        // What is wrong with the type is told where it stands.
+        // An invalid type is reported at its own declaration.
         let info = self.types.get(&TypeName::from(type_name))?;
         if info.rules.target_namespace().is_none() {
             self.misplaced(spot);

@@ -64,7 +64,7 @@ impl Checker<'_> {
         }
     }
 
-    /// What is wrong with naming an attribute of a resource. The type itself is checked elsewhere.
+    /// The error in using an attribute of a resource as an output, if any. The type is checked elsewhere.
     fn attribute_problem(
         &mut self,
         name: &str,
@@ -77,7 +77,7 @@ impl Checker<'_> {
         let capabilities = info.rules.capabilities();
         let is = |known: &std::sync::Arc<str>| **known == *attribute;
         let write_only = info.schema.property(attribute).is_some_and(|property| property.hint.write_only);
-        let is_open = super::properties::answers_everything(&*info.rules);
+        let is_open = super::properties::returns_all_values(&*info.rules);
         let is_opaque = is_open && info.visibility_of(attribute) == formwork_core_model::Visibility::Opaque;
         if write_only || is_opaque || capabilities.credential_outputs.iter().any(is) {
             let message = format!(

@@ -17,7 +17,7 @@ pub(crate) struct Types<'c> {
     names: Option<Arc<[TypeName]>>,
 }
 
-/// What a check needs of a type, made ready once for all its resources.
+/// The facts about a type that checks need, computed once for all its resources.
 pub(crate) struct TypeInfo {
     attributes: Vec<Arc<str>>,
     pub(crate) rules: Arc<dyn TypeRules>,
@@ -54,7 +54,7 @@ impl TypeInfo {
         Self { attributes: attributes(&*rules), rules, schema, required, allowed }
     }
 
-    /// What references to its objects may name, beside their ids.
+    /// The attributes that references to its objects may name, besides their ids.
     pub(crate) fn attributes(&self) -> impl Iterator<Item = &str> {
         self.attributes.iter().map(|name| &**name)
     }
@@ -78,11 +78,11 @@ impl TypeInfo {
     }
 }
 
-/// What a `ref_attr` in properties can name of a resource of a type.
+/// The attributes of a type that a `ref_attr` in properties can name.
 pub fn attributes(rules: &dyn TypeRules) -> Vec<Arc<str>> {
     let capabilities = rules.capabilities();
     let mut outputs =
-        if answers_everything(rules) { rules.provider_outputs() } else { capabilities.outputs.clone() };
+        if returns_all_values(rules) { rules.provider_outputs() } else { capabilities.outputs.clone() };
     outputs.extend(capabilities.credential_outputs.iter().cloned());
     let shown = rules.schema().properties.iter().filter(|(_, property)| !property.hint.write_only);
     outputs.extend(shown.map(|(name, _)| Arc::clone(name)));
@@ -90,7 +90,7 @@ pub fn attributes(rules: &dyn TypeRules) -> Vec<Arc<str>> {
 }
 
 /// Whether a type's provider answers with all of an object's values, so that each can be referred to and be an output.
-pub(crate) fn answers_everything(rules: &dyn TypeRules) -> bool {
+pub(crate) fn returns_all_values(rules: &dyn TypeRules) -> bool {
     rules.abilities().plans || rules.abilities().data_source
 }
 
@@ -101,14 +101,14 @@ pub fn is_required(property: &PropertySchema) -> bool {
 }
 
 /// The properties of a resource and where they stand.
-pub(crate) struct Declared<'a> {
+pub(crate) struct DeclaredProperties<'a> {
     pub(crate) properties: &'a Expr,
     pub(crate) path: &'a Path,
     pub(crate) node: Option<&'a SourceNode>,
 }
 
-/// What is known of a property's value.
-enum Seen<'a> {
+/// A property's value, as far as it is known before the deploy.
+enum KnownValue<'a> {
     Data(&'a Json),
     Array,
     Object,
@@ -118,7 +118,7 @@ enum Seen<'a> {
     Unknown,
 }
 
-impl<'a> From<&'a Expr> for Seen<'a> {
+impl<'a> From<&'a Expr> for KnownValue<'a> {
     fn from(value: &'a Expr) -> Self {
         match value {
             Expr::Plain(value) => Self::Data(value),
@@ -133,7 +133,7 @@ impl<'a> From<&'a Expr> for Seen<'a> {
 /// Checks all properties of a resource against its type's schema.
 pub(crate) fn check_properties(
     info: &TypeInfo,
-    declared: &Declared<'_>,
+    declared: &DeclaredProperties<'_>,
     report: &mut Report<'_>,
     suggest: &mut Suggest,
 ) {
@@ -141,7 +141,7 @@ pub(crate) fn check_properties(
     match declared.properties {
         Expr::Plain(Json::Object(members)) => {
             for (index, (name, value)) in members.iter().enumerate() {
-                check.property(index, name, &Seen::Data(value));
+                check.property(index, name, &KnownValue::Data(value));
             }
         }
         Expr::Object(members) => {
@@ -156,18 +156,18 @@ pub(crate) fn check_properties(
 
 struct Check<'a, 'r, 's> {
     info: &'a TypeInfo,
-    declared: &'a Declared<'a>,
+    declared: &'a DeclaredProperties<'a>,
     report: &'r mut Report<'s>,
     suggest: &'r mut Suggest,
 }
 
 impl Check<'_, '_, '_> {
-    fn property(&mut self, index: usize, name: &str, value: &Seen<'_>) {
+    fn property(&mut self, index: usize, name: &str, value: &KnownValue<'_>) {
         let Some(property) = self.info.schema.property(name) else { return self.unknown(index, name) };
         if !has_kind(property, value) {
             return self.wrong_type(index, name, property, value);
         }
-        if let Seen::Data(value) = value
+        if let KnownValue::Data(value) = value
             && !is_allowed(property, value)
         {
             self.not_allowed(index, name, property, value);
@@ -188,13 +188,13 @@ impl Check<'_, '_, '_> {
         self.report.push(span, diagnostic);
     }
 
-    fn wrong_type(&mut self, index: usize, name: &str, property: &PropertySchema, value: &Seen<'_>) {
+    fn wrong_type(&mut self, index: usize, name: &str, property: &PropertySchema, value: &KnownValue<'_>) {
         let message = format!("`{name}` must be {}", wanted(property));
         let code = DiagnosticCode::WrongType;
         let mut diagnostic = Diagnostic::error(code, self.declared.path.key(name), message);
         diagnostic.hint = match (property.kind, value) {
-            (Kind::String, Seen::Data(Json::Number(_) | Json::Bool(_))) => Some("quote it".to_owned()),
-            (Kind::String, Seen::Data(Json::Object(members))) if is_mask(members) => Some(
+            (Kind::String, KnownValue::Data(Json::Number(_) | Json::Bool(_))) => Some("quote it".to_owned()),
+            (Kind::String, KnownValue::Data(Json::Object(members))) if is_mask(members) => Some(
                 "this is the mask that is shown in place of a credential: use the real value, or a \
                      parameter"
                     .to_owned(),
@@ -216,7 +216,7 @@ impl Check<'_, '_, '_> {
         self.report.push(node.map(|node| node.span).unwrap_or_default(), diagnostic);
     }
 
-    /// Reports what is required and absent; an explicit null is not absent.
+    /// Reports the required properties that are absent. An explicit null counts as present.
     fn required(&mut self) {
         let Self { info, declared, .. } = *self;
         for name in &info.required {
@@ -242,15 +242,15 @@ fn key_span(node: Option<&SourceNode>) -> Span {
     node.map(|node| node.key.unwrap_or(node.span)).unwrap_or_default()
 }
 
-fn has_kind(property: &PropertySchema, value: &Seen<'_>) -> bool {
+fn has_kind(property: &PropertySchema, value: &KnownValue<'_>) -> bool {
     let kind = property.kind;
     match value {
-        Seen::Unknown => true,
-        Seen::Array => matches!(kind, Kind::Array | Kind::Any),
-        Seen::Object => matches!(kind, Kind::Object | Kind::Any),
-        Seen::SecretText => matches!(kind, Kind::String | Kind::Any),
-        Seen::Data(Json::Null) => property.nullable || kind == Kind::Any,
-        Seen::Data(value) => match kind {
+        KnownValue::Unknown => true,
+        KnownValue::Array => matches!(kind, Kind::Array | Kind::Any),
+        KnownValue::Object => matches!(kind, Kind::Object | Kind::Any),
+        KnownValue::SecretText => matches!(kind, Kind::String | Kind::Any),
+        KnownValue::Data(Json::Null) => property.nullable || kind == Kind::Any,
+        KnownValue::Data(value) => match kind {
             Kind::String => value.is_string(),
             Kind::Boolean => value.is_boolean(),
             Kind::Integer => is_whole(value),

@@ -1,7 +1,7 @@
 //! Checks the `resources` section.
 
 use super::{Checker, Labels, check_properties};
-use crate::check::properties::{Declared, TypeInfo};
+use crate::check::properties::{DeclaredProperties, TypeInfo};
 use crate::item::Item;
 use crate::template::Declaration;
 use crate::walk::Walk;
@@ -30,13 +30,13 @@ const LATER_SOAT_TYPES: [&str; 7] =
     ["collection", "decider", "memory_rule", "memory_store", "metadata_schema", "oauth_client", "playbook"];
 
 /// The longest id that can be imported, in bytes.
-pub(crate) const LONGEST_ID: usize = 1024;
+pub(crate) const MAX_ID_BYTES: usize = 1024;
 
-/// The id that an `import` comes to, once parameters have values; what is wrong with any other.
+/// The id in an `import` once parameters have values, or the message for an invalid one.
 pub(crate) fn import_id(value: &Expr) -> Result<NativeId, &'static str> {
     match value {
         Expr::Plain(Json::String(id)) if id.is_empty() => Err("`import` must not be empty"),
-        Expr::Plain(Json::String(id)) if id.len() > LONGEST_ID => Err("`import` is longer than 1024 bytes"),
+        Expr::Plain(Json::String(id)) if id.len() > MAX_ID_BYTES => Err("`import` is longer than 1024 bytes"),
         Expr::Plain(Json::String(id)) => Ok(id.as_str().into()),
         Expr::Leaf(ExprLeaf::Secret(_)) => {
             Err("`import` cannot be a secret: remove `no_echo` from the parameter")
@@ -73,9 +73,9 @@ impl Checker<'_> {
             self.sections("resource", item, &path, &RESOURCE_KEYS);
         let info = self.resource_type(item, type_name, &path);
         let (refers_to, parametrised) = if let Some(properties) = properties {
-            let is_plugins = info.is_none()
-                && type_name.is_some_and(|it| it.value.as_str().is_some_and(|name| name.contains("::")));
-            self.properties(properties, &path, labels, info.as_deref(), is_plugins)
+            let is_unknown_plugin_type = info.is_none()
+                && type_name.is_some_and(|item| item.value.as_str().is_some_and(|name| name.contains("::")));
+            self.properties(properties, &path, labels, info.as_deref(), is_unknown_plugin_type)
         } else {
             let message = "`properties` is required and must be an object";
             let path = path.key("properties");
@@ -146,15 +146,14 @@ impl Checker<'_> {
         None
     }
 
-    /// Checks the properties; returns what they refer to, and whether a parameter stands in them. `is_plugins`: they are
-    /// of a plugin's type that there is none of.
+    /// Checks the properties. Returns the resources that they refer to, and whether they use a parameter.
     fn properties(
         &mut self,
         declared: Item<'_>,
         path: &Path,
         labels: &Labels,
         info: Option<&TypeInfo>,
-        is_plugins: bool,
+        is_unknown_plugin_type: bool,
     ) -> (Vec<(Label, Path)>, bool) {
         let path = path.key("properties");
         if !declared.value.is_object() {
@@ -167,13 +166,14 @@ impl Checker<'_> {
             return (Vec::new(), false);
         }
         let mut names = self.names(labels, path.clone());
-        // What is wrong with a plugin's type that there is none of is told where it stands.
-        names.takes_attributes = info.map_or(is_plugins, |info| info.rules.target_namespace().is_some());
+        // An unknown type of a plugin is reported already, so its `ref_attr`s are not reported as well.
+        names.takes_attributes =
+            info.map_or(is_unknown_plugin_type, |info| info.rules.target_namespace().is_some());
         let value = Walk::new(&mut names, &path).bag(declared);
         let edges = names.edges;
         let parametrised = names.parametrised;
         if let Some(info) = info {
-            let declared = Declared { properties: &value, path: &path, node: declared.node };
+            let declared = DeclaredProperties { properties: &value, path: &path, node: declared.node };
             check_properties(info, &declared, &mut self.report, &mut self.suggest);
             info.rules.check(&value, &mut CheckContext { base: path, found: self.report.found_mut() });
         }
@@ -209,8 +209,8 @@ impl Checker<'_> {
         edges
     }
 
-    /// An id, or an expression over parameters: what another resource of the template is to make does
-    /// not exist yet.
+    /// Checks `import`: an id, or an expression over parameters. It cannot refer to a resource, which may not exist
+    /// yet.
     fn import(&mut self, declared: Item<'_>, path: &Path, labels: &Labels) {
         let path = path.key("import");
         let mut names = self.names(labels, path.clone());

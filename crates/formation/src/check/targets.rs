@@ -1,4 +1,4 @@
-//! The target of a resource: where the object lives, as another resource of the template.
+//! Checks a resource's `target`: the resource of the same template that configures its provider.
 
 use super::{Checker, Labels};
 use crate::check::properties::TypeInfo;
@@ -6,8 +6,7 @@ use crate::item::Item;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Json, Label, Path, TARGET_TYPE};
 
 impl Checker<'_> {
-    /// Checks the `target` of a resource: it must be there where the type lives at targets, must not
-    /// be there where it doesn't, and must be one of the type's namespace.
+    /// Checks that a resource has a `target` exactly if its type needs one, and that it is of the type's namespace.
     pub(super) fn target(
         &mut self,
         resource: Item<'_>,

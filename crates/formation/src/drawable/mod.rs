@@ -43,7 +43,8 @@ fn structure(text: &str) -> String {
             if is_name(after) {
                 shown.push_str(word);
             } else {
-                shown.extend(word.chars().map(|it| if it.is_alphanumeric() { BLANK } else { it }));
+                shown
+                    .extend(word.chars().map(|letter| if letter.is_alphanumeric() { BLANK } else { letter }));
             }
             let next = after.chars().next().map_or(0, char::len_utf8);
             shown.push_str(&after[..next]);
@@ -53,11 +54,10 @@ fn structure(text: &str) -> String {
     shown
 }
 
-/// What ends a name or a value.
+/// The characters that end a name or a value.
 const STRUCTURAL: [char; 9] = ['{', '}', '[', ']', ',', '"', '\'', ':', '\n'];
 
-/// Whether what comes after a word makes it the name of a member: a colon that ends a name, after
-/// the quote that may close it.
+/// Whether the text after a word makes it a member's name: an optional closing quote, and then a colon.
 fn is_name(after: &str) -> bool {
     let after = after.strip_prefix(['"', '\'']).unwrap_or(after);
     let Some(value) = after.strip_prefix(':') else { return false };

@@ -125,7 +125,7 @@ impl Search<'_, '_> {
         match meant.and_then(|meant| Some((meant, schema.property(meant)?))) {
             Some((meant, property)) => {
                 let within = property.within.as_deref();
-                self.hinted(item, (&property.hint, within), &Path::of([meant]), rules.not_secret());
+                self.hinted(item, &property.hint, within, &Path::of([meant]), rules.not_secret());
             }
             None if has_secrets(rules) => self.hidden.literals(item),
             None => {}
@@ -139,7 +139,8 @@ impl Search<'_, '_> {
     fn hinted(
         &mut self,
         item: Item<'_>,
-        (hint, within): (&FieldHint, Option<&NestedHints>),
+        hint: &FieldHint,
+        within: Option<&NestedHints>,
         path: &Path,
         not_secret: &[Path],
     ) {
@@ -153,7 +154,7 @@ impl Search<'_, '_> {
             return self.hidden.literals(item);
         }
         for (index, element) in item.value.as_array().into_iter().flatten().enumerate() {
-            self.hinted(item.element(index, element), (hint, within), path, not_secret);
+            self.hinted(item.element(index, element), hint, within, path, not_secret);
         }
         let Some(hints) = within.filter(|hints| hints.has(&is_private)) else { return };
         for (name, member) in members(Some(item)) {
@@ -162,7 +163,7 @@ impl Search<'_, '_> {
             let names = hints.named.keys().map(|name| &**name);
             let meant = if is_known { name } else { self.suggest.nearest(name, names).unwrap_or(name) };
             let key = hints.key(meant);
-            self.hinted(member, (&key.hint, Some(&key.within)), &path.key(meant), not_secret);
+            self.hinted(member, &key.hint, Some(&key.within), &path.key(meant), not_secret);
         }
     }
 
@@ -203,7 +204,7 @@ fn members(item: Option<Item<'_>>) -> impl Iterator<Item = (crate::item::Name<'_
 
 /// The data in a `literal`, or else the value itself.
 fn unwrapped(item: Item<'_>) -> Item<'_> {
-    item.get("literal").filter(|_| matches!(Form::of(item.value), Form::Literal(_))).unwrap_or(item)
+    if matches!(Form::of(item.value), Form::Literal(_)) { item.get("literal").unwrap_or(item) } else { item }
 }
 
 fn is_private(hint: &FieldHint) -> bool {
@@ -213,8 +214,9 @@ fn is_private(hint: &FieldHint) -> bool {
 fn has_secrets(rules: &dyn TypeRules) -> bool {
     let schema = rules.schema();
     schema.type_name.as_str() == TARGET_TYPE
-        || (schema.properties.values()).any(|it| {
-            is_private(&it.hint) || it.within.as_ref().is_some_and(|within| within.has(&is_private))
+        || (schema.properties.values()).any(|property| {
+            is_private(&property.hint)
+                || property.within.as_ref().is_some_and(|within| within.has(&is_private))
         })
 }
 

@@ -1,4 +1,4 @@
-//! A JSON reader that knows where everything stands and goes on after a mistake where it can.
+//! A JSON reader that records the span of each value, and recovers from errors where it can.
 
 mod scalar;
 mod write;
@@ -10,7 +10,7 @@ use crate::builder::{Builder, Built, Closed, Problem, TooLarge};
 use crate::report::Report;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 
-/// The text is beyond repair; why has been reported.
+/// An unrecoverable syntax error, which has been reported.
 pub(crate) struct Stop;
 
 /// Reads one JSON value. Whether the text was right is in the report.
@@ -40,7 +40,7 @@ enum Begun {
     Complete(Built),
 }
 
-/// What follows a member.
+/// The token after a member.
 enum Next {
     /// Another member.
     Member,

@@ -17,7 +17,7 @@ struct Writer {
 }
 
 impl Writer {
-    /// As deep as the value: whoever built it could go as deep.
+    /// Recurses as deep as the value is nested, as the code that built it did.
     fn value(&mut self, value: &Json) -> SourceNode {
         let start = self.text.len();
         let children = match value {

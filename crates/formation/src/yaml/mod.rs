@@ -17,7 +17,7 @@ use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Tag};
 use scalar::Scalar;
 use std::collections::HashMap;
 
-/// The text is beyond repair; why has been reported.
+/// An unrecoverable error, which has been reported.
 struct Stop;
 
 /// Reads one YAML document. Whether the text was right is in the report.
@@ -53,7 +53,7 @@ struct Reader<'t, 'r, 's> {
     positions: Positions<'t>,
     builder: Builder,
     report: &'r mut Report<'s>,
-    /// What each anchor names, once it is complete.
+    /// The value of each anchor, once it is complete.
     anchors: HashMap<AnchorId, Built>,
     open: Vec<Open>,
     /// Values copied so that an alias can repeat them: bounded like the values themselves.
@@ -264,8 +264,7 @@ impl Reader<'_, '_, '_> {
         Stop
     }
 
-    /// Reports a tag that templates do not have, and reads on. Authors of CloudFormation
-    /// templates learn what stands for theirs.
+    /// Reports an unsupported tag, and continues. The hint for a CloudFormation tag gives its equivalent.
     fn unsupported_tag(&mut self, tag: &Tag, span: Span) {
         let message = format!("Templates do not support the tag `{}`", scalar::tag_text(tag));
         let mut diagnostic = Diagnostic::error(DiagnosticCode::UnsupportedYaml, self.builder.path(), message)

@@ -1,11 +1,10 @@
-//! What a YAML scalar is: the core schema (YAML 1.2.2 §10.3), in which `yes`, `no` and dates are
-//! text.
+//! Resolves YAML scalars by the core schema (YAML 1.2.2 §10.3), in which `yes`, `no` and dates are strings.
 
 use crate::number::{self, BadNumber};
 use formwork_core_model::Json;
 use saphyr_parser::Tag;
 
-/// What a scalar came to.
+/// The result of resolving a scalar.
 pub(super) enum Scalar {
     Value(Json),
     /// Its tag is not of the core schema.

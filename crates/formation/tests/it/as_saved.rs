@@ -83,7 +83,7 @@ fn a_syntax_error_names_what_pasting_left_behind() {
     {
         let found = parse("t", text.as_bytes(), &Limits::default()).expect_err(text);
         assert!(
-            found.errors().any(|it| it.hint.as_ref().is_some_and(|hint| hint.contains(cause))),
+            found.errors().any(|error| error.hint.as_ref().is_some_and(|hint| hint.contains(cause))),
             "{found:?}"
         );
     }

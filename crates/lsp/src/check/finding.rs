@@ -43,11 +43,11 @@ pub(super) struct Places<'a> {
     is_default_environment: bool,
 }
 
-/// The file that places call by a name; `None` for a module of a package.
+/// The path for a file's name in a source location; `None` for a module of a package.
 pub(super) fn path_named(name: &str) -> Option<PathBuf> {
     let is_uri =
         pkl_core::reader::scheme(name).is_some() && (name.contains(":/") || name.starts_with("pkl:"));
-    std::path::absolute(name).ok().filter(|_| !is_uri).map(|it| normal(&it))
+    if is_uri { None } else { std::path::absolute(name).ok().map(|path| normal(&path)) }
 }
 
 impl<'a> Places<'a> {
@@ -82,7 +82,7 @@ impl<'a> Places<'a> {
 
     /// A finding at a place. Without one, it is about the forma as a whole, and shown at its first address.
     pub(super) fn at(&self, place: Option<&Place>, severity: DiagnosticSeverity, message: &str) -> Finding {
-        let (path, range) = place.and_then(|it| self.locate(it)).unwrap_or_else(|| {
+        let (path, range) = place.and_then(|place| self.locate(place)).unwrap_or_else(|| {
             let module = self.entry_module();
             let span = module.addresses().next().map(|(_, span)| span);
             (self.entry.to_owned(), range(module.text(), span.unwrap_or_default()))
@@ -115,25 +115,28 @@ impl<'a> Places<'a> {
 
     /// A note for a forma whose errors are all in other files, so that it does not look valid.
     pub(super) fn errors_elsewhere(&self, findings: &[Finding]) -> Option<Finding> {
-        let errors = findings.iter().filter(|it| it.severity == DiagnosticSeverity::Error);
-        let first = errors.clone().next().filter(|_| errors.clone().all(|it| it.path != self.entry))?;
+        let errors = findings.iter().filter(|error| error.severity == DiagnosticSeverity::Error);
+        let first = errors.clone().next()?;
+        if errors.clone().any(|error| error.path == self.entry) {
+            return None;
+        }
         let module = self.entry_module();
         let directory = self.entry.parent()?;
         let import = module.addresses().find(|(address, _)| normal(&directory.join(address)) == first.path);
         let name = first.path.strip_prefix(directory).unwrap_or(&first.path).display();
         let message = format!("This forma fails in `{name}`: {}", first.message);
-        let related = errors.take(MAX_RELATED).map(|it| (it.path.clone(), it.range, it.message.clone()));
+        let related =
+            errors.take(MAX_RELATED).map(|error| (error.path.clone(), error.range, error.message.clone()));
         let note = self.at_entry(DiagnosticSeverity::Information, &message);
         let range = import.map_or(note.range, |(_, span)| range(module.text(), span));
         Some(Finding { range, related: related.collect(), ..note })
     }
 
     pub(super) fn finding(&self, diagnostic: &Diagnostic) -> Finding {
-        let (severity, hint) = judged(diagnostic, self.is_default_environment);
-        let related = diagnostic
-            .related
-            .iter()
-            .filter_map(|it| self.locate(&it.place).map(|(path, range)| (path, range, it.message.clone())));
+        let (severity, hint) = severity_and_hint(diagnostic, self.is_default_environment);
+        let related = diagnostic.related.iter().filter_map(|related| {
+            self.locate(&related.place).map(|(path, range)| (path, range, related.message.clone()))
+        });
         let finding = self.at(diagnostic.place.as_ref(), severity, &text_of(diagnostic, hint));
         Finding {
             range: self.variable_range(diagnostic).unwrap_or(finding.range),
@@ -191,8 +194,11 @@ pub(crate) fn text_of(diagnostic: &Diagnostic, hint: Option<&str>) -> String {
     lines.join("\n")
 }
 
-/// The severity and the hint of a diagnostic. What only the editor's confinement causes is not held against the forma.
-fn judged(diagnostic: &Diagnostic, is_default_environment: bool) -> (DiagnosticSeverity, Option<&str>) {
+/// The severity and the hint of a diagnostic. One that only the editor's confinement causes is downgraded.
+fn severity_and_hint(
+    diagnostic: &Diagnostic,
+    is_default_environment: bool,
+) -> (DiagnosticSeverity, Option<&str>) {
     match &diagnostic.detail {
         Some(DiagnosticDetail::UnsetEnvironmentVariable | DiagnosticDetail::RefusedEnvironmentVariable) => {
             let hint = "the editor reads only the variables in its setting `allowedVariables`";

@@ -33,25 +33,31 @@ struct Remedy {
 
 /// The drift as one item for each property that has changed, and each object that is gone.
 fn changes(found: &[Divergence]) -> Vec<(&Divergence, Drifted)> {
-    let split = |it: &'_ Divergence| match &it.drift {
+    let split = |divergence: &'_ Divergence| match &divergence.drift {
         None => Vec::new(),
         Some(Unabsorbed::Gone) => vec![Unabsorbed::Gone],
         Some(Unabsorbed::Changed(all)) => {
             all.iter().map(|one| Unabsorbed::Changed(vec![one.clone()])).collect()
         }
     };
-    let all = found.iter().flat_map(|it| split(it).into_iter().map(move |drift| (it, drift)));
-    all.map(|(it, drift)| (it, drifted(it, drift))).collect()
+    let all = found
+        .iter()
+        .flat_map(|divergence| split(divergence).into_iter().map(move |drift| (divergence, drift)));
+    all.map(|(divergence, drift)| (divergence, drifted(divergence, drift))).collect()
 }
 
-fn drifted(it: &Divergence, drift: Unabsorbed) -> Drifted {
-    let label = it.label.clone();
-    let type_name = it.resource_type.clone();
-    Drifted { stack: Some(it.stack.clone()), label, type_name, declared: it.declared.clone(), drift }
+fn drifted(divergence: &Divergence, drift: Unabsorbed) -> Drifted {
+    Drifted {
+        stack: Some(divergence.stack.clone()),
+        label: divergence.label.clone(),
+        type_name: divergence.resource_type.clone(),
+        declared: divergence.declared.clone(),
+        drift,
+    }
 }
 
-fn resource<'f>(forma: &'f Forma, it: &Divergence) -> Option<&'f Resource> {
-    let wanted = (it.stack.as_str(), it.resource_type.as_str(), it.label.as_str());
+fn resource<'f>(forma: &'f Forma, divergence: &Divergence) -> Option<&'f Resource> {
+    let wanted = (divergence.stack.as_str(), divergence.resource_type.as_str(), divergence.label.as_str());
     forma.resources.iter().find(|own| (&*own.stack, own.type_name.as_str(), own.label.as_str()) == wanted)
 }
 
@@ -76,9 +82,9 @@ fn shown(value: &Json) -> String {
 
 fn change_message(resource: &Resource, property: &DriftedProperty) -> String {
     let name = named(resource, &Path::of([&property.name]));
-    let values = property.amendments.iter().take(MAX_VALUES).map(|it| {
-        let path = named(resource, &it.path);
-        match &it.op {
+    let values = property.amendments.iter().take(MAX_VALUES).map(|amendment| {
+        let path = named(resource, &amendment.path);
+        match &amendment.op {
             Amend::Replace(value) if path == name => format!("\nit is now {}", shown(value)),
             Amend::Replace(value) => format!("\n`{path}` is now {}", shown(value)),
             Amend::Add(value) => format!("\n`{path}` was added: {}", shown(value)),
@@ -108,7 +114,7 @@ impl Check<'_> {
         };
         let (sources, changes): (Vec<_>, Vec<_>) = changes(found).into_iter().unzip();
         let remedies =
-            stacks.filter(|_| !changes.is_empty()).and_then(|stacks| self.remedies(&changes, stacks));
+            if changes.is_empty() { None } else { stacks.and_then(|stacks| self.remedies(&changes, stacks)) };
         let mut remedies = remedies.unwrap_or_default().into_iter();
         let mut findings = Vec::new();
         for (source, change) in sources.into_iter().zip(&changes) {
@@ -126,13 +132,14 @@ impl Check<'_> {
                     )
                 }
             };
-            message.extend(obstacle.map(|it| format!("\nthere is no quick fix: {it}")));
+            message.extend(obstacle.map(|reason| format!("\nthere is no quick fix: {reason}")));
             findings.push(Finding { fixes, ..finding(resource, path.as_ref(), "drifted", &message) });
         }
-        for (it, resource) in found.iter().filter_map(|it| Some((it, resource(forma, it)?))) {
+        for divergence in found {
+            let Some(resource) = resource(forma, divergence) else { continue };
             let protected =
-                if it.protected { "\nit is protected, so the apply would be rejected" } else { "" };
-            findings.extend(it.replaced_by.iter().map(|path| {
+                if divergence.protected { "\nit is protected, so the apply would be rejected" } else { "" };
+            findings.extend(divergence.replaced_by.iter().map(|path| {
                 let label = &resource.label;
                 let name = named(resource, path);
                 let message =
@@ -152,11 +159,14 @@ impl Check<'_> {
             if changed.is_empty() { Ok(()) } else { Err(Obstacle::OtherStacks(changed)) }
         };
         let all = host.absorb(&evaluated.forma, changes, &guard).ok()?;
-        let accepted = all.outcomes.iter().filter(|it| it.refusal.is_none()).count();
+        let accepted = all.outcomes.iter().filter(|outcome| outcome.refusal.is_none()).count();
         let doubt = (!stacks.unseen.is_empty())
             .then(|| format!(" (other environments may share this code: `{}`)", stacks.unseen.join("`, `")));
-        let of_all = fix(&all, format!("Absorb all {accepted} changes that can be absorbed"))
-            .filter(|_| doubt.is_none());
+        let of_all = if doubt.is_none() {
+            fix(&all, format!("Absorb all {accepted} changes that can be absorbed"))
+        } else {
+            None
+        };
         let mut singles = 0;
         let remedy = |(change, outcome): (&Drifted, &formwork_absorb::Outcome<'_>)| {
             if let Some(refusal) = &outcome.refusal {
@@ -174,7 +184,11 @@ impl Check<'_> {
                 .then(|| host.absorb(&evaluated.forma, std::slice::from_ref(change), &guard).ok())
                 .flatten();
             Remedy {
-                fixes: alone.and_then(|it| fix(&it, title)).into_iter().chain(of_all.clone()).collect(),
+                fixes: alone
+                    .and_then(|absorbed| fix(&absorbed, title))
+                    .into_iter()
+                    .chain(of_all.clone())
+                    .collect(),
                 obstacle: None,
             }
         };
@@ -183,8 +197,10 @@ impl Check<'_> {
 }
 
 fn fix(absorbed: &Absorbed<'_>, title: String) -> Option<Arc<Fix>> {
-    let files =
-        absorbed.files.iter().map(|it| Some((path_named(&it.name)?, it.before.clone(), it.after.clone())));
+    let files = absorbed
+        .files
+        .iter()
+        .map(|file| Some((path_named(&file.name)?, file.before.clone(), file.after.clone())));
     let files: Vec<_> = files.collect::<Option<_>>()?;
     (!files.is_empty()).then(|| Arc::new(Fix { title, files }))
 }

@@ -84,7 +84,8 @@ impl Job {
     pub(crate) fn run(&self, report: &dyn Fn(Report)) {
         for entry in self.entries.iter().take_while(|_| !self.cancellation.is_cancelled()) {
             let root = root_of(entry);
-            let var_files: Vec<PathBuf> = self.settings.var_files.iter().map(|it| root.join(it)).collect();
+            let var_files: Vec<PathBuf> =
+                self.settings.var_files.iter().map(|file| root.join(file)).collect();
             let mut unconfined = self.context.clone().with_observer(Arc::new(Silent));
             let project = project_of(entry, self.settings.environment.as_deref());
             unconfined.project = project.map(|found| found.map(Arc::new));
@@ -138,7 +139,8 @@ impl Check<'_> {
         let warnings = Arc::new(Warnings::default());
         let checked = forma::check(&self.confined.clone().with_observer(warnings.clone()), &self.input);
         let warnings = std::mem::take(&mut *warnings.0.lock().unwrap_or_else(PoisonError::into_inner));
-        let mut findings: Vec<Finding> = warnings.iter().map(|it| self.places.finding(it)).collect();
+        let mut findings: Vec<Finding> =
+            warnings.iter().map(|warning| self.places.finding(warning)).collect();
         match checked {
             Ok(Checked { evaluated: Some(evaluated), unchecked }) => {
                 // The values that stand in for lookups would be taken for edits.
@@ -172,7 +174,8 @@ impl Check<'_> {
     fn missing_schemas(&self, root: &Path) -> Option<String> {
         let file = root.join("PklProject");
         if !file.is_file() {
-            let needs_project = self.places.entry_module().addresses().any(|(it, _)| it.starts_with('@'));
+            let needs_project =
+                self.places.entry_module().addresses().any(|(address, _)| address.starts_with('@'));
             return needs_project
                 .then(|| "This file is not in a project. Run `formwork init` in its directory.".to_owned());
         }
@@ -193,12 +196,14 @@ impl Check<'_> {
         };
         let single = match error {
             LoadError::Invalid { diagnostics, .. } => {
-                return diagnostics.iter().map(|it| self.places.finding(it)).collect();
+                return diagnostics.iter().map(|found| self.places.finding(found)).collect();
             }
             LoadError::Eval(failure @ EvalError::Evaluation(error)) => {
                 let base = std::env::current_dir().ok();
                 match formwork_forma::Invalid::stopped(error, base.as_deref(), |_| None) {
-                    Some(located) => return located.found.iter().map(|it| self.places.finding(it)).collect(),
+                    Some(located) => {
+                        return located.found.iter().map(|found| self.places.finding(found)).collect();
+                    }
                     None => Diagnostic {
                         hint: error.shown_hint(),
                         detail: failure.detail(),
@@ -218,7 +223,7 @@ impl Check<'_> {
 }
 
 fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
-    std::iter::successors(Some(error), |it| it.source())
+    std::iter::successors(Some(error), |cause| cause.source())
         .map(ToString::to_string)
         .collect::<Vec<_>>()
         .join(": ")

@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Runtime};
 
 /// How long a server may take to connect, and to answer.
-const PATIENCE: Duration = Duration::from_secs(10);
+const SERVER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the server with the empty store is used again.
 const EMPTY_SERVER_AGE: Duration = Duration::from_secs(300);
 
@@ -44,7 +44,8 @@ impl Connection {
     fn open(connecting: BoxFuture<'_, Result<Session, SessionError>>) -> Result<Self, String> {
         let runtime =
             Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())?;
-        let Ok(session) = runtime.block_on(async { tokio::time::timeout(PATIENCE, connecting).await }) else {
+        let Ok(session) = runtime.block_on(async { tokio::time::timeout(SERVER_TIMEOUT, connecting).await })
+        else {
             runtime.shutdown_background();
             return Err("the server does not answer".to_owned());
         };
@@ -84,7 +85,7 @@ fn is_about_plugin(code: DiagnosticCode) -> bool {
     matches!(code, DiagnosticCode::UnknownType | DiagnosticCode::TypeUnavailable)
 }
 
-enum Answer {
+enum ServerValidation {
     /// The forma has these errors.
     Invalid(Vec<Detail>),
     /// How it differs from the state, and the state's stacks if it has drifted.
@@ -103,16 +104,16 @@ impl Check<'_> {
         let mut failure = None;
         if self.job.settings.live_state && is_whole {
             match self.job.live_failure.clone().map_or_else(|| self.answer(forma, true), Err) {
-                Ok(Answer::Valid(found, stacks)) => {
-                    if found.iter().any(|it| it.drift.is_some()) {
+                Ok(ServerValidation::Valid(found, stacks)) => {
+                    if found.iter().any(|divergence| divergence.drift.is_some()) {
                         // The fixes take several more evaluations.
                         send([findings.clone(), self.live_findings(forma, &found, None)].concat(), None);
                     }
                     findings.extend(self.live_findings(forma, &found, Some(stacks)));
                     return send(findings, None);
                 }
-                Ok(Answer::Invalid(details)) => {
-                    findings.extend(details.iter().map(|it| self.places.finding(&diagnostic(it))));
+                Ok(ServerValidation::Invalid(details)) => {
+                    findings.extend(details.iter().map(|detail| self.places.finding(&diagnostic(detail))));
                     return send(findings, None);
                 }
                 Err(reason) => {
@@ -123,9 +124,9 @@ impl Check<'_> {
             }
         }
         match self.answer(forma, false) {
-            Ok(Answer::Valid(..)) => {}
-            Ok(Answer::Invalid(details)) => {
-                findings.extend(details.iter().map(|it| self.without_state(forma, it)));
+            Ok(ServerValidation::Valid(..)) => {}
+            Ok(ServerValidation::Invalid(details)) => {
+                findings.extend(details.iter().map(|detail| self.without_state(forma, detail)));
             }
             Err(reason) => {
                 let message = format!("References and the rules of types are not checked: {reason}");
@@ -154,27 +155,28 @@ impl Check<'_> {
         }
     }
 
-    fn answer(&self, forma: &Forma, is_live: bool) -> Result<Answer, String> {
+    fn answer(&self, forma: &Forma, is_live: bool) -> Result<ServerValidation, String> {
         if is_live {
             let connection = Connection::open(Session::connect(&self.unconfined, Need::Read))?;
             return self.ask(&connection, forma, true);
         }
         let mut kept = self.job.empty_server.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let connection = match kept.take().filter(|it| it.opened.elapsed() < EMPTY_SERVER_AGE) {
+        let connection = match kept.take().filter(|connection| connection.opened.elapsed() < EMPTY_SERVER_AGE)
+        {
             Some(connection) => connection,
             None => Connection::open(Session::stateless(&self.confined))?,
         };
         let answer = self.ask(&connection, forma, false);
         // The next check must see a plugin that is installed meanwhile.
-        let lacks_plugin = |it: &Detail| is_about_plugin(diagnostic(it).code);
-        if !matches!(&answer, Ok(Answer::Invalid(details)) if details.iter().any(lacks_plugin)) {
+        let lacks_plugin = |detail: &Detail| is_about_plugin(diagnostic(detail).code);
+        if !matches!(&answer, Ok(ServerValidation::Invalid(details)) if details.iter().any(lacks_plugin)) {
             *kept = Some(connection);
         }
         answer
     }
 
-    fn ask(&self, connection: &Connection, forma: &Forma, is_live: bool) -> Result<Answer, String> {
-        let client = connection.session.client().clone().with_timeout(Some(PATIENCE));
+    fn ask(&self, connection: &Connection, forma: &Forma, is_live: bool) -> Result<ServerValidation, String> {
+        let client = connection.session.client().clone().with_timeout(Some(SERVER_TIMEOUT));
         // One empty server answers for all projects.
         let client = client.with_provider_versions(&self.unconfined.provider_versions());
         let cancelled = async {
@@ -190,9 +192,14 @@ impl Check<'_> {
         })
     }
 
-    async fn request(&self, client: &Client, forma: &Forma, is_live: bool) -> Result<Answer, String> {
+    async fn request(
+        &self,
+        client: &Client,
+        forma: &Forma,
+        is_live: bool,
+    ) -> Result<ServerValidation, String> {
         let body = json!(GraphForma {
-            project_id: self.job.settings.project_id.clone().filter(|_| is_live),
+            project_id: if is_live { self.job.settings.project_id.clone() } else { None },
             forma: wire::write(forma),
             places: Some(wire::Places::of(&forma.source_map).to_json()),
         });
@@ -200,17 +207,18 @@ impl Check<'_> {
         let answer = match client.request(HttpMethod::Post, "/commands/graph", query, Some(&body)).await {
             Ok(answer) => answer.body.unwrap_or_default(),
             Err(error) => {
-                let details = error.api().map(|it| it.body.known_meta().details).unwrap_or_default();
+                let details =
+                    error.api().map(|refusal| refusal.body.known_meta().details).unwrap_or_default();
                 return if details.is_empty() {
                     Err(request_failure(&error))
                 } else {
-                    Ok(Answer::Invalid(details))
+                    Ok(ServerValidation::Invalid(details))
                 };
             }
         };
         let found = decode::<LastSync>(&answer).map_err(|error| error.to_string())?.divergences;
-        if found.iter().all(|it| it.drift.is_none()) {
-            return Ok(Answer::Valid(found, Stacks::default()));
+        if found.iter().all(|divergence| divergence.drift.is_none()) {
+            return Ok(ServerValidation::Valid(found, Stacks::default()));
         }
         let entries: Vec<StateEntry> = self.list(client, "/state").await?;
         let applied = |stack: StackOutputs| {
@@ -221,15 +229,20 @@ impl Check<'_> {
         };
         let stacks: Vec<StackOutputs> = self.list(client, "/outputs").await?;
         let unseen = self.unseen_environments(&stacks);
-        Ok(Answer::Valid(found, Stacks { applied: stacks.into_iter().map(applied).collect(), unseen }))
+        Ok(ServerValidation::Valid(
+            found,
+            Stacks { applied: stacks.into_iter().map(applied).collect(), unseen },
+        ))
     }
 
     /// The project's other environments that have none of these stacks.
     fn unseen_environments(&self, stacks: &[StackOutputs]) -> Vec<String> {
         let Ok(Some(project)) = self.unconfined.project() else { return Vec::new() };
-        let own = stacks.iter().filter(|it| it.source_project.as_deref() == Some(project.id()));
-        let seen: Vec<&str> =
-            own.filter_map(|it| it.source_environment.as_deref()).chain(project.environment()).collect();
+        let own = stacks.iter().filter(|declared| declared.source_project.as_deref() == Some(project.id()));
+        let seen: Vec<&str> = own
+            .filter_map(|declared| declared.source_environment.as_deref())
+            .chain(project.environment())
+            .collect();
         project.environments().into_iter().filter(|name| !seen.contains(&name.as_str())).collect()
     }
 
@@ -248,29 +261,30 @@ impl Check<'_> {
 /// Whether a forma refers to a stack or a target that it does not declare.
 fn refers_outside(forma: &Forma) -> bool {
     fn names_other(value: &serde_json::Value, forma: &Forma) -> bool {
-        let is_other = |stack: &str| forma.stacks.iter().all(|it| *it.label != *stack);
+        let is_other = |stack: &str| forma.stacks.iter().all(|declared| *declared.label != *stack);
         match value {
-            serde_json::Value::Array(items) => items.iter().any(|it| names_other(it, forma)),
+            serde_json::Value::Array(items) => items.iter().any(|item| names_other(item, forma)),
             serde_json::Value::Object(members) => {
                 // The references within a string are encoded, so any may.
                 members.contains_key("$template")
-                    || members.get("$stack").and_then(|it| it.as_str()).is_some_and(is_other)
-                    || members.values().any(|it| names_other(it, forma))
+                    || members.get("$stack").and_then(|name| name.as_str()).is_some_and(is_other)
+                    || members.values().any(|member| names_other(member, forma))
             }
             _ => false,
         }
     }
-    let has_other_target = (forma.resources.iter()).any(|it| {
-        !it.target.as_str().is_empty() && forma.targets.iter().all(|target| target.label != it.target)
+    let has_other_target = (forma.resources.iter()).any(|resource| {
+        !resource.target.as_str().is_empty()
+            && forma.targets.iter().all(|target| target.label != resource.target)
     });
     let names_known = !forma.known_stacks.is_empty() || !forma.known_targets.is_empty();
     names_known || has_other_target || names_other(&wire::write(forma), forma)
 }
 
 fn diagnostic(detail: &Detail) -> Diagnostic {
-    let place = |it: &SourcePlace| {
-        let SourcePlace { line, column, end_line, end_column, .. } = *it;
-        Some(Place { file: it.file.as_deref()?.into(), line, column, end_line, end_column })
+    let place = |source: &SourcePlace| {
+        let SourcePlace { line, column, end_line, end_column, .. } = *source;
+        Some(Place { file: source.file.as_deref()?.into(), line, column, end_line, end_column })
     };
     let own = detail.line.zip(detail.column).and_then(|(line, column)| {
         let end_line = detail.end_line.unwrap_or(line);
@@ -282,5 +296,8 @@ fn diagnostic(detail: &Detail) -> Diagnostic {
     diagnostic.hint.clone_from(&detail.hint);
     diagnostic
         .set_released_notes(detail.notes.iter().filter(|note| SourceLine::of_note(note).is_none()).cloned());
-    detail.related.iter().fold(diagnostic, |all, it| all.related(it.message.as_str(), place(&it.place)))
+    detail
+        .related
+        .iter()
+        .fold(diagnostic, |all, related| all.related(related.message.as_str(), place(&related.place)))
 }

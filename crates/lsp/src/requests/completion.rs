@@ -54,7 +54,8 @@ impl Requests<'_> {
     pub(super) fn resolve(&self, item: CompletionItem) -> CompletionItem {
         let finished = || {
             let Unread { position, address, revision } = Unread::deserialize(item.data.as_ref()?).ok()?;
-            let (document, view, offset) = self.at(&position).filter(|(it, ..)| it.revision == revision)?;
+            let (document, view, offset) =
+                self.at(&position).filter(|(document, ..)| document.revision == revision)?;
             let Some(CompletionItemTextEdit::TextEdit(edit)) = &item.text_edit else { return None };
             let text = document.module.text();
             let found = pkl_analysis::finish(&view, &document.module, offset, &address)?;
@@ -87,7 +88,7 @@ impl Requests<'_> {
                 new_text: clause.replace('\n', line_end),
             }]
         };
-        let explanation = Some(explanation(&item.description)).filter(|it| !it.is_empty());
+        let explanation = Some(explanation(&item.description)).filter(|text| !text.is_empty());
         CompletionItem {
             kind: Some(kind(item.kind)),
             tags: is_deprecated(&item.description).then(|| vec![CompletionItemTag::Deprecated]),
@@ -98,7 +99,7 @@ impl Requests<'_> {
                     Documentation::String(text)
                 }
             }),
-            detail: Some(item.description.signature).filter(|it| !it.is_empty()),
+            detail: Some(item.description.signature).filter(|text| !text.is_empty()),
             insert_text_format: is_snippet.then_some(InsertTextFormat::Snippet),
             text_edit: Some(CompletionItemTextEdit::TextEdit(TextEdit { range: replaced, new_text })),
             additional_text_edits: item.import.map(import),

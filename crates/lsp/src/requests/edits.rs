@@ -16,24 +16,30 @@ fn split_mark(text: &str) -> (&str, &str) {
 impl Requests<'_> {
     /// `None` if the text has syntax errors. It keeps its line ends.
     pub(super) fn formatting(&self, uri: &Uri) -> Option<Vec<TextEdit>> {
-        let text = self.documents.get(uri).filter(|it| it.is_exact())?.module.text();
+        let text = self.documents.get(uri).filter(|document| document.is_exact())?.module.text();
         let (mark, source) = split_mark(text.as_str());
         let formatted = pkl_format::format(source).ok()?.replace("\r\n", "\n").replace('\n', text.line_end());
         Some(edits(text, &format!("{mark}{formatted}")))
     }
 
     pub(super) fn fixes(&self, params: &CodeActionParams) -> Vec<Value> {
-        let Some(file) = self.documents.get(&params.text_document.uri).and_then(|it| it.path.as_ref()) else {
+        let Some(file) =
+            self.documents.get(&params.text_document.uri).and_then(|document| document.path.as_ref())
+        else {
             return Vec::new();
         };
-        let is_near = |it: &&Finding| {
-            it.range.start.line <= params.range.end.line && params.range.start.line <= it.range.end.line
+        let is_near = |finding: &&Finding| {
+            finding.range.start.line <= params.range.end.line
+                && params.range.start.line <= finding.range.end.line
         };
         let mut offered = Vec::new();
         let mut actions = Vec::new();
         for finding in self.published.in_file(file).filter(is_near) {
             for fix in &finding.fixes {
-                let Some(edit) = self.edit(fix).filter(|_| !offered.contains(&fix)) else { continue };
+                let Some(edit) = self.edit(fix) else { continue };
+                if offered.contains(&fix) {
+                    continue;
+                }
                 offered.push(fix);
                 let diagnostics = [diagnostic(self.documents, finding)];
                 actions.push(json!({ "title": fix.title, "kind": "quickfix", "diagnostics": diagnostics, "edit": edit }));
@@ -59,7 +65,7 @@ impl Requests<'_> {
             }
             let uri = self.documents.uri_of(path);
             let edits = edits(&text, &format!("{mark}{after}"));
-            versioned.push(json!({ "textDocument": { "uri": uri, "version": open.map(|it| it.version) }, "edits": edits }));
+            versioned.push(json!({ "textDocument": { "uri": uri, "version": open.map(|document| document.version) }, "edits": edits }));
             plain.insert(uri.0, json!(edits));
         }
         Some(if self.abilities.versioned_edits {

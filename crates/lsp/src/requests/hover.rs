@@ -28,17 +28,19 @@ pub(super) fn markup(is_markdown: bool, text: &str) -> MarkupContent {
 }
 
 pub(super) fn is_deprecated(description: &Description) -> bool {
-    description.annotations.iter().any(|it| it.name == "Deprecated")
+    description.annotations.iter().any(|annotation| annotation.name == "Deprecated")
 }
 
 /// The documentation, the default and the hints, as paragraphs.
 pub(super) fn explanation(description: &Description) -> String {
     let mut paragraphs: Vec<String> = description.documentation.iter().cloned().collect();
-    paragraphs.extend(description.is_required.then(|| "Required.".to_owned()));
-    let is_secret = |it: &Annotation| {
-        it.name == "Sensitive" && it.get("value") != Some("false")
-            || is_set(it, "opaque")
-            || is_set(it, "writeOnly") && !is_set(it, "notSecret")
+    if description.is_required {
+        paragraphs.push("Required.".to_owned());
+    }
+    let is_secret = |annotation: &Annotation| {
+        annotation.name == "Sensitive" && annotation.get("value") != Some("false")
+            || is_set(annotation, "opaque")
+            || is_set(annotation, "writeOnly") && !is_set(annotation, "notSecret")
     };
     let is_property =
         !description.signature.starts_with("class ") && !description.signature.starts_with("function ");
@@ -47,7 +49,7 @@ pub(super) fn explanation(description: &Description) -> String {
     {
         paragraphs.push("Secret: its value is never shown.".to_owned());
     } else {
-        paragraphs.extend(description.default.iter().map(|it| format!("Default: `` {it} ``")));
+        paragraphs.extend(description.default.iter().map(|default| format!("Default: `` {default} ``")));
     }
     paragraphs.extend(description.annotations.iter().flat_map(hints));
     paragraphs.join("\n\n")
@@ -58,12 +60,14 @@ fn is_set(annotation: &Annotation, property: &str) -> bool {
 }
 
 fn hints(annotation: &Annotation) -> Vec<String> {
-    let text = |property| annotation.get(property).and_then(|it| it.strip_prefix('"')?.strip_suffix('"'));
+    let text = |property| annotation.get(property).and_then(|code| code.strip_prefix('"')?.strip_suffix('"'));
     match annotation.name.as_str() {
         "Deprecated" => {
-            vec![text("message").map_or("Deprecated.".to_owned(), |it| format!("Deprecated: {it}"))]
+            vec![text("message").map_or("Deprecated.".to_owned(), |message| format!("Deprecated: {message}"))]
         }
-        "ResourceHint" => text("type").map(|it| format!("Resource type `{it}`.")).into_iter().collect(),
+        "ResourceHint" => {
+            text("type").map(|type_name| format!("Resource type `{type_name}`.")).into_iter().collect()
+        }
         "ConfigFieldHint" if annotation.get("createOnly") == Some("false") => Vec::new(),
         "ConfigFieldHint" => vec!["Create-only: changing it replaces the target.".to_owned()],
         _ => [

@@ -11,14 +11,14 @@ impl Requests<'_> {
         let document = self.documents.get(uri)?;
         let outline = pkl_analysis::outline(&document.module);
         if self.abilities.nested_symbols {
-            return Some(outline.iter().map(|it| nested(document, it)).collect());
+            return Some(outline.iter().map(|symbol| nested(document, symbol)).collect());
         }
         let mut flat = Vec::new();
-        let mut open = outline.iter().rev().map(|it| (it, "")).collect::<Vec<_>>();
+        let mut open = outline.iter().rev().map(|symbol| (symbol, "")).collect::<Vec<_>>();
         while let Some((symbol, container)) = open.pop() {
             let location = json!({ "uri": uri, "range": range(document.module.text(), symbol.span) });
             flat.push(json!({ "name": symbol.name, "kind": kind(symbol), "location": location, "containerName": container }));
-            open.extend(symbol.children.iter().rev().map(|it| (it, symbol.name.as_str())));
+            open.extend(symbol.children.iter().rev().map(|child| (child, symbol.name.as_str())));
         }
         Some(flat)
     }
@@ -32,7 +32,7 @@ fn nested(document: &Document, symbol: &Symbol) -> Value {
         "kind": kind(symbol),
         "range": range(text, symbol.span),
         "selectionRange": range(text, symbol.name_span),
-        "children": symbol.children.iter().map(|it| nested(document, it)).collect::<Value>(),
+        "children": symbol.children.iter().map(|child| nested(document, child)).collect::<Value>(),
     })
 }
 

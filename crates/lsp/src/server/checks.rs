@@ -61,15 +61,17 @@ impl Checks {
     }
 
     /// How long to wait for a message.
-    pub(super) fn patience(&self) -> Duration {
-        let due = self.due.filter(|_| self.running.is_none());
+    pub(super) fn wait_time(&self) -> Duration {
+        let due = if self.running.is_none() { self.due } else { None };
         due.map_or(POLL, |due| due.saturating_duration_since(Instant::now()))
     }
 
     pub(super) fn stop(&mut self) {
         self.cancel();
         let began = Instant::now();
-        while self.running.as_ref().is_some_and(|(_, it)| !it.is_finished()) && began.elapsed() < GRACE {
+        while self.running.as_ref().is_some_and(|(_, thread)| !thread.is_finished())
+            && began.elapsed() < GRACE
+        {
             thread::sleep(Duration::from_millis(5));
         }
     }
@@ -97,8 +99,11 @@ impl Server {
             return;
         }
         let digest = self.projects_digest();
-        let has_changed =
-            self.checks.polled.replace((Instant::now(), digest)).is_some_and(|(_, it)| it != digest);
+        let has_changed = self
+            .checks
+            .polled
+            .replace((Instant::now(), digest))
+            .is_some_and(|(_, previous)| previous != digest);
         if has_changed
             || self.settings.live_state && self.checks.ended.is_some_and(|at| at.elapsed() > LIVE_INTERVAL)
         {
@@ -108,8 +113,11 @@ impl Server {
 
     /// The projects of the open documents.
     fn roots(&self) -> BTreeSet<PathBuf> {
-        let files = self.documents.latest_first().into_iter().filter_map(|it| it.path.as_deref());
-        files.filter(|path| path.iter().all(|it| it != schemas::DIRECTORY)).map(root_of).collect()
+        let files = self.documents.latest_first().into_iter().filter_map(|document| document.path.as_deref());
+        files
+            .filter(|path| path.iter().all(|component| component != schemas::DIRECTORY))
+            .map(root_of)
+            .collect()
     }
 
     fn projects_digest(&self) -> u64 {
@@ -119,7 +127,7 @@ impl Server {
             let mut context = self.context.clone();
             let project = Project::select(Some(&root), self.settings.environment.as_deref());
             context.project = project.map(|found| found.map(Arc::new));
-            let given: Vec<_> = self.settings.var_files.iter().map(|it| root.join(it)).collect();
+            let given: Vec<_> = self.settings.var_files.iter().map(|file| root.join(file)).collect();
             for file in context.var_files(&given) {
                 written(&file).hash(&mut hasher);
             }
@@ -129,7 +137,8 @@ impl Server {
 
     /// Warns once of each configured entry that no open project has.
     fn warn_of_missing_entries(&mut self) -> io::Result<()> {
-        let roots: Vec<_> = self.roots().into_iter().filter(|it| it.join("PklProject").is_file()).collect();
+        let roots: Vec<_> =
+            self.roots().into_iter().filter(|root| root.join("PklProject").is_file()).collect();
         let Some(root) = roots.first() else { return Ok(()) };
         for entry in &self.settings.entries {
             if roots.iter().any(|root| root.join(entry).is_file()) {
@@ -150,20 +159,24 @@ impl Server {
         let mut entries = Vec::new();
         let mut roots = BTreeSet::new();
         for document in self.documents.latest_first() {
-            let is_own = |path: &&PathBuf| path.iter().all(|it| it != schemas::DIRECTORY);
+            let is_own = |path: &&PathBuf| path.iter().all(|component| component != schemas::DIRECTORY);
             let Some(path) = document.path.as_ref().filter(is_own) else { continue };
             let root = root_of(path);
             let mut files = Vec::from_iter(document.module.base().map(|_| path.clone()));
             if roots.insert(root.clone()) {
                 let default = self.settings.entries.is_empty().then(|| PathBuf::from("main.pkl"));
-                let named = self.settings.entries.iter().chain(&default).map(|it| root.join(it));
-                files.extend(named.map(|it| formwork_client::files::normal(&it)).filter(|it| it.is_file()));
+                let named = self.settings.entries.iter().chain(&default).map(|file| root.join(file));
+                files.extend(
+                    named.map(|file| formwork_client::files::normal(&file)).filter(|file| file.is_file()),
+                );
             }
             for file in files {
                 if entries.len() < MAX_ENTRIES && !entries.contains(&file) {
                     let view = self.workspace.view(&self.documents, document);
                     let module = file_uri(&file).ok().and_then(|uri| view.import(&uri, &uri));
-                    entries.extend(module.is_some_and(|it| view.is_forma(it)).then_some(file));
+                    if module.is_some_and(|module| view.is_forma(module)) {
+                        entries.push(file);
+                    }
                 }
             }
         }

@@ -85,7 +85,8 @@ pub fn serve(
     let sender = events.clone();
     thread::Builder::new().name("lsp-input".to_owned()).spawn(move || {
         // An input that fails has ended too.
-        let _ = wire::read_all(BufReader::new(input), |it| sender.send(Event::Received(it)).is_ok());
+        let _ =
+            wire::read_all(BufReader::new(input), |message| sender.send(Event::Received(message)).is_ok());
         let _ = sender.send(Event::InputEnded);
     })?;
     let run = move || {
@@ -114,8 +115,8 @@ pub fn serve(
 /// Whether a document is Pkl, by its language or its name. Any other is read from disk when it is needed.
 fn is_pkl(document: &Value) -> bool {
     let path = document["uri"].as_str().and_then(path_of).unwrap_or_default();
-    document["languageId"].as_str().is_none_or(|it| it.eq_ignore_ascii_case("pkl"))
-        || path.extension().is_some_and(|it| it == "pkl")
+    document["languageId"].as_str().is_none_or(|language| language.eq_ignore_ascii_case("pkl"))
+        || path.extension().is_some_and(|extension| extension == "pkl")
         || path.ends_with("PklProject")
 }
 
@@ -135,11 +136,15 @@ impl From<io::Error> for Failure {
 impl Server {
     fn run(&mut self, events: &Receiver<Event>) -> io::Result<()> {
         loop {
-            let handled = match events.recv_timeout(self.checks.patience()) {
+            let handled = match events.recv_timeout(self.checks.wait_time()) {
                 Err(RecvTimeoutError::Disconnected) | Ok(Event::InputEnded) => return Ok(()),
-                Ok(Event::Received(Incoming::Notification(it))) if it.method == "exit" => return Ok(()),
-                Ok(Event::Received(Incoming::Notification(it))) => {
-                    guarded(|| self.notification(it)).inspect_err(|_| self.documents.doubt_all())
+                Ok(Event::Received(Incoming::Notification(notification)))
+                    if notification.method == "exit" =>
+                {
+                    return Ok(());
+                }
+                Ok(Event::Received(Incoming::Notification(notification))) => {
+                    guarded(|| self.notification(notification)).inspect_err(|_| self.documents.doubt_all())
                 }
                 Ok(Event::Received(Incoming::Request(request))) => Ok(self.request(request)?),
                 Ok(Event::Received(Incoming::Unreadable(id, failure))) => {
@@ -260,7 +265,7 @@ impl Server {
                 TextDocumentContentChangeEvent::TextDocumentContentChangePartial(part) => {
                     let before = Text::new(text.as_str());
                     let [start, end] =
-                        [part.range.start, part.range.end].map(|it| offset(&before, it) as usize);
+                        [part.range.start, part.range.end].map(|position| offset(&before, position) as usize);
                     text.replace_range(start..end.max(start), &part.text);
                 }
             }
@@ -276,7 +281,7 @@ impl Server {
         let path = path_of(&uri.0);
         self.published.outdate(path.as_deref());
         self.checks.schedule();
-        self.documents.set(uri.clone(), version, text, path.and_then(|it| self.workspace.origin(&it)));
+        self.documents.set(uri.clone(), version, text, path.and_then(|path| self.workspace.origin(&path)));
         let Some(document) = self.documents.get(uri) else { return Ok(()) };
         self.published.send_document(&mut self.output, &self.documents, document)
     }

@@ -59,8 +59,8 @@ fn project() -> (tempfile::TempDir, PathBuf, Editor) {
     for (name, text) in [("PklProject", PROJECT), ("garden.pkl", GARDEN), ("../outside.txt", "canary")] {
         fs::write(root.join(name), text).expect("written");
     }
-    let ((server_reads, editor_writes), (editor_reads, server_writes)) =
-        (std::io::pipe().expect("a pipe"), std::io::pipe().expect("a pipe"));
+    let (server_reads, editor_writes) = std::io::pipe().expect("a pipe");
+    let (editor_reads, server_writes) = std::io::pipe().expect("a pipe");
     std::thread::spawn(|| {
         formwork_lsp::serve(Context::new(Arc::new(Silent)), Settings::default(), server_reads, server_writes)
     });
@@ -108,7 +108,7 @@ fn an_unsaved_import_counts() {
     assert!(message(&editor.checked(&main)[0]).starts_with("Expected value of type `String`"));
     editor.edit(&main.with_file_name("garden.pkl"), &GARDEN.replace("name: String", "name: Int"));
     let found = editor.checked(&main);
-    assert!(found.iter().all(|it| it["severity"] != 1), "{found:?}");
+    assert!(found.iter().all(|diagnostic| diagnostic["severity"] != 1), "{found:?}");
 }
 
 #[test]
@@ -207,10 +207,10 @@ fn a_description_has_no_secret_no_image_and_no_endless_type() {
     editor.edit(&main, &text);
     let items = editor.at("completion", &main, &json!({ "line": 6, "character": 5 }));
     let items = items["items"].as_array().expect("items");
-    let item = |label: &str| items.iter().find(|it| it["label"] == label).expect(label);
+    let item = |label: &str| items.iter().find(|item| item["label"] == label).expect(label);
     let expected = "!\u{200b}[logo](logo.png)\n\nSecret: its value is never shown.";
     assert_eq!(item("key")["documentation"]["value"], expected);
-    assert!(item("wide")["detail"].as_str().is_some_and(|it| it.len() < 20_000));
+    assert!(item("wide")["detail"].as_str().is_some_and(|detail| detail.len() < 20_000));
 }
 
 #[test]

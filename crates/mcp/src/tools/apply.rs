@@ -1,7 +1,7 @@
 //! `apply`: starts a kept plan once the person has agreed, or submits it for review.
 
-use super::{Call, Outcome, operations};
-use crate::consent::Answer;
+use super::{Call, ToolOutcome, operations};
+use crate::consent::ConsentAnswer;
 use crate::plans::{self, KeptPlan, Stage};
 use crate::{Failure, Get, Job, limit};
 use formwork_api::view::FormaResult;
@@ -19,7 +19,7 @@ pub(super) struct Apply {
     plan_id: String,
 }
 
-pub(super) async fn run(call: &Call<'_>, Apply { plan_id }: Apply) -> Result<Outcome, Failure> {
+pub(super) async fn run(call: &Call<'_>, Apply { plan_id }: Apply) -> Result<ToolOutcome, Failure> {
     let plan = call.state.plans.get(&plan_id)?;
     let mut stage = plan.stage.lock().await;
     if matches!(*stage, Stage::Planned | Stage::Asked(_))
@@ -33,11 +33,15 @@ pub(super) async fn run(call: &Call<'_>, Apply { plan_id }: Apply) -> Result<Out
         Stage::Started(None) | Stage::Planned | Stage::Asked(_) => json!({ "status": "no_changes" }),
     };
     let has_failed = matches!(document["status"].as_str(), Some("failed" | "canceled" | "rejected"));
-    Ok(if has_failed { Outcome::Failed(document) } else { Outcome::Document(document) })
+    Ok(if has_failed { ToolOutcome::Failed(document) } else { ToolOutcome::Document(document) })
 }
 
 /// Starts or submits a plan. Returns the outcome if it did neither.
-async fn advance(call: &Call<'_>, plan: &KeptPlan, stage: &mut Stage) -> Result<Option<Outcome>, Failure> {
+async fn advance(
+    call: &Call<'_>,
+    plan: &KeptPlan,
+    stage: &mut Stage,
+) -> Result<Option<ToolOutcome>, Failure> {
     let Some(text) = &plan.text else {
         return Err(Failure::invalid("This plan cannot be applied.")
             .hint("fix its `refusals`, and call `plan` again"));
@@ -46,7 +50,9 @@ async fn advance(call: &Call<'_>, plan: &KeptPlan, stage: &mut Stage) -> Result<
         return Ok(None);
     }
     let allowed = &call.state.options.stacks;
-    if let Some(what) = plans::beyond(&plan.result, allowed).filter(|_| !allowed.is_empty()) {
+    if !allowed.is_empty()
+        && let Some(what) = plans::change_outside_stacks(&plan.result, allowed)
+    {
         let message =
             format!("The plan changes {what}. This server may change only `{}`.", allowed.join("`, `"));
         let hint = plan.command.as_ref().map(|command| format!("the person can run `{command}`"));
@@ -58,41 +64,41 @@ async fn advance(call: &Call<'_>, plan: &KeptPlan, stage: &mut Stage) -> Result<
         return Ok(None);
     }
     let consent = &call.state.consent;
-    let answer = if let Some(answer) = consent.brought(call.request, plan, stage)? {
+    let answer = if let Some(answer) = consent.answer_from_call(call.request, plan, stage)? {
         answer
     } else {
-        demand_applicable(call, text).await?;
+        ensure_applicable(call, text).await?;
         consent.ask(call.context, plan, stage).await?
     };
     let document = match answer {
-        Answer::Yes => {
+        ConsentAnswer::Yes => {
             let result: FormaResult = call.job(Job::Start(text.clone())).await?.decode()?;
             *stage = Stage::Started(result.command_id);
             return Ok(None);
         }
-        Answer::Pending(question) => return Ok(Some(Outcome::Question(question))),
-        Answer::No(reason) => json!({
+        ConsentAnswer::Pending(question) => return Ok(Some(ToolOutcome::Question(question))),
+        ConsentAnswer::No(reason) => json!({
             "status": "declined",
             "next": format!("{reason} Nothing was applied. Do not try another way; ask the person what they want."),
         }),
-        Answer::Unasked => json!({
+        ConsentAnswer::Unasked => json!({
             "status": "not_applied",
             "command": plan.command,
             "next": "This client cannot ask the person, so nothing was applied. Give them `command` to run in the project. \
                      Do not run it yourself.",
         }),
     };
-    Ok(Some(Outcome::Document(limit::without_empty(document))))
+    Ok(Some(ToolOutcome::Document(limit::without_empty(document))))
 }
 
 /// Fails if the plan would be refused now, so that the person is not asked in vain.
-async fn demand_applicable(call: &Call<'_>, text: &str) -> Result<(), Failure> {
+async fn ensure_applicable(call: &Call<'_>, text: &str) -> Result<(), Failure> {
     let FormaResult { plan, .. } = call.job(Job::Preview(text.to_owned())).await?.decode()?;
     if let Some(refusal) = plan.refusals.into_iter().next() {
         let errors = refusal.known_meta().details;
         return Err(Failure { code: refusal.code, message: refusal.message, errors, ..Failure::default() });
     }
-    if plan.warnings.iter().any(|it| it.precise_code() == Some(ErrorCode::NeedsApproval.as_str())) {
+    if plan.warnings.iter().any(|warning| warning.precise_code() == Some(ErrorCode::NeedsApproval.as_str())) {
         return Err(Failure::new(WireCode::PlanOutdated, "A stack of this plan now requires approval."));
     }
     Ok(())

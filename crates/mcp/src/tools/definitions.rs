@@ -167,7 +167,11 @@ const TOOLS: &[Tool] = &[
 
 /// The tools as `tools/list` returns them.
 pub(crate) fn list(allow_apply: bool) -> Value {
-    TOOLS.iter().filter(|it| allow_apply || it.name != "apply").map(|it| it.definition(allow_apply)).collect()
+    TOOLS
+        .iter()
+        .filter(|tool| allow_apply || tool.name != "apply")
+        .map(|tool| tool.definition(allow_apply))
+        .collect()
 }
 
 impl Tool {

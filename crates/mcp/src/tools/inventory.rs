@@ -21,7 +21,9 @@ pub(super) struct Query {
 }
 
 pub(super) async fn list(call: &Call<'_>, Query { query, offset }: Query) -> Result<Value, Failure> {
-    let Some(query) = query.filter(|it| !it.trim().is_empty()) else { return overview(call, offset).await };
+    let Some(query) = query.filter(|query| !query.trim().is_empty()) else {
+        return overview(call, offset).await;
+    };
     // One more than a page shows whether the list goes on.
     let most = (PAGE + 1).to_string();
     let skipped = offset.to_string();
@@ -29,27 +31,30 @@ pub(super) async fn list(call: &Call<'_>, Query { query, offset }: Query) -> Res
     let requests = vec![Get::new("/resources/summary", &search), all_formations()];
     let (found, formations): (Vec<FormaResource>, Option<Page<Formation>>) =
         call.job(Job::Read(requests)).await?.decode()?;
-    let only_stack = query.trim().strip_prefix("stack:").map(|it| it.trim_matches('"'));
-    if let Some(name) = only_stack.filter(|_| found.is_empty())
+    let only_stack = query.trim().strip_prefix("stack:").map(|name| name.trim_matches('"'));
+    if let Some(name) = only_stack
+        && found.is_empty()
         && let Some(formation) = formation(call, name).await?
     {
-        let entry = |it: &StateEntry| {
-            limit::without_empty(json!({ "address": it.address, "target": it.target, "id": it.id }))
+        let entry = |entry: &StateEntry| {
+            limit::without_empty(json!({ "address": entry.address, "target": entry.target, "id": entry.id }))
         };
         let entries = of_formation(call, &formation, None).await?.iter().map(entry).collect();
         return Ok(limit::page_of(json!({}), "resources", entries, offset));
     }
     let is_partial =
-        formations.is_some_and(|it| !it.data.is_empty()) && (only_stack.is_none() || found.is_empty());
+        formations.is_some_and(|page| !page.data.is_empty()) && (only_stack.is_none() || found.is_empty());
     let note =
         "Formations were not searched. The query `stack:NAME`, with no other term, lists one's resources.";
     let head = limit::without_empty(json!({ "note": is_partial.then_some(note) }));
     let total = (found.len() <= PAGE).then(|| offset.saturating_add(found.len()));
-    let entry = |it: &FormaResource| {
-        let address = format!("{}/{}/{}", it.stack, it.type_name, it.label);
-        limit::without_empty(json!({ "address": address, "target": it.target, "id": it.native_id }))
+    let entry = |resource: &FormaResource| {
+        let address = format!("{}/{}/{}", resource.stack, resource.type_name, resource.label);
+        limit::without_empty(
+            json!({ "address": address, "target": resource.target, "id": resource.native_id }),
+        )
     };
-    Ok(limit::page(head, "resources", found.iter().take(PAGE).map(entry), (offset, total)))
+    Ok(limit::page(head, "resources", found.iter().take(PAGE).map(entry), offset, total))
 }
 
 #[derive(Deserialize)]
@@ -69,10 +74,10 @@ fn no_such_stack() -> Failure {
 }
 
 /// Fails if the caller may list stacks, and no stack or formation has this name.
-pub(super) async fn demand_stack(call: &Call<'_>, name: &str) -> Result<(), Failure> {
+pub(super) async fn ensure_stack_exists(call: &Call<'_>, name: &str) -> Result<(), Failure> {
     let stacks: Option<Vec<FormaStack>> =
         call.get(Get::new("/stacks", &[]).for_stack(name).optional()).await?;
-    if stacks.is_none_or(|all| all.iter().any(|it| it.label == name)) {
+    if stacks.is_none_or(|all| all.iter().any(|stack| stack.label == name)) {
         return Ok(());
     }
     formation(call, name).await?.map(drop).ok_or_else(no_such_stack)
@@ -82,14 +87,19 @@ async fn overview(call: &Call<'_>, offset: usize) -> Result<Value, Failure> {
     let requests = vec![Get::new("/stacks", &[]), Get::new("/targets", &[]).optional(), all_formations()];
     let (stacks, targets, formations): (Vec<FormaStack>, Option<Vec<FormaTarget>>, Option<Page<Formation>>) =
         call.job(Job::Read(requests)).await?.decode()?;
-    let targets = targets.iter().flatten().map(|it| json!({ "label": it.label, "namespace": it.namespace }));
-    let formations =
-        formations.iter().flat_map(|it| &it.data).map(|it| json!({ "name": it.name, "status": it.status }));
+    let targets = targets
+        .iter()
+        .flatten()
+        .map(|target| json!({ "label": target.label, "namespace": target.namespace }));
+    let formations = formations
+        .iter()
+        .flat_map(|page| &page.data)
+        .map(|formation| json!({ "name": formation.name, "status": formation.status }));
     let head =
         json!({ "targets": targets.collect::<Vec<_>>(), "formations": formations.collect::<Vec<_>>() });
-    let stack = |it: &FormaStack| {
+    let stack = |stack: &FormaStack| {
         limit::without_empty(
-            json!({ "stack": it.label, "resources": it.resources, "description": it.description }),
+            json!({ "stack": stack.label, "resources": stack.resources, "description": stack.description }),
         )
     };
     Ok(limit::page_of(limit::without_empty(head), "stacks", stacks.iter().map(stack).collect(), offset))
@@ -119,7 +129,7 @@ pub(super) async fn get(
 async fn formation(call: &Call<'_>, name: &str) -> Result<Option<Formation>, Failure> {
     let found: Option<Page<Formation>> =
         call.get(Get::new("/formations", &[("name", Some(name))]).optional()).await?;
-    Ok(found.into_iter().flat_map(|page| page.data).find(|it| it.name == name))
+    Ok(found.into_iter().flat_map(|page| page.data).find(|formation| formation.name == name))
 }
 
 /// A formation's resources, or the one with this logical id.
@@ -134,12 +144,13 @@ async fn of_formation(
 /// The resource with this logical id, in whichever formation has one.
 async fn in_any_formation(call: &Call<'_>, label: &str) -> Result<Option<StateEntry>, Failure> {
     let formations: Option<Page<Formation>> = call.get(all_formations()).await?;
-    let formations = formations.map(|it| it.data).unwrap_or_default();
-    let request = |it: &Formation| Get::new("/state", &[("formation_id", Some(&it.id))]).optional();
+    let formations = formations.map(|page| page.data).unwrap_or_default();
+    let request =
+        |formation: &Formation| Get::new("/state", &[("formation_id", Some(&formation.id))]).optional();
     let requests = formations.iter().map(request).collect();
     let all: Vec<Option<Vec<StateEntry>>> = call.job(Job::Read(requests)).await?.decode()?;
     let owners: Vec<&Formation> = (formations.iter().zip(&all))
-        .filter(|(_, entries)| entries.iter().flatten().any(|it| it.label == label))
+        .filter(|(_, entries)| entries.iter().flatten().any(|entry| entry.label == label))
         .map(|(formation, _)| formation)
         .collect();
     match owners[..] {
@@ -170,28 +181,28 @@ async fn entry(call: &Call<'_>, address: &str) -> Result<Value, Failure> {
     {
         found = Ok(vec![entry]);
     }
-    let it = found?.pop().ok_or_else(|| Failure::not_found("There is no resource with this address."))?;
+    let entry = found?.pop().ok_or_else(|| Failure::not_found("There is no resource with this address."))?;
     Ok(json!({
-        "address": it.address,
-        "id": it.id,
-        "target": it.target,
-        "status": it.status,
-        "deletion_policy": it.deletion_policy,
-        "properties": it.properties,
-        "outputs": it.attributes,
+        "address": entry.address,
+        "id": entry.id,
+        "target": entry.target,
+        "status": entry.status,
+        "deletion_policy": entry.deletion_policy,
+        "properties": entry.properties,
+        "outputs": entry.attributes,
     }))
 }
 
 /// The outputs of a stack, or the outputs and the resources of a formation.
 async fn outputs(call: &Call<'_>, stack: &str) -> Result<Value, Failure> {
     let all: Vec<StackOutputs> = call.get(Get::new("/outputs", &[]).for_stack(stack)).await?;
-    if let Some(it) = all.into_iter().find(|it| it.stack == stack) {
-        return Ok(json!({ "outputs": it.outputs, "secret": it.secret, "unavailable": it.unavailable }));
+    if let Some(own) = all.into_iter().find(|outputs| outputs.stack == stack) {
+        return Ok(json!({ "outputs": own.outputs, "secret": own.secret, "unavailable": own.unavailable }));
     }
     let formation = formation(call, stack).await?.ok_or_else(no_such_stack)?;
     let entries = of_formation(call, &formation, None).await?;
     let resources: Vec<String> =
-        entries.iter().map(|it| format!("{stack}/{}/{}", it.type_name, it.label)).collect();
+        entries.iter().map(|entry| format!("{stack}/{}/{}", entry.type_name, entry.label)).collect();
     Ok(json!({ "outputs": formation.outputs, "resources": resources }))
 }
 
@@ -205,22 +216,22 @@ pub(super) struct Blamed {
 pub(super) async fn blame(call: &Call<'_>, Blamed { address, offset }: Blamed) -> Result<Value, Failure> {
     let blame: Blame =
         call.get(Get::new("/blame", &[("address", Some(&address)), ("live", Some("true"))])).await?;
-    let properties = blame.properties.iter().map(|it| {
+    let properties = blame.properties.iter().map(|property| {
         limit::without_empty(json!({
-            "path": it.path,
-            "value": it.value,
-            "before": it.before,
-            "operation_id": it.operation_id,
-            "at": it.file.as_ref().zip(it.line).map(|(file, line)| format!("{file}:{line}")),
-            "reverted_drift": it.reverted_drift.then_some(true),
+            "path": property.path,
+            "value": property.value,
+            "before": property.before,
+            "operation_id": property.operation_id,
+            "at": property.file.as_ref().zip(property.line).map(|(file, line)| format!("{file}:{line}")),
+            "reverted_drift": property.reverted_drift.then_some(true),
         }))
     });
-    let operations = blame.operations.iter().map(|it| {
-        let about = it.provenance.clone().unwrap_or_default();
+    let operations = blame.operations.iter().map(|operation| {
+        let about = operation.provenance.clone().unwrap_or_default();
         limit::without_empty(json!({
-            "id": it.id,
-            "started": it.started_at,
-            "by": about.person.as_ref().unwrap_or(&it.actor),
+            "id": operation.id,
+            "started": operation.started_at,
+            "by": about.person.as_ref().unwrap_or(&operation.actor),
             "mcp_client": about.mcp_client,
             "emergency": about.emergency,
             "commit": about.commit,
@@ -256,11 +267,12 @@ pub(super) async fn extract(call: &Call<'_>, Extract { query, offset }: Extract)
     };
     let ExtractedForma { files, mut reports, packages, .. } = call.get(request).await.map_err(for_person)?;
     let is_unsafe = |loss: &str| matches!(loss, "would-replace" | "would-delete" | "invalid");
-    reports.sort_by_key(|it| !is_unsafe(&it.loss));
-    let mut head = json!({ "is_safe": !reports.iter().any(|it| is_unsafe(&it.loss)), "packages": packages });
+    reports.sort_by_key(|report| !is_unsafe(&report.loss));
+    let mut head =
+        json!({ "is_safe": !reports.iter().any(|report| is_unsafe(&report.loss)), "packages": packages });
     if offset == 0 {
         head["reports"] = json!(reports);
     }
-    let text: String = files.into_iter().map(|it| it.text).collect();
+    let text: String = files.into_iter().map(|file| file.text).collect();
     Ok(limit::source(limit::without_empty(head), &text, offset))
 }

@@ -45,7 +45,7 @@ pub(crate) struct Call<'a> {
 }
 
 /// The result of a call that has not failed.
-pub(crate) enum Outcome {
+pub(crate) enum ToolOutcome {
     Document(Value),
     /// The call has started an operation, which has failed.
     Failed(Value),
@@ -55,7 +55,7 @@ pub(crate) enum Outcome {
 }
 
 /// Runs a call.
-pub(crate) async fn run(call: &Call<'_>) -> Result<Outcome, Failure> {
+pub(crate) async fn run(call: &Call<'_>) -> Result<ToolOutcome, Failure> {
     let document = match &*call.request.name {
         "search_types" => {
             let arguments = call.arguments()?;
@@ -79,9 +79,9 @@ pub(crate) async fn run(call: &Call<'_>) -> Result<Outcome, Failure> {
         "blame" => inventory::blame(call, call.arguments()?).await,
         "drift" => source::drift(call, call.arguments()?).await,
         "extract" => inventory::extract(call, call.arguments()?).await,
-        _ => return Ok(Outcome::NoSuchTool),
+        _ => return Ok(ToolOutcome::NoSuchTool),
     };
-    document.map(Outcome::Document)
+    document.map(ToolOutcome::Document)
 }
 
 impl Call<'_> {
@@ -103,8 +103,8 @@ impl Call<'_> {
             return Err(Failure::new(WireCode::RequestTimeout, "The call was cancelled."));
         }
         let client =
-            self.context.client_info().map(|it| limit::cut(&it.name, 100).replace(char::is_control, " "));
-        let client = client.filter(|it| !it.is_empty()).unwrap_or_else(|| "an unnamed client".to_owned());
+            self.context.client_info().map(|info| limit::cut(&info.name, 100).replace(char::is_control, " "));
+        let client = client.filter(|name| !name.is_empty()).unwrap_or_else(|| "an unnamed client".to_owned());
         let backend = Arc::clone(&self.state.backend);
         blocking(move || backend.run(&client, job)).await?
     }
@@ -138,7 +138,7 @@ struct Explain {
 }
 
 async fn explain(call: &Call<'_>, Explain { code, offset }: Explain) -> Result<Value, Failure> {
-    let page: String = match code.filter(|it| !it.is_empty() && it != "guide") {
+    let page: String = match code.filter(|code| !code.is_empty() && code != "guide") {
         Some(code) => call.job(Job::Explain(code)).await?.decode()?,
         None => GUIDE.to_owned(),
     };

@@ -22,7 +22,7 @@ pub(super) struct Operation {
 }
 
 pub(super) async fn get(call: &Call<'_>, arguments: Operation) -> Result<Value, Failure> {
-    match arguments.id.filter(|it| !it.is_empty()) {
+    match arguments.id.filter(|id| !id.is_empty()) {
         Some(id) => wait(call, &id, arguments.wait.unwrap_or(MAX_WAIT).min(MAX_WAIT), arguments.offset).await,
         None => history(call, History::default()).await,
     }
@@ -35,21 +35,23 @@ pub(super) async fn wait(call: &Call<'_>, id: &str, seconds: u64, offset: usize)
     let command = found.commands.pop().ok_or_else(Failure::unexpected)?;
     let updates = command.resource_updates.as_deref().unwrap_or_default();
     let is_interrupted = command.state == INTERRUPTED;
-    let status_of = |it: &CommandUpdate| {
-        status(if is_interrupted && it.state == "InProgress" { INTERRUPTED } else { &it.state }).to_owned()
+    let status_of = |update: &CommandUpdate| {
+        status(if is_interrupted && update.state == "InProgress" { INTERRUPTED } else { &update.state })
+            .to_owned()
     };
     let mut progress = BTreeMap::new();
     for update in updates {
         *progress.entry(status_of(update)).or_insert(0_usize) += 1;
     }
-    let mut unfinished: Vec<&CommandUpdate> = updates.iter().filter(|it| it.state != "Success").collect();
-    unfinished.sort_by_key(|it| (it.state != "Failed", it.state != "InProgress"));
-    let entry = |it: &CommandUpdate| {
+    let mut unfinished: Vec<&CommandUpdate> =
+        updates.iter().filter(|update| update.state != "Success").collect();
+    unfinished.sort_by_key(|update| (update.state != "Failed", update.state != "InProgress"));
+    let entry = |update: &CommandUpdate| {
         limit::without_empty(json!({
-            "action": it.operation,
-            "address": format!("{}/{}/{}", it.stack_name, it.resource_type, it.resource_label),
-            "status": status_of(it),
-            "provider_message": it.error_message.as_ref().or(it.state_message.as_ref()),
+            "action": update.operation,
+            "address": format!("{}/{}/{}", update.stack_name, update.resource_type, update.resource_label),
+            "status": status_of(update),
+            "provider_message": update.error_message.as_ref().or(update.state_message.as_ref()),
         }))
     };
     let head = json!({
@@ -57,7 +59,7 @@ pub(super) async fn wait(call: &Call<'_>, id: &str, seconds: u64, offset: usize)
         "status": status(&command.state),
         "stacks": command.stacks,
         "progress": progress,
-        "error": command.error.as_ref().map(|it| json!({ "code": it.shown_code(), "message": it.message })),
+        "error": command.error.as_ref().map(|error| json!({ "code": error.shown_code(), "message": error.message })),
         "next": command.end_ts.is_none().then(|| advice(&command)),
     });
     let unfinished = unfinished.into_iter().map(entry).collect();
@@ -123,16 +125,20 @@ pub(super) async fn history(call: &Call<'_>, arguments: History) -> Result<Value
         ("before", arguments.before.as_deref()),
     ];
     let Listed { commands, more } = call.get(Get::new("/commands/status", &query)).await?;
-    if let Some(stack) = arguments.stack.as_deref().filter(|_| commands.is_empty()) {
+    if let Some(stack) = arguments.stack.as_deref()
+        && commands.is_empty()
+    {
         // A stack that was destroyed still has its history.
         let any = Get::new("/commands/status", &[("max_results", Some("1")), ("stack", Some(stack))]);
         if call.get::<Listed>(any).await?.commands.is_empty() {
-            inventory::demand_stack(call, stack).await?;
+            inventory::ensure_stack_exists(call, stack).await?;
         }
     }
     let mut document = limit::first(json!({}), "operations", commands.iter().map(entry).collect(), "");
     let shown = document["operations"].as_array().map_or(0, Vec::len);
-    if let Some(last) = commands[..shown].last().filter(|_| more || shown < commands.len()) {
+    if let Some(last) = commands[..shown].last()
+        && (more || shown < commands.len())
+    {
         let id = &last.status.command_id;
         document["left_out"] = format!("older operations: call `history` with `before` {id}").into();
     }

@@ -44,14 +44,14 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
     let of_evaluation = std::mem::take(&mut reply.warnings);
     let mut plan = KeptPlan::new(id, reply.decode()?)?;
     let warnings = &mut plan.result.plan.warnings;
-    warnings.retain(|it| it.precise_code() != Some(ErrorCode::NeedsApproval.as_str()));
+    warnings.retain(|warning| warning.precise_code() != Some(ErrorCode::NeedsApproval.as_str()));
     warnings.extend(of_evaluation);
     let plan = call.state.plans.keep(plan);
 
     let result = &plan.result;
     let options = &call.state.options;
     let may_apply = options.allow_apply
-        && (options.stacks.is_empty() || plans::beyond(result, &options.stacks).is_none());
+        && (options.stacks.is_empty() || plans::change_outside_stacks(result, &options.stacks).is_none());
     let next = match (plans::has_work(result), plan.submission.is_some(), may_apply) {
         _ if plan.text.is_none() => "This plan cannot be applied; see `refusals`.",
         (false, ..) => "There are no changes.",
@@ -66,8 +66,10 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
             "Nothing has changed yet. To apply this plan, the person runs `command` in the project."
         }
     };
+    let shows_command = !may_apply && plan.submission.is_none() && plans::has_work(result);
+    let command = if shows_command { plan.command.as_ref() } else { None };
     let head = json!({
-        "plan_id": plan.id,
+            "plan_id": plan.id,
         "counts": plans::counts(result),
         "targets_in_counts": targets(result),
         "stacks": plans::stacks(result),
@@ -81,11 +83,11 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
                 "last_read_unknown": refresh.last_read_unknown,
             })
         }),
-        "command": plan.command.as_ref().filter(|_| !may_apply && plan.submission.is_none() && plans::has_work(result)),
+        "command": command,
         "next": next,
     });
     let mut document = limit::page_of(limit::without_empty(head), "changes", entries(result), 0);
-    if let Some(next) = document.as_object_mut().and_then(|it| it.shift_remove("next_offset")) {
+    if let Some(next) = document.as_object_mut().and_then(|members| members.shift_remove("next_offset")) {
         document["left_out"] = format!("more changes: call `get_plan` with `offset` {next}").into();
     } else if result.plan.warnings.len() > SHOWN_WARNINGS {
         document["left_out"] = "more warnings: `get_plan` lists them after the changes".into();
@@ -96,8 +98,8 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
 /// How many of the changes are to targets, if any are.
 fn targets(result: &FormaResult) -> Option<usize> {
     let changes = plans::changes(result);
-    Some(changes.iter().filter(|it| it.resource_type == formwork_model::TARGET_TYPE).count())
-        .filter(|it| *it > 0)
+    Some(changes.iter().filter(|change| change.resource_type == formwork_model::TARGET_TYPE).count())
+        .filter(|count| *count > 0)
 }
 
 fn refusal(error: &ErrorDetail) -> Value {
@@ -119,14 +121,14 @@ fn entries(result: &FormaResult) -> Vec<Value> {
     entries.extend(result.plan.settings.iter().map(setting));
     entries.extend(others.iter().map(|change| summary(change)));
     let more = all_problems(result.plan.warnings.iter().skip(SHOWN_WARNINGS));
-    entries.extend(more.into_iter().map(|it| json!({ "warning": it })));
+    entries.extend(more.into_iter().map(|warning| json!({ "warning": warning })));
     entries
 }
 
 fn causes(change: &Change) -> Vec<String> {
-    let link = |it: &formwork_api::CauseLink| match at(it.place.as_ref()) {
-        Some(place) => format!("{} ({place})", it.text),
-        None => it.text.clone(),
+    let link = |link: &formwork_api::CauseLink| match at(link.place.as_ref()) {
+        Some(place) => format!("{} ({place})", link.text),
+        None => link.text.clone(),
     };
     change.cause.iter().map(link).collect()
 }
@@ -134,9 +136,12 @@ fn causes(change: &Change) -> Vec<String> {
 fn summary(change: &Change) -> Value {
     let action = &change.effect.shown_action;
     let details = &change.details;
-    let changed =
-        details.properties.iter().flatten().chain(&details.settings).filter(|_| !plans::is_create(change));
-    let inner = details.inner_changes.iter().map(|it| format!("{} {}", it.action, it.address));
+    let changed = if plans::is_create(change) {
+        Vec::new()
+    } else {
+        details.properties.iter().flatten().chain(&details.settings).map(|property| &property.name).collect()
+    };
+    let inner = details.inner_changes.iter().map(|inner| format!("{} {}", inner.action, inner.address));
     limit::without_empty(json!({
         "action": action,
         "address": plans::address(change),
@@ -144,7 +149,7 @@ fn summary(change: &Change) -> Value {
         "cause": change.effect.destroys.then(|| causes(change)),
         "effect": (*action == ShownAction::Overwrite).then_some("adopts an existing object, and changes it"),
         "moved_from": (!details.moved_from.is_empty()).then_some(&details.moved_from),
-        "changed": changed.map(|it| &it.name).collect::<Vec<_>>(),
+        "changed": changed,
         "objects": inner.collect::<Vec<_>>(),
         "overwrites_drift": details.overwrites_drift.then_some(true),
         "provider_warnings": details.warnings,
@@ -183,23 +188,25 @@ fn show(result: &FormaResult, Show { address, offset, .. }: &Show) -> Result<Val
         let head = limit::without_empty(head);
         return Ok(limit::page_of(head, "changes", entries(result), offset.unwrap_or(0)));
     };
-    let is_named = |it: &&Change| {
-        let in_stack = it.stack.as_ref().map(|stack| format!("{stack}/{}", it.logical_id));
-        it.logical_id == *address || in_stack.as_ref() == Some(address) || plans::address(it) == *address
+    let is_named = |change: &&Change| {
+        let in_stack = change.stack.as_ref().map(|stack| format!("{stack}/{}", change.logical_id));
+        change.logical_id == *address
+            || in_stack.as_ref() == Some(address)
+            || plans::address(change) == *address
     };
     let named: Vec<&Change> = result.plan.changes.iter().filter(is_named).collect();
     let Some((change, others)) = named.split_first() else {
         return Err(Failure::not_found("The plan has no resource with this address.")
             .hint("pass an `address` of its changes"));
     };
-    if let Some(other) = others.iter().find(|it| plans::address(it) != plans::address(change)) {
+    if let Some(other) = others.iter().find(|other| plans::address(other) != plans::address(change)) {
         let one = plans::address(change);
         let other = plans::address(other);
         return Err(Failure::invalid(format!("The address is ambiguous: it fits `{one}` and `{other}`.")));
     }
     let details = &change.details;
     // The server lists the properties of a create only if one of them is secret or unknown.
-    let diff = change.diff.as_ref().filter(|_| details.properties.is_none());
+    let diff = if details.properties.is_none() { change.diff.as_ref() } else { None };
     let document = json!({
         "action": change.effect.shown_action,
         "address": plans::address(change),
@@ -208,8 +215,8 @@ fn show(result: &FormaResult, Show { address, offset, .. }: &Show) -> Result<Val
         "at": at(change.place.as_ref()),
         "cause": causes(change),
         "properties": details.properties,
-        "desired": diff.map(|it| &it.desired),
-        "current": diff.map(|it| &it.current),
+        "desired": diff.map(|diff| &diff.desired),
+        "current": diff.map(|diff| &diff.current),
         "settings": details.settings,
         "moved_from": (!details.moved_from.is_empty()).then_some(&details.moved_from),
         "objects": details.inner_changes,

@@ -17,19 +17,19 @@ pub(super) fn source(file: Option<String>, variables: Map<String, Value>) -> Res
         let message = format!("The variable `{}` is null.", limit::cut(name, 100));
         return Err(Failure::invalid(message).hint("pass a value, or leave the variable out"));
     }
-    let collections = variables.iter().filter(|(_, it)| it.is_array() || it.is_object());
+    let collections = variables.iter().filter(|(_, value)| value.is_array() || value.is_object());
     let collections = collections.map(|(name, _)| name.clone()).collect();
     let assignment = |(name, value)| match value {
         Value::String(text) => (name, text),
         other => (name, other.to_string()),
     };
-    let file = file.filter(|it| !it.is_empty()).unwrap_or_else(|| DEFAULT_FILE.to_owned());
+    let file = file.filter(|file| !file.is_empty()).unwrap_or_else(|| DEFAULT_FILE.to_owned());
     Ok(Source { file, variables: variables.into_iter().map(assignment).collect(), collections })
 }
 
 /// `FILE:LINE`.
 pub(super) fn at(place: Option<&SourcePlace>) -> Option<String> {
-    place.map(|it| format!("{}:{}", it.file.as_deref().unwrap_or("template"), it.line))
+    place.map(|place| format!("{}:{}", place.file.as_deref().unwrap_or("template"), place.line))
 }
 
 #[derive(Deserialize)]
@@ -76,31 +76,38 @@ pub(super) async fn drift(call: &Call<'_>, arguments: Drift) -> Result<Value, Fa
     let body = call.job(Job::Drift { source, stack }).await?.body;
     let report: DriftReport = decode(&body).map_err(|_| Failure::unexpected())?;
     let Absorb { edits, mut changes, failure } = decode(&body["absorb"]).unwrap_or_default();
-    changes.retain(|it| it["absorbed"] != true);
+    changes.retain(|change| change["absorbed"] != true);
     let stacks = report.stacks.as_deref().unwrap_or(std::slice::from_ref(&report));
-    let has_formations = !report.busy.is_empty() || stacks.iter().any(|it| it.formation_id.is_some());
+    let has_formations = !report.busy.is_empty() || stacks.iter().any(|stack| stack.formation_id.is_some());
     let formations: Option<Page<Formation>> =
         if has_formations { call.get(all_formations()).await? } else { None };
     let name = |id: &String| {
-        formations.iter().flat_map(|it| &it.data).find(|it| it.id == *id).map_or(id, |it| &it.name).clone()
+        formations
+            .iter()
+            .flat_map(|page| &page.data)
+            .find(|formation| formation.id == *id)
+            .map_or(id, |formation| &formation.name)
+            .clone()
     };
-    let drifted = || stacks.iter().flat_map(|stack| stack.resources.iter().map(move |it| (stack, it)));
+    let drifted =
+        || stacks.iter().flat_map(|stack| stack.resources.iter().map(move |resource| (stack, resource)));
     let resources: Vec<Value> = drifted()
-        .map(|(stack, it)| {
-            let changes = it.changes.iter().map(|change| {
+        .map(|(stack, resource)| {
+            let changes = resource.changes.iter().map(|change| {
                 json!({ "path": change.path, "was": change.was, "is": change.is, "at": at(change.place.as_ref()) })
             });
             limit::without_empty(json!({
                 "stack": stack.stack.clone().or_else(|| stack.formation_id.as_ref().map(&name)),
-                "type": it.resource_type,
-                "label": it.logical_id,
-                "status": it.status,
-                "reason": it.reason,
+                "type": resource.resource_type,
+                "label": resource.logical_id,
+                "status": resource.status,
+                "reason": resource.reason,
                 "changes": changes.collect::<Vec<_>>(),
             }))
         })
         .collect();
-    let is_incomplete = !report.busy.is_empty() || drifted().any(|(_, it)| it.status == "unreadable");
+    let is_incomplete =
+        !report.busy.is_empty() || drifted().any(|(_, resource)| resource.status == "unreadable");
     let next = match (report.drifted, has_source, edits.is_empty()) {
         (false, ..) if is_incomplete => {
             "Not everything was checked, so there may be drift. For a `busy` stack, call `get_operation`."
@@ -112,7 +119,7 @@ pub(super) async fn drift(call: &Call<'_>, arguments: Drift) -> Result<Value, Fa
         (true, true, true) => {
             "No edit was found. Change the source by hand, or ask the person whether to undo the changes."
         }
-        (true, true, false) if edits.iter().any(|it| it["masked"] == true) => {
+        (true, true, false) if edits.iter().any(|edit| edit["masked"] == true) => {
             "To keep the changes, make the edits, from the last. One that is `masked` has a secret blanked: change \
              only what differs between `old` and `new`. Then plan and apply."
         }
@@ -123,7 +130,7 @@ pub(super) async fn drift(call: &Call<'_>, arguments: Drift) -> Result<Value, Fa
     let document = json!({
         "incomplete": is_incomplete,
         "drifted": (report.drifted || !is_incomplete).then_some(report.drifted),
-        "checked": stacks.iter().map(|it| it.checked).sum::<u64>(),
+        "checked": stacks.iter().map(|stack| stack.checked).sum::<u64>(),
         "busy": report.busy.iter().map(&name).collect::<Vec<_>>(),
         "resources": resources,
         "edits": edits,
@@ -143,7 +150,7 @@ pub(super) async fn drift(call: &Call<'_>, arguments: Drift) -> Result<Value, Fa
 fn abridged(mut document: Value) -> Value {
     const ALL: &str = "call again with `offset` 0 to read the whole report, in parts";
     let take = |document: &mut Value, key: &str| document.as_object_mut()?.shift_remove(key);
-    let resources = take(&mut document, "resources").and_then(|it| serde_json::from_value(it).ok());
+    let resources = take(&mut document, "resources").and_then(|value| serde_json::from_value(value).ok());
     if !limit::fits_beside_list(&document) {
         take(&mut document, "edits");
         take(&mut document, "by_hand");

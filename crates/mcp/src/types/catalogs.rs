@@ -52,8 +52,9 @@ impl Catalogs {
     ) -> Result<Arc<Catalog>, Failure> {
         let mut last = self.0.lock().await;
         let definition = DEFINITION.map(|name| read(&root.join(name)));
-        if let Some(last) =
-            last.as_ref().filter(|it| it.definition == definition && it.at.elapsed() < LIFETIME)
+        if let Some(last) = last
+            .as_ref()
+            .filter(|scanned| scanned.definition == definition && scanned.at.elapsed() < LIFETIME)
         {
             return Ok(Arc::clone(&last.catalog));
         }

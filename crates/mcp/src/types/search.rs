@@ -44,5 +44,5 @@ pub(crate) fn search(catalog: &Catalog, Search { query, offset }: &Search) -> Va
         }))
     };
     let head = json!({ "next": "Call `describe_type` with a `type`." });
-    limit::page(head, "types", found.iter().skip(*offset).take(PAGE).map(entry), (*offset, Some(found.len())))
+    limit::page(head, "types", found.iter().skip(*offset).take(PAGE).map(entry), *offset, Some(found.len()))
 }

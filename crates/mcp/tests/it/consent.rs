@@ -81,7 +81,7 @@ fn the_question_warns_of_a_loss_and_only_of_that() {
     let resource = |action, key, value| json!({ "changes": [with(change("s", action, "a"), key, value)] });
     let protection =
         |after| resource("no-op", "settings", json!([{ "name": "deletion policy", "after": after }]));
-    let setting = |it| json!({ "changes": [], "settings": [it] });
+    let setting = |setting| json!({ "changes": [], "settings": [setting] });
     let ttl = json!({ "kind": "policy", "stack": "s", "name": "ttl", "before": { "Type": "ttl" } });
     let output = json!({ "kind": "output", "stack": "s", "name": "o", "before": 1 });
     let content = json!([{ "name": "content", "before": "precious", "after": "new" }]);
@@ -97,7 +97,7 @@ fn the_question_warns_of_a_loss_and_only_of_that() {
         let id = plan(&mut peer, &planned, &json!([]));
         let asked = ask(&mut peer, &id);
         let message = asked["inputRequests"]["consent"]["params"]["message"].as_str().unwrap();
-        let found = [line, "type: s", "can destroy data"].map(|it| message.contains(it));
+        let found = [line, "type: s", "can destroy data"].map(|text| message.contains(text));
         assert_eq!(found, [true, is_typed, is_dangerous], "{message}");
     }
 }
@@ -205,7 +205,7 @@ fn a_large_plan_begins_with_its_deletes_and_its_pages_have_every_change() {
     let mut seen = Vec::new();
     loop {
         let page = peer.call("get_plan", &arguments);
-        seen.extend(page["changes"].as_array().unwrap().iter().map(|it| it["address"].clone()));
+        seen.extend(page["changes"].as_array().unwrap().iter().map(|change| change["address"].clone()));
         let Some(next) = page.get("next_offset") else { break };
         arguments["offset"] = next.clone();
     }

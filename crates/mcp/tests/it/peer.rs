@@ -65,7 +65,8 @@ pub(crate) struct Peer {
 impl Peer {
     /// Starts a server, and sends nothing.
     pub(crate) fn start(options: Options) -> Self {
-        let ((reads, input), (output, writes)) = (std::io::pipe().unwrap(), std::io::pipe().unwrap());
+        let (reads, input) = std::io::pipe().unwrap();
+        let (output, writes) = std::io::pipe().unwrap();
         let backend = Arc::new(Recorder::default());
         let served = Arc::clone(&backend);
         std::thread::spawn(move || {
@@ -122,6 +123,6 @@ pub(crate) fn applying(stacks: &[&str]) -> Options {
     Options {
         root: "/project".into(),
         allow_apply: true,
-        stacks: stacks.iter().map(|it| (*it).to_owned()).collect(),
+        stacks: stacks.iter().map(|stack| (*stack).to_owned()).collect(),
     }
 }

@@ -22,7 +22,7 @@ fn by_default_there_is_no_apply_and_every_tool_only_reads() {
     let listed = peer.request("tools/list", json!({}));
     let tools = listed["result"]["tools"].as_array().unwrap();
     assert_eq!(tools.len(), 13);
-    assert!(tools.iter().all(|it| it["annotations"]["readOnlyHint"] == true));
+    assert!(tools.iter().all(|tool| tool["annotations"]["readOnlyHint"] == true));
     let refused =
         peer.request("tools/call", json!({ "name": "apply", "arguments": { "plan_id": "plan_1" } }));
     assert!(refused["error"]["message"].as_str().unwrap().contains("--allow-apply"), "{refused}");

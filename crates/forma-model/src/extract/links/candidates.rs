@@ -6,13 +6,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
 /// The properties that name an object, in the order in which they are preferred if they are equal.
-const NAMING: [&str; 3] = ["name", "arn", "id"];
+const NAMING_KEYS: [&str; 3] = ["name", "arn", "id"];
 /// Values that name nothing, though some types have them as their id.
 const MEANINGLESS: [&str; 5] = ["none", "default", "true", "false", "null"];
 /// The shortest output that is unlikely to equal an unrelated value, in bytes.
-const DISTINCT: usize = 8;
+const MIN_DISTINCT_LEN: usize = 8;
 /// The shortest value that is looked for inside strings, in bytes.
-const EMBEDDABLE: usize = 10;
+const MIN_EMBEDDED_LEN: usize = 10;
 
 /// A top-level string property of an object.
 #[derive(Clone, Copy)]
@@ -71,7 +71,8 @@ impl std::fmt::Debug for Candidates<'_> {
 
 impl<'a> Candidates<'a> {
     pub(super) fn new(objects: &'a [Linkable]) -> Self {
-        let by_object: Vec<_> = objects.iter().enumerate().map(|(at, object)| of(at, object)).collect();
+        let by_object: Vec<_> =
+            objects.iter().enumerate().map(|(at, object)| candidates_of(at, object)).collect();
         let mut by_value: HashMap<&str, Vec<_>> = HashMap::new();
         for candidate in by_object.iter().flatten() {
             by_value.entry(candidate.value).or_default().push(*candidate);
@@ -81,55 +82,71 @@ impl<'a> Candidates<'a> {
 
     /// The secrets of these objects that a string contains, generated ones first.
     pub(super) fn secrets_in(&self, text: &str, among: &BTreeSet<usize>) -> Vec<Candidate<'a>> {
-        if text.len() < DISTINCT {
+        if text.len() < MIN_DISTINCT_LEN {
             return Vec::new();
         }
         let all = among.iter().flat_map(|object| &self.by_object[*object]);
-        let secrets = all.filter(|it| it.value.len() >= DISTINCT && self.is_secret_in(it, text));
+        let secrets = all.filter(|candidate| {
+            candidate.value.len() >= MIN_DISTINCT_LEN && self.is_secret_in(candidate, text)
+        });
         let mut secrets: Vec<_> = secrets.copied().collect();
-        secrets.sort_by_key(|it| !it.is_generated);
+        secrets.sort_by_key(|candidate| !candidate.is_generated);
         secrets
     }
 
     /// Whether a string contains a secret of any object, however short.
     pub(super) fn has_any_secret(&self, text: &str) -> bool {
-        self.by_object.iter().flatten().any(|it| self.is_secret_in(it, text))
+        self.by_object.iter().flatten().any(|candidate| self.is_secret_in(candidate, text))
     }
 
     fn is_secret_in(&self, candidate: &Candidate<'_>, text: &str) -> bool {
         candidate.is_secret
             && text.contains(candidate.value)
-            && self.by_value.get(candidate.value).is_some_and(|same| same.iter().all(|it| it.is_secret))
+            && self.by_value.get(candidate.value).is_some_and(|same| same.iter().all(|other| other.is_secret))
     }
 
     /// Whether an object has a secret that its provider chose.
     pub(super) fn generates_secret(&self, object: usize) -> bool {
-        self.by_object[object].iter().any(|it| it.is_secret && it.is_generated)
+        self.by_object[object].iter().any(|candidate| candidate.is_secret && candidate.is_generated)
     }
 
     /// The property that a value most likely comes from; `None` if two objects are equally likely.
     pub(super) fn equal(&self, text: &str, place: &Place<'_>) -> Option<Candidate<'a>> {
         let key = place.key();
-        let is_plausible = |it: &&Candidate<'_>| {
+        let is_plausible = |candidate: &&Candidate<'_>| {
             let is_allowed = match place.among {
-                Some(among) => among.contains(&it.object),
-                None => is_identifier(it) || NAMING.contains(&it.key) && self.affinity(it, &key) == 2,
+                Some(among) => among.contains(&candidate.object),
+                None => {
+                    is_identifier(candidate)
+                        || NAMING_KEYS.contains(&candidate.key) && self.affinity(candidate, &key) == 2
+                }
             };
-            is_allowed && Some(it.object) != place.user && (it.is_generated || !place.is_own_name())
+            is_allowed
+                && Some(candidate.object) != place.user
+                && (candidate.is_generated || !place.is_own_name())
         };
-        let rank = |it: &Candidate<'_>| {
-            let depth = self.objects[it.object].dependencies.as_ref().map_or(0, Vec::len);
-            (it.is_secret, !NAMING.contains(&it.key), Reverse(self.affinity(it, &key)), depth)
+        let rank = |candidate: &Candidate<'_>| {
+            let depth = self.objects[candidate.object].dependencies.as_ref().map_or(0, Vec::len);
+            (
+                candidate.is_secret,
+                !NAMING_KEYS.contains(&candidate.key),
+                Reverse(self.affinity(candidate, &key)),
+                depth,
+            )
         };
         let plausible: Vec<&Candidate<'a>> = self.by_value.get(text)?.iter().filter(is_plausible).collect();
-        let best = plausible.iter().map(|it| rank(it)).min()?;
-        let mut objects = plausible.iter().filter(|it| rank(it) == best).map(|it| it.object);
+        let best = plausible.iter().map(|candidate| rank(candidate)).min()?;
+        let mut objects =
+            plausible.iter().filter(|candidate| rank(candidate) == best).map(|candidate| candidate.object);
         let object = objects.next().filter(|first| objects.all(|other| other == *first))?;
-        let preference = |it: &&Candidate<'_>| {
-            let matched = if key.ends_with(it.key) { it.key.len() } else { 0 };
-            (Reverse(matched), NAMING.iter().position(|key| *key == it.key).unwrap_or(NAMING.len()))
+        let preference = |candidate: &&Candidate<'_>| {
+            let matched = if key.ends_with(candidate.key) { candidate.key.len() } else { 0 };
+            (
+                Reverse(matched),
+                NAMING_KEYS.iter().position(|key| *key == candidate.key).unwrap_or(NAMING_KEYS.len()),
+            )
         };
-        plausible.into_iter().filter(|it| it.object == object).min_by_key(preference).copied()
+        plausible.into_iter().filter(|candidate| candidate.object == object).min_by_key(preference).copied()
     }
 
     /// The generated values inside a string with their offsets, in order and without overlap. The `secrets` win, then longer ones.
@@ -139,22 +156,28 @@ impl<'a> Candidates<'a> {
         place: &Place<'_>,
         secrets: &[Candidate<'a>],
     ) -> Vec<(usize, Candidate<'a>)> {
-        let Some(among) = place.among.filter(|_| text.len() > EMBEDDABLE) else { return Vec::new() };
+        if text.len() <= MIN_EMBEDDED_LEN {
+            return Vec::new();
+        }
+        let Some(among) = place.among else { return Vec::new() };
         let all = among.iter().flat_map(|object| &self.by_object[*object]);
-        let values = all.filter(|it| it.is_generated && !it.is_secret && it.value.len() >= EMBEDDABLE);
+        let values = all.filter(|candidate| {
+            candidate.is_generated && !candidate.is_secret && candidate.value.len() >= MIN_EMBEDDED_LEN
+        });
         let values: BTreeSet<_> = values
-            .filter(|it| text.contains(it.value))
-            .map(|it| (Reverse(it.value.len()), it.value))
+            .filter(|candidate| text.contains(candidate.value))
+            .map(|candidate| (Reverse(candidate.value.len()), candidate.value))
             .collect();
         let mut found: Vec<(usize, Candidate<'a>)> = Vec::new();
-        let public =
-            values.into_iter().filter_map(|(_, value)| self.equal(value, place).filter(|it| !it.is_secret));
+        let public = values
+            .into_iter()
+            .filter_map(|(_, value)| self.equal(value, place).filter(|candidate| !candidate.is_secret));
         for candidate in secrets.iter().copied().chain(public) {
             for (start, _) in text.match_indices(candidate.value) {
                 let end = start + candidate.value.len();
                 let is_word = !text[..start].ends_with(char::is_alphanumeric)
                     && !text[end..].starts_with(char::is_alphanumeric);
-                if is_word && found.iter().all(|(at, it)| end <= *at || at + it.value.len() <= start) {
+                if is_word && found.iter().all(|(at, other)| end <= *at || at + other.value.len() <= start) {
                     found.push((start, candidate));
                 }
             }
@@ -166,19 +189,22 @@ impl<'a> Candidates<'a> {
     /// How well a key names a candidate's type: 2 for `role` and `IAM::Role`, 1 for `role` and `IAM::RolePolicy`.
     fn affinity(&self, candidate: &Candidate<'_>, key: &str) -> u8 {
         let type_name = self.objects[candidate.object].type_name.as_str().to_ascii_lowercase();
-        let noun = key.rsplit('_').find(|word| !word.is_empty() && !NAMING.contains(word));
+        let noun = key.rsplit('_').find(|word| !word.is_empty() && !NAMING_KEYS.contains(word));
         noun.map_or(0, |noun| u8::from(type_name.contains(noun)) + u8::from(type_name.ends_with(noun)))
     }
 }
 
 /// Whether a value is an id that a provider generated.
 fn is_identifier(candidate: &Candidate<'_>) -> bool {
-    candidate.is_generated && NAMING.contains(&candidate.key) && candidate.value.len() >= DISTINCT
+    candidate.is_generated
+        && NAMING_KEYS.contains(&candidate.key)
+        && candidate.value.len() >= MIN_DISTINCT_LEN
 }
 
-fn of(position: usize, object: &Linkable) -> Vec<Candidate<'_>> {
+fn candidates_of(position: usize, object: &Linkable) -> Vec<Candidate<'_>> {
     let declared = object.declaration.expose().as_object();
-    let declared: BTreeSet<&str> = declared.into_iter().flatten().filter_map(|(_, it)| it.as_str()).collect();
+    let declared: BTreeSet<&str> =
+        declared.into_iter().flatten().filter_map(|(_, value)| value.as_str()).collect();
     let candidate = |key, value, is_secret| Candidate {
         object: position,
         key,
@@ -192,14 +218,15 @@ fn of(position: usize, object: &Linkable) -> Vec<Candidate<'_>> {
     let is_public = |(key, _): &(&String, &Json)| object.secrets.iter().all(|(secret, _)| secret != *key);
     let public =
         properties.filter(is_public).filter_map(|(key, value)| Some(candidate(key, value.as_str()?, false)));
-    let is_telling = |it: &Candidate<'_>| {
+    let is_distinctive = |candidate: &Candidate<'_>| {
         // Short words such as `STANDARD` are a provider's defaults, and `us-east-1` is shared by all.
-        let is_distinct = it.value.len() >= DISTINCT
-            && !it.value.chars().all(|letter| letter.is_alphabetic() || letter == '_')
-            && !matches!(it.key, "region" | "project" | "location")
-            && !it.key.ends_with("_region");
-        let is_naming = NAMING.contains(&it.key) && !MEANINGLESS.contains(&it.value);
-        !it.value.is_empty() && (it.is_secret || is_naming || it.is_generated && is_distinct)
+        let is_distinct = candidate.value.len() >= MIN_DISTINCT_LEN
+            && !candidate.value.chars().all(|letter| letter.is_alphabetic() || letter == '_')
+            && !matches!(candidate.key, "region" | "project" | "location")
+            && !candidate.key.ends_with("_region");
+        let is_naming = NAMING_KEYS.contains(&candidate.key) && !MEANINGLESS.contains(&candidate.value);
+        !candidate.value.is_empty()
+            && (candidate.is_secret || is_naming || candidate.is_generated && is_distinct)
     };
-    secrets.chain(public).filter(is_telling).collect()
+    secrets.chain(public).filter(is_distinctive).collect()
 }

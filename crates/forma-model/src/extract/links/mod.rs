@@ -15,7 +15,7 @@ use candidates::{Candidate, Candidates, Place};
 use formwork_core_model::{
     Json, Label, Path, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, StackKey, TypeName, Visibility,
 };
-use order::Order;
+use order::ReferenceGraph;
 use std::collections::BTreeSet;
 
 /// The property of a bridged type that lists the references which only order it.
@@ -49,7 +49,7 @@ pub struct Linker<'a> {
     objects: &'a [Linkable],
     stack: StackKey,
     candidates: Candidates<'a>,
-    order: Order,
+    order: ReferenceGraph,
     /// The placeholders, each with its object and the objects whose secrets it contains.
     placeholders: Vec<(usize, Path, Vec<usize>)>,
     unfollowed: Vec<Unfollowed>,
@@ -67,7 +67,7 @@ pub struct Unfollowed {
 }
 
 /// The object whose values are being linked.
-struct Subject<'s> {
+struct Referrer<'s> {
     /// `None` for an output, which nothing refers to.
     position: Option<usize>,
     dependencies: Option<&'s BTreeSet<usize>>,
@@ -82,7 +82,7 @@ impl<'a> Linker<'a> {
             objects,
             stack,
             candidates: Candidates::new(objects),
-            order: Order::new(objects.len()),
+            order: ReferenceGraph::new(objects.len()),
             placeholders: Vec::new(),
             unfollowed: Vec::new(),
         }
@@ -95,7 +95,7 @@ impl<'a> Linker<'a> {
         for (position, object) in objects.iter().enumerate() {
             let dependencies =
                 object.dependencies.as_ref().map(|groups| groups.concat().into_iter().collect());
-            let subject = Subject {
+            let subject = Referrer {
                 position: Some(position),
                 dependencies: dependencies.as_ref(),
                 secret_paths: &object.secret_paths,
@@ -106,7 +106,9 @@ impl<'a> Linker<'a> {
         for (position, rest) in self.order.complete(objects) {
             let whole = |on| Observed::Leaf(ObservedLeaf::Reference { to: self.object(on), gave: None });
             let references: Vec<Observed> = rest.into_iter().map(whole).collect();
-            if let Some(members) = linked[position].members().filter(|_| !references.is_empty()) {
+            if !references.is_empty()
+                && let Some(members) = linked[position].members()
+            {
                 let depends_on = (DEPENDS_ON.into(), Observed::array(references));
                 linked[position] = Observed::object(members.into_iter().chain([depends_on]).collect());
             }
@@ -136,11 +138,11 @@ impl<'a> Linker<'a> {
     /// The value of an output, with references to the objects.
     pub fn output(&mut self, name: &str, value: &Json) -> Observed {
         let all = (0..self.objects.len()).collect();
-        let subject = Subject { position: None, dependencies: Some(&all), secret_paths: &[] };
+        let subject = Referrer { position: None, dependencies: Some(&all), secret_paths: &[] };
         self.value(&subject, value, &mut Path::of([name]))
     }
 
-    fn value(&mut self, subject: &Subject<'_>, value: &Json, path: &mut Path) -> Observed {
+    fn value(&mut self, subject: &Referrer<'_>, value: &Json, path: &mut Path) -> Observed {
         let mut child = |segment, value| {
             path.push(segment);
             let linked = self.value(subject, value, path);
@@ -163,19 +165,21 @@ impl<'a> Linker<'a> {
         }
     }
 
-    fn scalar(&mut self, subject: &Subject<'_>, value: &Json, path: &Path) -> Observed {
+    fn scalar(&mut self, subject: &Referrer<'_>, value: &Json, path: &Path) -> Observed {
         let text = value.as_str().unwrap_or_default();
         let contained =
             subject.dependencies.map(|among| self.candidates.secrets_in(text, among)).unwrap_or_default();
         let is_secret =
             !contained.is_empty() || subject.secret_paths.iter().any(|secret| secret.contains(path));
         let place = Place { user: subject.position, among: subject.dependencies, path };
-        if let Some(found) = self.candidates.equal(text, &place).filter(|it| self.may_refer(subject, it)) {
-            return self.whole(&found, Some(value).filter(|_| !is_secret));
+        if let Some(found) =
+            self.candidates.equal(text, &place).filter(|candidate| self.may_refer(subject, candidate))
+        {
+            return self.whole(&found, (!is_secret).then_some(value));
         }
         if is_secret {
             return self.around_secrets(subject, text, &place, &contained).unwrap_or_else(|| {
-                let sources = contained.iter().map(|it| it.object).collect();
+                let sources = contained.iter().map(|candidate| candidate.object).collect();
                 self.placeholders.extend(subject.position.map(|object| (object, path.clone(), sources)));
                 Observed::Leaf(ObservedLeaf::Secret)
             });
@@ -191,13 +195,13 @@ impl<'a> Linker<'a> {
     /// A string with references to the secrets that it contains, unless its other parts may be secrets of their own.
     fn around_secrets(
         &mut self,
-        subject: &Subject<'_>,
+        subject: &Referrer<'_>,
         text: &str,
         place: &Place<'_>,
         secrets: &[Candidate<'a>],
     ) -> Option<Observed> {
         let found = self.candidates.within(text, place, secrets);
-        if !found.iter().any(|(_, it)| it.is_secret) {
+        if !found.iter().any(|(_, candidate)| candidate.is_secret) {
             return None;
         }
         let mut frame = text.to_owned();
@@ -206,16 +210,16 @@ impl<'a> Linker<'a> {
         }
         let public = subject.position.map(|position| &self.objects[position].public_words);
         let is_safe = !text.contains(frames::HOLE)
-            && frames::is_harmless(&frame, |word| public.is_some_and(|it| it.contains(word)))
+            && frames::is_harmless(&frame, |word| public.is_some_and(|words| words.contains(word)))
             && !self.candidates.has_any_secret(&frame)
-            && found.iter().all(|(_, it)| self.may_refer(subject, it));
+            && found.iter().all(|(_, candidate)| self.may_refer(subject, candidate));
         let parts = if is_safe { self.embedded(subject, text, found)? } else { return None };
         Some(Observed::Leaf(ObservedLeaf::Template { parts, gave: None }))
     }
 
     fn embedded(
         &mut self,
-        subject: &Subject<'_>,
+        subject: &Referrer<'_>,
         text: &str,
         within: Vec<(usize, Candidate<'a>)>,
     ) -> Option<Vec<ObservedPart>> {
@@ -223,7 +227,9 @@ impl<'a> Linker<'a> {
         let mut done = 0;
         for (start, found) in within {
             if self.may_refer(subject, &found) {
-                parts.extend((start > done).then(|| ObservedPart::Text(text[done..start].into())));
+                if start > done {
+                    parts.push(ObservedPart::Text(text[done..start].into()));
+                }
                 parts.push(ObservedPart::Reference(self.reference(&found)));
                 done = start + found.value.len();
             }
@@ -231,17 +237,19 @@ impl<'a> Linker<'a> {
         if parts.is_empty() {
             return None;
         }
-        parts.extend((done < text.len()).then(|| ObservedPart::Text(text[done..].into())));
+        if done < text.len() {
+            parts.push(ObservedPart::Text(text[done..].into()));
+        }
         Some(parts)
     }
 
     /// Records the reference, unless it would close a cycle or put a secret into an output.
-    fn may_refer(&mut self, subject: &Subject<'_>, to: &Candidate<'_>) -> bool {
+    fn may_refer(&mut self, subject: &Referrer<'_>, to: &Candidate<'_>) -> bool {
         subject.position.map_or(!to.is_secret, |from| self.order.add(from, to.object))
     }
 
     fn whole(&self, to: &Candidate<'_>, gave: Option<&Json>) -> Observed {
-        let gave = gave.filter(|_| !to.is_secret).cloned();
+        let gave = if to.is_secret { None } else { gave.cloned() };
         Observed::Leaf(ObservedLeaf::Reference { to: self.reference(to), gave })
     }
 

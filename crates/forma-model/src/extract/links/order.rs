@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 
 /// For each object, those that it refers to.
 #[derive(Debug)]
-pub(super) struct Order(Vec<BTreeSet<usize>>);
+pub(super) struct ReferenceGraph(Vec<BTreeSet<usize>>);
 
-impl Order {
+impl ReferenceGraph {
     pub(super) fn new(objects: usize) -> Self {
         Self(vec![BTreeSet::new(); objects])
     }

@@ -94,7 +94,7 @@ impl CheckResult {
                     let file = error
                         .place
                         .as_ref()
-                        .and_then(|it| Some((it.file.strip_prefix("extract:/")?, it.line)));
+                        .and_then(|place| Some((place.file.strip_prefix("extract:/")?, place.line)));
                     let place =
                         file.map_or_else(|| "main.pkl".to_owned(), |(file, line)| format!("{file}:{line}"));
                     findings.invalid(&place, &error.message);
@@ -115,9 +115,14 @@ impl CheckResult {
 
     fn stacks(&mut self, request: &ExtractRequest<'_>, forma: &Forma) {
         for stack in request.stacks {
-            let Some(written) = forma.stacks.iter().find(|it| it.label == stack.label) else { continue };
+            let Some(written) = forma.stacks.iter().find(|declared| declared.label == stack.label) else {
+                continue;
+            };
             let has_output = |(name, value): &(Arc<str>, Expr)| {
-                written.outputs.get(name).is_some_and(|it| same(&write_value(it), &write_value(value)))
+                written
+                    .outputs
+                    .get(name)
+                    .is_some_and(|output| same(&write_value(output), &write_value(value)))
             };
             for (path, is_same) in [
                 ("Description", written.description == stack.description),
@@ -132,8 +137,8 @@ impl CheckResult {
             }
         }
         for policy in request.policies {
-            let written = forma.policies.iter().find(|it| it.label == policy.label);
-            if written.is_some_and(|it| !same(&it.config, &policy.config)) {
+            let written = forma.policies.iter().find(|declared| declared.label == policy.label);
+            if written.is_some_and(|declared| !same(&declared.config, &policy.config)) {
                 self.reports.push(report_on(&policy.label, "", Loss::Differs, Kind::Changed.message()));
             }
         }
@@ -141,11 +146,10 @@ impl CheckResult {
 
     fn target(&mut self, target: &FoundTarget, forma: &Forma, reported: &[Report]) {
         let label = target.label.as_str();
-        let Some(written) = forma.targets.iter().find(|it| it.label == target.label) else {
-            if !reported
-                .iter()
-                .any(|it| it.type_name.is_none() && it.label == label && it.loss == Loss::LeftOut)
-            {
+        let Some(written) = forma.targets.iter().find(|declared| declared.label == target.label) else {
+            if !reported.iter().any(|report| {
+                report.type_name.is_none() && report.label == label && report.loss == Loss::LeftOut
+            }) {
                 self.doubts.insert(target_key(label), vec![String::new()]);
             }
             return;
@@ -172,13 +176,15 @@ impl CheckResult {
         reported: &[Report],
         has_errors: bool,
     ) {
-        let key = |it: &crate::Resource| -> Key {
-            [it.stack.to_string(), it.type_name.to_string(), it.label.to_string()]
+        let key = |resource: &crate::Resource| -> Key {
+            [resource.stack.to_string(), resource.type_name.to_string(), resource.label.to_string()]
         };
         let written: HashMap<Key, &crate::Resource> =
-            forma.resources.iter().map(|it| (key(it), it)).collect();
+            forma.resources.iter().map(|resource| (key(resource), resource)).collect();
         let mut left_out: HashMap<_, Vec<&Report>> = HashMap::new();
-        for report in reported.iter().filter(|it| matches!(it.loss, Loss::LeftOut | Loss::PropertyLeftOut)) {
+        for report in
+            reported.iter().filter(|report| matches!(report.loss, Loss::LeftOut | Loss::PropertyLeftOut))
+        {
             let of = (report.stack.as_deref(), report.type_name.as_deref(), report.label.as_str());
             left_out.entry(of).or_default().push(report);
         }
@@ -189,7 +195,7 @@ impl CheckResult {
                 left_out.get(&(found.stack.as_deref(), Some(found.type_name.as_str()), found.label.as_str()));
             let own = own.map_or(&[][..], Vec::as_slice);
             let Some(written) = written.get(&resource.key()) else {
-                if !own.iter().any(|it| it.loss == Loss::LeftOut) {
+                if !own.iter().any(|report| report.loss == Loss::LeftOut) {
                     self.reports.push(omission_report(found, "its declaration does not evaluate".to_owned()));
                 }
                 continue;
@@ -207,7 +213,7 @@ impl CheckResult {
                 if !is_read && is_immutable(schema, &difference.field) {
                     let message = format!("{message}, so applying it would replace the resource");
                     self.reports.push(found.report(difference.path.clone(), Loss::WouldReplace, message));
-                } else if !own.iter().any(|it| is_below(&it.path, &difference.path)) {
+                } else if !own.iter().any(|report| is_below(&report.path, &difference.path)) {
                     self.reports.push(found.report(difference.path.clone(), Loss::Differs, message));
                 }
                 // An unmanaged resource has no stored value, and a value that is close is better than none.

@@ -82,6 +82,7 @@ impl Values<'_, '_> {
         let before = self.found.losses.len();
         let body = self.within("Config", |values| values.body(config, class, Context::default())).ok()?;
         let is_whole = self.found.losses[before..].iter().all(|(_, loss, _)| *loss != Loss::PropertyLeftOut);
-        Some(Code::New(self.class_name(class).ok().filter(|_| is_whole)?, body))
+        let name = self.class_name(class).ok()?;
+        is_whole.then_some(Code::New(name, body))
     }
 }

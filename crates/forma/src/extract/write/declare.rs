@@ -104,8 +104,8 @@ pub(super) fn sorted<'a>(
     let (extracted, mut others): (Vec<_>, Vec<_>) = request.resources.iter().partition(|resource| {
         index.of_type(resource.type_name.as_str()).first().is_none_or(|class| class.shape.extractable)
     });
-    others.sort_by_key(|it| (&it.stack, &it.type_name, &it.label));
-    reports.extend(others.into_iter().map(|it| omission_report(it, NOT_EXTRACTABLE.to_owned())));
+    others.sort_by_key(|resource| (&resource.stack, &resource.type_name, &resource.label));
+    reports.extend(others.into_iter().map(|resource| omission_report(resource, NOT_EXTRACTABLE.to_owned())));
     labelled(extracted.into_iter(), request.new_stack, reports)
 }
 
@@ -202,7 +202,7 @@ impl DeclarationWriter<'_, '_> {
             flags: &mut self.flags,
             label,
             stack: stack.as_deref(),
-            managed: resource.is_some_and(|it| it.found.managed_stack().is_some()),
+            managed: resource.is_some_and(|resource| resource.found.managed_stack().is_some()),
             doubts: self.doubts.get(&key).map_or(&[], Vec::as_slice),
             path: Vec::new(),
             found: Findings::default(),
@@ -320,8 +320,8 @@ impl DeclarationWriter<'_, '_> {
             safeguards: self.request.safeguards_of(resource.found),
             import_id: self.request.import_id_of(resource.found),
             // If there is only one stack or target, it is the default and can be omitted.
-            stack: stack.filter(|_| places.stacks.len() > 1),
-            target: target.filter(|_| places.targets.len() > 1),
+            stack: if places.stacks.len() > 1 { stack } else { None },
+            target: if places.targets.len() > 1 { target } else { None },
         };
         self.values(&resource.label, Some(resource), |values| values.resource_of(resource.found, &head))
     }

@@ -46,12 +46,18 @@ impl Comparison<'_> {
     pub(super) fn differences(&self, source: &Observed, written: &Expr) -> Vec<Difference> {
         let mut found = Vec::new();
         let or_empty = |value: Observed| if is_null(&value) { Observed::empty_object() } else { value };
-        self.compare(&or_empty(source.clone()), &or_empty(from_declared(written)), ("", ""), &mut found);
+        self.compare(&or_empty(source.clone()), &or_empty(from_declared(written)), "", "", &mut found);
         found
     }
 
-    fn compare(&self, source: &Observed, written: &Observed, at: (&str, &str), found: &mut Vec<Difference>) {
-        let (path, field) = at;
+    fn compare(
+        &self,
+        source: &Observed,
+        written: &Observed,
+        path: &str,
+        field: &str,
+        found: &mut Vec<Difference>,
+    ) {
         let source = without_once(source);
         let written = without_once(written);
         let kind = match (source, written) {
@@ -68,7 +74,8 @@ impl Comparison<'_> {
                     return self.members(
                         source.into_iter().collect(),
                         written.into_iter().collect(),
-                        at,
+                        path,
+                        field,
                         found,
                     );
                 }
@@ -78,7 +85,8 @@ impl Comparison<'_> {
                             self.compare(
                                 source,
                                 written,
-                                (&Fields::within(path, &index.to_string()), field),
+                                &Fields::within(path, &index.to_string()),
+                                field,
                                 found,
                             );
                         }
@@ -91,8 +99,14 @@ impl Comparison<'_> {
         found.push(Difference { path: path.to_owned(), field: field.to_owned(), kind });
     }
 
-    fn members(&self, source: Object, mut written: Object, at: (&str, &str), found: &mut Vec<Difference>) {
-        let (path, field) = at;
+    fn members(
+        &self,
+        source: Object,
+        mut written: Object,
+        path: &str,
+        field: &str,
+        found: &mut Vec<Difference>,
+    ) {
         let mut pairs: Vec<_> =
             source.into_iter().map(|(key, value)| (written.shift_remove(&key), Some(value), key)).collect();
         pairs.extend(written.into_iter().map(|(key, value)| (Some(value), None, key)));
@@ -106,8 +120,14 @@ impl Comparison<'_> {
             let is_unread =
                 self.is_read && self.hint(&inner).is_some_and(|hint| hint.write_only || hint.opaque);
             if !(is_output && written.is_none() || is_unread && source.is_none()) {
-                let at = (&*Fields::within(path, &key), &*inner);
-                self.compare(&source.unwrap_or_default(), &written.unwrap_or_default(), at, found);
+                let inner_path = Fields::within(path, &key);
+                self.compare(
+                    &source.unwrap_or_default(),
+                    &written.unwrap_or_default(),
+                    &inner_path,
+                    &inner,
+                    found,
+                );
             }
         }
     }
@@ -181,7 +201,9 @@ fn is_same_reference(source: &Ref, written: &Ref) -> bool {
             match stack {
                 // An unmanaged resource gets a stack, and perhaps a label, from the extract.
                 Some(stack) if *stack.name == *UNMANAGED => true,
-                Some(stack) => label == other && other_stack.as_ref().is_some_and(|it| it.name == stack.name),
+                Some(stack) => {
+                    label == other && other_stack.as_ref().is_some_and(|key| key.name == stack.name)
+                }
                 None => label == other,
             }
         }

@@ -25,8 +25,12 @@ pub fn declarable(
     types: &[ResourceDescriptor],
     reports: &mut Vec<Report>,
 ) -> Vec<FoundResource> {
-    let fields = ByType::new(types, |it| {
-        if it.schema.extractable { Extractable::Yes(Fields::of(&it.schema)) } else { Extractable::No }
+    let fields = ByType::new(types, |descriptor| {
+        if descriptor.schema.extractable {
+            Extractable::Yes(Fields::of(&descriptor.schema))
+        } else {
+            Extractable::No
+        }
     });
     let mut kept = Vec::with_capacity(resources.len());
     for resource in resources {
@@ -51,7 +55,10 @@ fn settable(value: &Observed, field: &str, fields: &Fields) -> Observed {
     if let Some(items) = elements(value) {
         return Observed::array(items.iter().map(|item| settable(item, field, fields)).collect());
     }
-    let Some(members) = value.members().filter(|_| fields.is_object(field)) else { return value.clone() };
+    if !fields.is_object(field) {
+        return value.clone();
+    }
+    let Some(members) = value.members() else { return value.clone() };
     let kept = members.into_iter().filter_map(|(name, member)| {
         let field = Fields::within(field, &name);
         let is_set = fields.contains(&field) && member.as_plain() != Some(&Json::Null);
@@ -66,15 +73,17 @@ struct ByType<'a, T>(HashMap<&'a str, Vec<(Option<&'a str>, T)>>);
 impl<'a, T> ByType<'a, T> {
     fn new(types: &'a [ResourceDescriptor], of: impl Fn(&ResourceDescriptor) -> T) -> Self {
         let mut all: HashMap<&str, Vec<_>> = HashMap::new();
-        for it in types {
-            all.entry(&it.type_name).or_default().push((it.version.as_deref(), of(it)));
+        for descriptor in types {
+            all.entry(&descriptor.type_name)
+                .or_default()
+                .push((descriptor.version.as_deref(), of(descriptor)));
         }
         Self(all)
     }
 
     fn get(&self, resource: &FoundResource) -> Option<&T> {
         let versions = self.0.get(resource.type_name.as_str())?;
-        versions.iter().find(|(version, _)| resource.is_of(*version)).map(|(_, it)| it)
+        versions.iter().find(|(version, _)| resource.is_of(*version)).map(|(_, value)| value)
     }
 }
 
@@ -85,9 +94,9 @@ pub fn document(
     types: &[ResourceDescriptor],
     reports: &mut Vec<Report>,
 ) -> Json {
-    let schemas = ByType::new(types, |it| {
-        let type_name = it.type_name.as_str().into();
-        let schema = it.schema.clone();
+    let schemas = ByType::new(types, |descriptor| {
+        let type_name = descriptor.type_name.as_str().into();
+        let schema = descriptor.schema.clone();
         Arc::new(TypeSchema {
             type_name,
             schema,
@@ -135,38 +144,38 @@ fn report_secrets(resource: &FoundResource, reports: &mut Vec<Report>) {
 
 /// Builds a forma with the stacks, targets and policies, but no resources.
 fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Adopted<'_>) -> Forma {
-    let mut stacks: BTreeMap<_, _> = resources.iter().map(|it| (&it.stack, None)).collect();
-    stacks.extend(request.stacks.iter().map(|it| (&it.label, Some(it))));
+    let mut stacks: BTreeMap<_, _> = resources.iter().map(|resource| (&resource.stack, None)).collect();
+    stacks.extend(request.stacks.iter().map(|stack| (&stack.label, Some(stack))));
     let stacks = stacks.into_iter().map(|(label, found)| Stack {
-        safeguards: found.map(|it| it.safeguards).unwrap_or_default(),
-        outputs: found.iter().flat_map(|it| it.outputs.clone()).collect(),
+        safeguards: found.map(|stack| stack.safeguards).unwrap_or_default(),
+        outputs: found.iter().flat_map(|stack| stack.outputs.clone()).collect(),
         label: Arc::clone(label),
         alias: None,
-        description: found.and_then(|it| it.description.clone()),
-        policies: found.and_then(|it| it.policies.clone()),
+        description: found.and_then(|stack| stack.description.clone()),
+        policies: found.and_then(|stack| stack.policies.clone()),
         path: Path::root(),
     });
-    let targets: BTreeMap<_, _> = request.targets.iter().map(|it| (&it.label, it)).collect();
+    let targets: BTreeMap<_, _> = request.targets.iter().map(|target| (&target.label, target)).collect();
     let named: BTreeSet<_> = resources
         .iter()
-        .filter(|it| it.found.has_target())
-        .map(|it| &it.found.target)
-        .filter(|it| !targets.contains_key(it))
+        .filter(|resource| resource.found.has_target())
+        .map(|resource| &resource.found.target)
+        .filter(|name| !targets.contains_key(name))
         .collect();
-    let named = named.into_iter().map(|it| Named { label: it.as_str().into(), path: Path::root() });
-    let targets = targets.values().map(|it| Target {
-        label: it.label.clone(),
-        namespace: Arc::clone(&it.namespace),
-        config: adopted.declared(&it.config),
+    let named = named.into_iter().map(|name| Named { label: name.as_str().into(), path: Path::root() });
+    let targets = targets.values().map(|target| Target {
+        label: target.label.clone(),
+        namespace: Arc::clone(&target.namespace),
+        config: adopted.declared(&target.config),
         config_schema: None,
         secret_keys: Vec::new(),
-        discoverable: it.discoverable,
-        reaping: it.reaping.clone(),
+        discoverable: target.discoverable,
+        reaping: target.reaping.clone(),
         path: Path::root(),
     });
-    let policies = request.policies.iter().map(|it| Policy {
-        label: Arc::clone(&it.label),
-        config: it.config.clone(),
+    let policies = request.policies.iter().map(|policy| Policy {
+        label: Arc::clone(&policy.label),
+        config: policy.config.clone(),
         path: Path::root(),
     });
     Forma {
@@ -185,9 +194,9 @@ struct Adopted<'a>(HashMap<(&'a TypeName, &'a str), Option<&'a Resource<'a>>>);
 impl<'a> Adopted<'a> {
     fn of(resources: &'a [Resource<'a>]) -> Self {
         let mut all = HashMap::new();
-        for it in resources.iter().filter(|it| it.found.managed_stack().is_none()) {
-            let key = (&it.found.type_name, it.found.label.as_str());
-            all.entry(key).and_modify(|taken| *taken = None).or_insert(Some(it));
+        for resource in resources.iter().filter(|resource| resource.found.managed_stack().is_none()) {
+            let key = (&resource.found.type_name, resource.found.label.as_str());
+            all.entry(key).and_modify(|taken| *taken = None).or_insert(Some(resource));
         }
         Self(all)
     }

@@ -42,7 +42,9 @@ pub(super) fn laid_out(
     let homes: HashMap<Symbol, usize> = files
         .iter()
         .enumerate()
-        .flat_map(|(position, file)| file.declarations.iter().map(move |it| (it.symbol, position)))
+        .flat_map(|(position, file)| {
+            file.declarations.iter().map(move |declaration| (declaration.symbol, position))
+        })
         .collect();
     let layout = Layout { request, symbols, files: &files, homes };
     let names: Vec<Names> = (0..files.len()).map(|position| layout.names(position)).collect();
@@ -50,7 +52,7 @@ pub(super) fn laid_out(
     if request.split != Split::None {
         laid_out.push((MAIN.to_owned(), layout.spread()));
     }
-    laid_out.extend((0..files.len()).map(|it| (files[it].path.clone(), layout.text(it, &names))));
+    laid_out.extend((0..files.len()).map(|index| (files[index].path.clone(), layout.text(index, &names))));
     let mut formatted = |(path, text): (String, String)| {
         if let Ok(text) = pkl_format::format(&text) {
             return ExtractedFile { path, text };
@@ -199,8 +201,9 @@ impl Layout<'_, '_> {
             if let Some(own) = names[file].own.get(&symbol) {
                 return own.clone();
             }
-            let module =
-                self.imported(symbol, file).and_then(|it| names[file].modules.get(&it.written).cloned());
+            let module = self
+                .imported(symbol, file)
+                .and_then(|import| names[file].modules.get(&import.written).cloned());
             let module = quoted(&module.unwrap_or_default()).into_owned();
             let home = self.homes.get(&symbol).and_then(|home| names[*home].own.get(&symbol));
             home.map_or_else(|| module.clone(), |home| format!("{module}.{home}"))
@@ -231,7 +234,7 @@ impl Layout<'_, '_> {
         let listed: Vec<_> = self.files[file]
             .declarations
             .iter()
-            .map(|it| MemberKind::Element(Code::Name(it.symbol)).into())
+            .map(|declaration| MemberKind::Element(Code::Name(declaration.symbol)).into())
             .collect();
         printer.body(&listed);
         printer.out.push('\n');
@@ -286,7 +289,7 @@ fn imports(modules: &BTreeMap<String, String>, printer: &mut Printer<'_>) {
     let in_trees = modules.keys().filter(|written| Narrowing::version_of(written).is_some());
     let versioned: BTreeSet<String> = in_trees.filter_map(|written| package(written)).collect();
     for (written, name) in modules {
-        let is_versioned = package(written).is_some_and(|it| versioned.contains(&it));
+        let is_versioned = package(written).is_some_and(|prefix| versioned.contains(&prefix));
         printer.out.push_str(&import(written, name, is_versioned));
     }
 }

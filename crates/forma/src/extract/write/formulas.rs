@@ -41,7 +41,9 @@ impl Writer<'_, '_, '_> {
             }
             Term::Call(function, arguments) => (*function, arguments),
         };
-        if let Some((receiver, rest)) = arguments.split_first().filter(|_| function.is_method()) {
+        if function.is_method()
+            && let Some((receiver, rest)) = arguments.split_first()
+        {
             let receiver = self.receiver(receiver)?;
             return Ok(receiver.call(function.name(), self.terms(rest)?));
         }
@@ -49,7 +51,11 @@ impl Writer<'_, '_, '_> {
         Ok(match function {
             Function::Text => Code::Interpolated(
                 codes
-                    .map(|it| if let Code::Text(text) = it { Piece::Text(text) } else { Piece::Code(it) })
+                    .map(
+                        |code| {
+                            if let Code::Text(text) = code { Piece::Text(text) } else { Piece::Code(code) }
+                        },
+                    )
                     .collect(),
             ),
             Function::Array => listing(codes),
@@ -82,12 +88,17 @@ fn literal(value: &Json) -> Code {
         }
         Json::String(text) => Code::text(text.as_str()),
         Json::Array(items) => listing(items.iter().map(literal)),
-        Json::Object(members) => mapping(members.iter().map(|(key, it)| (key.as_str().into(), literal(it)))),
+        Json::Object(members) => {
+            mapping(members.iter().map(|(key, value)| (key.as_str().into(), literal(value))))
+        }
     }
 }
 
 fn listing(items: impl Iterator<Item = Code>) -> Code {
-    Code::New(ClassName::BuiltIn("Listing"), items.map(|it| Member::from(MemberKind::Element(it))).collect())
+    Code::New(
+        ClassName::BuiltIn("Listing"),
+        items.map(|item| Member::from(MemberKind::Element(item))).collect(),
+    )
 }
 
 fn mapping(members: impl Iterator<Item = (Arc<str>, Code)>) -> Code {

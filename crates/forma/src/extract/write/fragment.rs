@@ -67,15 +67,17 @@ impl<'a> Fragments<'a> {
             Slot::Property(member) => (Vec::new(), &member.takes),
             Slot::Item(shape) => (Vec::new(), shape),
         };
-        let named = shape.alternatives.iter().filter_map(|it| it.class.as_deref());
+        let named = shape.alternatives.iter().filter_map(|alternative| alternative.class.as_deref());
         classes.extend(named.flat_map(|id| self.index.concrete(id)));
-        let known =
-            |class: &Class<'_>| class.shape.members.iter().filter(|it| value.get(&it.key).is_some()).count();
+        let known = |class: &Class<'_>| {
+            class.shape.members.iter().filter(|member| value.get(&member.key).is_some()).count()
+        };
         // Classes of one type, such as those of two custom kinds, may differ only a level further down.
         let known_below = |class: &Class<'_>| -> usize {
             let below = |member: &MemberShape| {
-                let named = member.takes.alternatives.iter().filter_map(|it| it.class.as_deref());
-                let has = |it: &&MemberShape| value[&member.key].get(&it.key).is_some();
+                let named =
+                    member.takes.alternatives.iter().filter_map(|alternative| alternative.class.as_deref());
+                let has = |inner: &&MemberShape| value[&member.key].get(&inner.key).is_some();
                 let classes = named.flat_map(|id| self.index.concrete(id));
                 classes.map(|class| class.shape.members.iter().filter(has).count()).max().unwrap_or(0)
             };
@@ -85,9 +87,13 @@ impl<'a> Fragments<'a> {
         let mut members = classes.iter().flat_map(|class| &class.shape.members);
         match members.find(|member| matches!(segment, Segment::Key(key) if **key == *member.key)) {
             Some(member) => Slot::Property(member),
-            None => {
-                Slot::Item(shape.alternatives.iter().find_map(|it| it.element.as_ref()).unwrap_or(&ANYTHING))
-            }
+            None => Slot::Item(
+                shape
+                    .alternatives
+                    .iter()
+                    .find_map(|alternative| alternative.element.as_ref())
+                    .unwrap_or(&ANYTHING),
+            ),
         }
     }
 

@@ -42,7 +42,9 @@ impl<'a> Index<'a> {
         }
         let mut index =
             Self { by_id, concrete: HashMap::new(), by_type: HashMap::new(), configs: BTreeMap::new() };
-        for class in all().filter(|it| !it.shape.is_abstract && index.by_id[it.shape.id.as_str()].same(it)) {
+        for class in
+            all().filter(|class| !class.shape.is_abstract && index.by_id[class.shape.id.as_str()].same(class))
+        {
             for ancestor in index.ancestors(class) {
                 index.concrete.entry(ancestor).or_default().push(class);
             }
@@ -64,7 +66,7 @@ impl<'a> Index<'a> {
         let mut next = Some(class.shape.id.as_str());
         while let Some(id) = next.filter(|id| !found.contains(id)) {
             found.push(id);
-            next = self.by_id.get(id).and_then(|it| it.shape.superclass.as_deref());
+            next = self.by_id.get(id).and_then(|class| class.shape.superclass.as_deref());
         }
         found
     }

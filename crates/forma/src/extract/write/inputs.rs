@@ -20,9 +20,11 @@ impl Values<'_, '_> {
         let shape = class.shape;
         let mut body = Vec::new();
         // A property that is sent itself is written from its own key.
-        let mut said: HashSet<&str> = HashSet::new();
+        let mut written_names: HashSet<&str> = HashSet::new();
         if !shape.sources.is_empty() {
-            said.extend(shape.members.iter().filter(|it| it.settable).map(|it| it.name.as_str()));
+            written_names.extend(
+                shape.members.iter().filter(|member| member.settable).map(|member| member.name.as_str()),
+            );
         }
         for source in &shape.sources {
             let ([name], Some(prefix), Some(suffix), Some(takes)) =
@@ -31,7 +33,10 @@ impl Values<'_, '_> {
                 continue;
             };
             let member = shape.members.iter().find(|member| member.name == source.key);
-            let Some(member) = member.filter(|_| said.insert(name)) else { continue };
+            let Some(member) = member else { continue };
+            if !written_names.insert(name) {
+                continue;
+            }
             let key = key_of(member, at.keys);
             let Some(value) = value_of(members, &key) else {
                 if member.required {
@@ -39,7 +44,9 @@ impl Values<'_, '_> {
                 }
                 // Without it the property would have its default, or be undefined, as one of type `Any` is.
                 let is_needed = member.valued || !member.amendable && shape.module.is_some();
-                body.extend(is_needed.then(|| Member::property(name.as_str(), Code::Null)));
+                if is_needed {
+                    body.push(Member::property(name.as_str(), Code::Null));
+                }
                 continue;
             };
             let secret = at.secret || member.opaque || source.opaque;

@@ -38,8 +38,10 @@ pub(super) fn labelled<'a>(
     };
     let mut resources: Vec<Resource<'a>> = resources.map(placed).collect();
     // Managed resources sort first, so that they keep their labels.
-    resources.sort_by_cached_key(|Resource { found: it, stack, .. }| {
-        (Arc::clone(stack), &it.type_name, &it.label, it.managed_stack().is_none(), &it.native_id, &it.target)
+    resources.sort_by_cached_key(|Resource { found, stack, .. }| {
+        let found = *found;
+        let is_unmanaged = found.managed_stack().is_none();
+        (Arc::clone(stack), &found.type_name, &found.label, is_unmanaged, &found.native_id, &found.target)
     });
     for alike in resources.chunk_by_mut(|a, b| a.stack == b.stack && a.found.type_name == b.found.type_name) {
         deduplicate_labels(alike, reports);
@@ -50,7 +52,7 @@ pub(super) fn labelled<'a>(
 /// Renames the resources whose label is empty or repeats the previous one. `alike` is sorted, and of one type
 /// and stack.
 fn deduplicate_labels(alike: &mut [Resource<'_>], reports: &mut Vec<Report>) {
-    let mut taken: BTreeSet<String> = alike.iter().map(|it| it.label.clone()).collect();
+    let mut taken: BTreeSet<String> = alike.iter().map(|resource| resource.label.clone()).collect();
     let mut numbers: HashMap<&str, u64> = HashMap::new();
     let mut before = "";
     for resource in alike {
@@ -59,12 +61,13 @@ fn deduplicate_labels(alike: &mut [Resource<'_>], reports: &mut Vec<Report>) {
             continue;
         }
         let base = if before.is_empty() { "unnamed" } else { before };
-        resource.label = numbered(base, numbers.entry(base).or_insert(1), |it| !taken.contains(it));
+        resource.label = numbered(base, numbers.entry(base).or_insert(1), |label| !taken.contains(label));
         taken.insert(resource.label.clone());
         let message =
             format!("it is labelled `{}`, since labels must be unique and not empty", resource.label);
         // Discovery does not know it by its new label. The alias finds it if its class has no room for `importId`.
-        if let Some(id) = found.native_id.as_ref().filter(|_| found.managed_stack().is_none())
+        if let Some(id) = &found.native_id
+            && found.managed_stack().is_none()
             && taken.insert(id.to_string())
         {
             resource.alias = Some(id.to_string());

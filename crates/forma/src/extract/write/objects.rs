@@ -21,7 +21,7 @@ pub(super) type Members = Vec<(Arc<str>, Observed)>;
 type Misfit = (usize, usize, usize, usize);
 
 /// A way to write an object.
-enum Way<'a> {
+enum ObjectForm<'a> {
     /// As an instance of a class. The flag is whether that class can be inferred.
     Typed(Class<'a>, bool),
     /// As a mapping, or as an object without a class.
@@ -43,15 +43,16 @@ impl Values<'_, '_> {
         }
         candidates.sort_by_key(|(misfit, ..)| *misfit);
         let fitting = candidates.partition_point(|(misfit, ..)| matches!(misfit, (0, 0, 0, _)));
-        let mut ways: Vec<Way<'_>> =
-            candidates.into_iter().map(|(_, class, infers)| Way::Typed(class, infers)).collect();
-        let is_open =
-            |it: &&Alternative| matches!(it.kind, Kind::Mapping | Kind::Map | Kind::Dynamic | Kind::Any);
+        let mut ways: Vec<ObjectForm<'_>> =
+            candidates.into_iter().map(|(_, class, infers)| ObjectForm::Typed(class, infers)).collect();
+        let is_open = |alternative: &&Alternative| {
+            matches!(alternative.kind, Kind::Mapping | Kind::Map | Kind::Dynamic | Kind::Any)
+        };
         // A mapping accepts any keys, so it is preferred to a class that does not fit exactly.
-        ways.splice(fitting..fitting, alternatives(shape).iter().filter(is_open).map(Way::Untyped));
+        ways.splice(fitting..fitting, alternatives(shape).iter().filter(is_open).map(ObjectForm::Untyped));
         let written = self.best_of(&ways, |values, way| match *way {
-            Way::Typed(class, infers) => values.of_class(&members, class, infers, at),
-            Way::Untyped(open) => {
+            ObjectForm::Typed(class, infers) => values.of_class(&members, class, infers, at),
+            ObjectForm::Untyped(open) => {
                 let infers = at.infers && is_only && matches!(open.kind, Kind::Mapping | Kind::Dynamic);
                 values.entries(&members, open, infers, at)
             }
@@ -92,12 +93,16 @@ impl Values<'_, '_> {
     ) -> Result<Vec<Member>, Unwritable> {
         self.found.misses += misses(members, class, at.keys);
         let mut body = self.inputs(members, class, at)?;
-        let mut said = HashSet::new();
+        let mut written_keys = HashSet::new();
         let mut kept = Vec::new();
         for member in class.shape.members.iter().filter(|member| member.settable) {
             let key = key_of(member, at.keys);
-            let value = value_of(members, &key).filter(|_| said.insert(key.clone()));
-            body.extend(value.is_none().then(|| missing_note(member, members)).flatten());
+            let value = value_of(members, &key);
+            // If several properties share a key, only the first gets its value.
+            let value = if value.is_some() && written_keys.insert(key.clone()) { value } else { None };
+            if value.is_none() {
+                body.extend(missing_note(member, members));
+            }
             let mark = self.mark();
             let written = match value {
                 None => self.within(&key, |values| values.absent(member, class)),
@@ -135,7 +140,9 @@ impl Values<'_, '_> {
                 self.record_loss(&error.path, Loss::PropertyLeftOut, error.message);
             }
         }
-        body.extend((!kept.is_empty()).then(|| MemberKind::Amended(KEEP_STORED.into(), kept).into()));
+        if !kept.is_empty() {
+            body.push(MemberKind::Amended(KEEP_STORED.into(), kept).into());
+        }
         Ok(body)
     }
 
@@ -289,7 +296,7 @@ fn misfit(members: &Members, class: &Class<'_>, keys: Keys) -> Option<Misfit> {
         met += 1;
         if !member.settable
             && member.has_default
-            && value.as_plain().is_some_and(|it| !same(it, &member.default))
+            && value.as_plain().is_some_and(|plain| !same(plain, &member.default))
         {
             return None;
         }
@@ -303,7 +310,7 @@ fn is_accepted(value: &Observed, shape: &TypeShape) -> bool {
     match value {
         Observed::Plain(Json::String(text)) => {
             takes(shape, &[Kind::Text, Kind::Secret, Kind::Embedded, Kind::Other])
-                || shape.alternatives.iter().any(|it| it.literal.as_deref() == Some(text))
+                || shape.alternatives.iter().any(|alternative| alternative.literal.as_deref() == Some(text))
         }
         Observed::Plain(Json::Bool(_)) => takes(shape, &[Kind::Boolean, Kind::Other]),
         Observed::Plain(Json::Number(_)) => {
@@ -356,16 +363,18 @@ fn decoded(value: &Observed) -> Result<Observed, Unwritable> {
 
 /// Parses a string back into the number or boolean that it was converted from, if the type accepts no string.
 pub(super) fn parse_scalar(value: &Observed, shape: &TypeShape) -> Observed {
-    let text = value.as_plain().and_then(Json::as_str).filter(|_| !takes(shape, &[Kind::Text]));
+    let text = if takes(shape, &[Kind::Text]) { None } else { value.as_plain().and_then(Json::as_str) };
     let told = text.and_then(|text| serde_json::from_str::<Json>(text).ok());
-    told.filter(|it| it.is_number() || it.is_boolean()).map_or_else(|| value.clone(), Observed::Plain)
+    told.filter(|scalar| scalar.is_number() || scalar.is_boolean())
+        .map_or_else(|| value.clone(), Observed::Plain)
 }
 
 /// Converts a list of key-value objects to a single object.
 fn paired(value: &Observed, key: &str, held: &str) -> Result<Observed, Unwritable> {
     let pair = |item: &Observed| {
         let members = item.members().filter(|members| members.len() == 2)?;
-        let find = |name: &str| members.iter().find(|(it, _)| **it == *name).map(|(_, value)| value.clone());
+        let find =
+            |name: &str| members.iter().find(|(other, _)| **other == *name).map(|(_, value)| value.clone());
         Some((Arc::from(find(key)?.as_plain()?.as_str()?), find(held)?))
     };
     let pairs: Option<Members> = elements(value).and_then(|items| items.iter().map(pair).collect());

@@ -29,9 +29,12 @@ pub fn refer_to_parents(
     let index = Index::new(packages);
     let mut known = ParentIndex { resources: &*resources, by_value: HashMap::new() };
     let mut links = Links::new();
-    for (at, resource) in resources.iter().enumerate().filter(|(_, it)| it.managed_stack().is_none()) {
+    for (at, resource) in
+        resources.iter().enumerate().filter(|(_, resource)| resource.managed_stack().is_none())
+    {
         // If the parent is not extracted, as with a system object, use the nearest ancestor that is.
-        let ancestors = successors(parents.get(&resource.type_name).cloned(), |it| grandparent(it, parents));
+        let ancestors =
+            successors(parents.get(&resource.type_name).cloned(), |parent| grandparent(parent, parents));
         let nearest = ancestors.take(MAX_LEVELS).find_map(|parent| {
             let whole = known.parent_of(resource, &parent).filter(|whole| *whole != at)?;
             Some((parent, whole))
@@ -65,7 +68,7 @@ pub fn refer_to_parents(
 fn grandparent(parent: &Parent, parents: &Parents) -> Option<Parent> {
     let mut above = parents.get(&parent.type_name)?.clone();
     for mapping in &mut above.list_parameters {
-        let own = parent.list_parameters.iter().find(|it| it.parent_property == mapping.parameter)?;
+        let own = parent.list_parameters.iter().find(|inner| inner.parent_property == mapping.parameter)?;
         mapping.parameter = Arc::clone(&own.parameter);
     }
     Some(above)
@@ -109,9 +112,9 @@ fn refer(properties: &mut Observed, parameter: &str, to: &Ref) {
     }
     let Some(members) = properties.members() else { return };
     let referring = members.into_iter().map(|(name, member)| {
-        let is_it = *name == *parameter;
+        let is_parameter = *name == *parameter;
         let reference = || ObservedLeaf::Reference { to: to.clone(), gave: gave.clone() };
-        (name, if is_it { Observed::Leaf(reference()) } else { member })
+        (name, if is_parameter { Observed::Leaf(reference()) } else { member })
     });
     *properties = Observed::object(referring.collect());
 }
@@ -134,19 +137,21 @@ impl ParentIndex<'_> {
             return None;
         }
         let names: Vec<Arc<str>> =
-            parent.list_parameters.iter().map(|it| Arc::clone(&it.parent_property)).collect();
+            parent.list_parameters.iter().map(|mapping| Arc::clone(&mapping.parent_property)).collect();
         let resources = self.resources;
         let wholes = self.by_value.entry((parent.type_name.clone(), names)).or_insert_with_key(|key| {
             let (type_name, names) = key;
             let mut wholes = HashMap::new();
-            for (at, whole) in resources.iter().enumerate().filter(|(_, it)| it.type_name == *type_name) {
+            for (at, whole) in
+                resources.iter().enumerate().filter(|(_, resource)| resource.type_name == *type_name)
+            {
                 let Some(values) = values(whole, names.iter()) else { continue };
                 let place = (Arc::from(whole.target.as_str()), values);
                 wholes.entry(place).and_modify(|taken| *taken = None).or_insert(Some(at));
             }
             wholes
         });
-        let own = values(resource, parent.list_parameters.iter().map(|it| &it.parameter))?;
+        let own = values(resource, parent.list_parameters.iter().map(|mapping| &mapping.parameter))?;
         wholes.get(&(Arc::from(resource.target.as_str()), own)).copied().flatten()
     }
 }

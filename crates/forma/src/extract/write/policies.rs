@@ -42,7 +42,9 @@ impl Values<'_, '_> {
         }
         let outputs: Vec<Member> =
             stack.outputs.iter().flat_map(|(name, value)| self.output(name, value)).collect();
-        members.extend((!outputs.is_empty()).then(|| MemberKind::Amended("outputs".into(), outputs).into()));
+        if !outputs.is_empty() {
+            members.push(MemberKind::Amended("outputs".into(), outputs).into());
+        }
         self.of_formae("Stack", members)
     }
 
@@ -67,7 +69,7 @@ impl Values<'_, '_> {
     }
 
     fn policy_of_stack(&mut self, policy: &Json) -> Result<Code, Unwritable> {
-        let label = policy.get("$ref").and_then(Json::as_str).and_then(|it| it.strip_prefix(POLICY));
+        let label = policy.get("$ref").and_then(Json::as_str).and_then(|uri| uri.strip_prefix(POLICY));
         match label {
             Some(label) => Ok(match self.known.policies.get(label) {
                 Some(symbol) => self.known.reference(*symbol),
@@ -92,7 +94,7 @@ impl Values<'_, '_> {
                     ("label", text("Label")),
                     ("ttl", seconds("TTLSeconds")),
                     ("expiresAt", text("ExpiresAt")),
-                    ("onDependents", text("OnDependents").filter(|it| *it != Code::text("abort"))),
+                    ("onDependents", text("OnDependents").filter(|code| *code != Code::text("abort"))),
                 ],
             ),
             Some("auto-reconcile") => (

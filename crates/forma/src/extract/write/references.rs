@@ -50,8 +50,8 @@ impl Referents {
         let found = self.by_label.get(&(stack.into(), label.into()))?;
         let mut found = found
             .iter()
-            .filter(|it| type_name.is_none_or(|name| *self.resources[**it].type_name == *name))
-            .filter(|it| !self.failed.contains(it));
+            .filter(|index| type_name.is_none_or(|name| *self.resources[**index].type_name == *name))
+            .filter(|index| !self.failed.contains(index));
         let first = found.next()?;
         found.next().is_none().then_some(*first)
     }
@@ -66,7 +66,8 @@ impl Values<'_, '_> {
             Ok(_) => format!("It was a reference to `{to}`, which its type does not accept."),
             Err(error) => error,
         };
-        let Some(gave) = gave.filter(|_| to.visibility == Visibility::Clear) else {
+        let public_value = if to.visibility == Visibility::Clear { gave } else { None };
+        let Some(gave) = public_value else {
             return Err(Unwritable::new(format!(
                 "it refers to `{to}`, which cannot be expressed, and its value is not known"
             )));
@@ -163,7 +164,7 @@ impl Values<'_, '_> {
         };
         let path = match &to.path {
             RefPath::Property(path) => path,
-            RefPath::NativeId if type_name.is_some_and(|it| platform::has(it.as_str())) => {
+            RefPath::NativeId if type_name.is_some_and(|name| platform::has(name.as_str())) => {
                 &Path::of([platform::ID])
             }
             RefPath::NativeId => &Path::root(),
@@ -182,7 +183,8 @@ impl Values<'_, '_> {
                 .resolvable(&resource.label, &resource.type_name, &resource.stack, path, to)
                 .into());
         }
-        let Some(type_name) = type_name.filter(|_| stack != UNMANAGED) else {
+        let managed_type = if stack == UNMANAGED { None } else { type_name };
+        let Some(type_name) = managed_type else {
             return Err(format!("It was a reference to `{to}`, which is not part of this extract."));
         };
         let code = self.resolvable(label.as_str(), type_name.as_str(), stack, path, to);
@@ -258,7 +260,7 @@ fn by_property(resource: &ResourceReferent, path: &Path, to: &Ref) -> Option<Cod
             keys.iter().fold(member, |code, key| code.call("at", vec![Code::text(key.as_str())]))
         }
         (ReferenceKind::Listing, [first, more @ ..]) => {
-            let index = member.call("at", vec![Code::Int(first.parse().ok().filter(|it| *it >= 0)?)]);
+            let index = member.call("at", vec![Code::Int(first.parse().ok().filter(|index| *index >= 0)?)]);
             more.iter().fold(index, |code, key| code.call("at", vec![Code::text(key.as_str())]))
         }
         _ => return None,

@@ -74,7 +74,9 @@ impl Values<'_, '_> {
         for (name, entries) in self.lifecycle(&resource.lifecycle) {
             let is_taken = class.shape.members.iter().any(|member| member.name == name);
             let into = if is_taken { &mut options } else { &mut lifecycle };
-            into.extend((!entries.is_empty()).then(|| MemberKind::Amended(name.into(), entries).into()));
+            if !entries.is_empty() {
+                into.push(MemberKind::Amended(name.into(), entries).into());
+            }
         }
         let has_options = !options.is_empty() && !is_own("formwork");
         let options = has_options.then(|| MemberKind::Amended("formwork".into(), options).into());
@@ -87,8 +89,10 @@ impl Values<'_, '_> {
             Ok(written) => Member { notes: written.notes, what: MemberKind::Element(written.code) },
             Err(why) => Member::from(MemberKind::Nothing).noted(why),
         });
-        let paths =
-            lifecycle.ignore_changes.iter().map(|it| MemberKind::Element(Code::text(it.to_string())).into());
+        let paths = lifecycle
+            .ignore_changes
+            .iter()
+            .map(|path| MemberKind::Element(Code::text(path.to_string())).into());
         [("dependsOn", dependencies.collect()), ("ignoreChanges", paths.collect())]
     }
 }

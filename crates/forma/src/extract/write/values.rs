@@ -126,12 +126,14 @@ pub(super) fn is_below(path: &str, outer: &str) -> bool {
 
 /// Whether a type accepts values of one of these kinds.
 pub(super) fn takes(shape: &TypeShape, wanted: &[Kind]) -> bool {
-    alternatives(shape).iter().any(|it| it.kind == Kind::Any || wanted.contains(&it.kind))
+    alternatives(shape)
+        .iter()
+        .any(|alternative| alternative.kind == Kind::Any || wanted.contains(&alternative.kind))
 }
 
 /// Whether a type accepts exactly one kind of value, apart from references.
 pub(super) fn has_one_kind(shape: &TypeShape) -> bool {
-    shape.alternatives.iter().filter(|it| it.kind != Kind::Reference).count() == 1
+    shape.alternatives.iter().filter(|alternative| alternative.kind != Kind::Reference).count() == 1
 }
 
 /// The kinds of values that a type accepts. A type that lists none accepts anything.
@@ -151,7 +153,7 @@ impl Values<'_, '_> {
             Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, false, at),
             Observed::Leaf(ObservedLeaf::Once(inner)) => self.once(inner, shape, at),
             Observed::Leaf(ObservedLeaf::Reference { to, gave }) => {
-                self.reference(to, gave.as_ref().filter(|_| !at.secret), shape)
+                self.reference(to, if at.secret { None } else { gave.as_ref() }, shape)
             }
             Observed::Leaf(ObservedLeaf::Template { parts, gave }) => {
                 self.embed(None, parts, gave.as_ref(), shape, at)
@@ -253,7 +255,8 @@ impl Values<'_, '_> {
         if formwork_forma_model::references::has_frame(text) {
             return Err(Unwritable::new("it contains a separator that is reserved for references"));
         }
-        let is_literal = shape.alternatives.iter().any(|it| it.literal.as_deref() == Some(text));
+        let is_literal =
+            shape.alternatives.iter().any(|alternative| alternative.literal.as_deref() == Some(text));
         if is_literal || takes(shape, &[Kind::Text, Kind::Other]) {
             return Ok(Code::text(text).into());
         }
@@ -325,7 +328,8 @@ impl Values<'_, '_> {
 
     /// Writes a `setOnce` value.
     fn once(&mut self, inner: &Observed, shape: &TypeShape, at: Context) -> WriteResult {
-        let holds = shape.alternatives.iter().any(|it| matches!(it.kind, Kind::Secret | Kind::Any));
+        let holds =
+            shape.alternatives.iter().any(|alternative| matches!(alternative.kind, Kind::Secret | Kind::Any));
         match inner {
             Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, true, at),
             Observed::Plain(Json::String(_)) if at.secret => self.secret(shape, true, at),
@@ -347,7 +351,7 @@ impl Values<'_, '_> {
         };
         let candidates: Vec<&Alternative> = alternatives(shape).iter().filter(holds).collect();
         let at = Context { infers: at.infers && has_one_kind(shape), ..at };
-        let has_listing = candidates.iter().any(|it| it.kind == Kind::Listing);
+        let has_listing = candidates.iter().any(|alternative| alternative.kind == Kind::Listing);
         let written = self.best_of(&candidates, |values, alternative| match alternative.kind {
             // A `Listing` would match the union's own listing type, whose elements are checked only when they
             // are read.
@@ -432,13 +436,13 @@ fn is_property(key: &str) -> bool {
 fn collected(written: Vec<Written>, kind: Kind, infers: bool) -> Written {
     if matches!(kind, Kind::List | Kind::Set) {
         let function = if kind == Kind::Set { "Set" } else { "List" };
-        let notes = written.iter().flat_map(|it| it.notes.clone()).collect();
-        let arguments = written.into_iter().map(|it| it.code).collect();
+        let notes = written.iter().flat_map(|item| item.notes.clone()).collect();
+        let arguments = written.into_iter().map(|item| item.code).collect();
         return Written { code: Code::Call(None, function.into(), arguments), notes };
     }
     let name = if kind == Kind::Dynamic { "Dynamic" } else { "Listing" };
     let class = if infers { ClassName::Inferred } else { ClassName::BuiltIn(name) };
-    let member = |it: Written| Member { notes: it.notes, what: MemberKind::Element(it.code) };
+    let member = |item: Written| Member { notes: item.notes, what: MemberKind::Element(item.code) };
     Code::New(class, written.into_iter().map(member).collect()).into()
 }
 

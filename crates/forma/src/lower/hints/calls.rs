@@ -17,8 +17,8 @@ impl Walk<'_, '_, '_> {
         let class = self.session.class(resource).ok()?;
         let inherited = self.session.property_names(base);
         let mut names = self.session.property_names(class);
-        let is_call = class != base && inherited.iter().all(|it| names.contains(it));
-        names.retain(|it| &**it != "res" && !inherited.contains(it));
+        let is_call = class != base && inherited.iter().all(|name| names.contains(name));
+        names.retain(|name| &**name != "res" && !inherited.contains(name));
         is_call.then_some(names)
     }
 
@@ -27,10 +27,12 @@ impl Walk<'_, '_, '_> {
         if !self.session.has_property(value, "secretInputs") {
             return;
         }
-        let names = self.session.probe_property(value, "_secretNames").and_then(|it| self.session.view(it));
+        let names =
+            self.session.probe_property(value, "_secretNames").and_then(|handle| self.session.view(handle));
         let Ok(View::Object(names)) = names else { return };
         for member in &names.members {
-            if let Ok(View::String(name)) = self.session.value_of(member).and_then(|it| self.session.view(it))
+            if let Ok(View::String(name)) =
+                self.session.value_of(member).and_then(|handle| self.session.view(handle))
             {
                 self.hints.secret_inputs.insert(name);
             }
@@ -56,7 +58,9 @@ pub(in crate::lower) fn masked(file: SourceFile, names: &HashSet<Arc<str>>) -> S
     }
     let module = Module::parse(Arc::clone(&file.text));
     let mut text = file.text.to_string();
-    for property in module.ast.properties().iter().filter(|it| names.contains(module.name(it.name))) {
+    for property in
+        module.ast.properties().iter().filter(|property| names.contains(module.name(property.name)))
+    {
         blank(&mut text, property.name.span.end as usize..property.span.end as usize);
     }
     SourceFile::new(file.name, text)

@@ -98,7 +98,10 @@ impl<'m> Conditions<'m> {
     /// Whether a name means a local whose value is a reference. Any other property may be overridden.
     fn is_alias(&mut self, name: Name) -> bool {
         let text = self.module.name(name);
-        let Some(offsets) = self.aliases.get(text).filter(|_| self.lookups > 0) else { return false };
+        if self.lookups == 0 {
+            return false;
+        }
+        let Some(offsets) = self.aliases.get(text) else { return false };
         let meant = self.module.bindings(text, name.span.start).into_iter().next();
         let is_alias = meant.is_some_and(|binding| {
             matches!(binding.kind, Kind::Property { reach: Reach::Local, .. })

@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 /// A trace with this many frames is of a recursion without end. A cycle is found when it first repeats.
-const DEEP: usize = 100;
+const RECURSION_FRAMES: usize = 100;
 
 /// The most names of one expression that are looked up.
 const MAX_NAMES: usize = 32;
@@ -27,7 +27,7 @@ const MAX_STRINGS: usize = 32;
 const MAX_DEPTH: usize = 200;
 
 /// A name in code that means a property.
-struct Use {
+struct PropertyUse {
     module: Rc<Module>,
     name: Name,
     property: Binding,
@@ -35,18 +35,18 @@ struct Use {
     hidden: Option<Binding>,
 }
 
-impl Use {
+impl PropertyUse {
     fn of(module: &Rc<Module>, name: Name) -> Option<Self> {
         let mut bindings = module.bindings(module.name(name), name.span.start).into_iter();
-        let property = bindings.next().filter(|it| matches!(it.kind, Kind::Property { .. }))?;
-        let hidden = bindings.find(|it| !it.span.contains(name.span.start));
+        let property = bindings.next().filter(|binding| matches!(binding.kind, Kind::Property { .. }))?;
+        let hidden = bindings.find(|binding| !binding.span.contains(name.span.start));
         Some(Self { module: Rc::clone(module), name, property, hidden })
     }
 
     /// A name within a span that is inside the property which it means. One that hides another is preferred.
     fn of_itself(module: &Rc<Module>, span: pkl_parser::Span) -> Option<Self> {
         let uses = module.names_in(span).take(MAX_NAMES).filter_map(|name| Self::of(module, name));
-        uses.filter(Self::is_of_itself).min_by_key(|it| it.hidden.is_none())
+        uses.filter(Self::is_of_itself).min_by_key(|name_use| name_use.hidden.is_none())
     }
 
     fn is_of_itself(&self) -> bool {
@@ -130,18 +130,18 @@ struct Step<'e> {
     frame: &'e TraceFrame,
     offset: u32,
     /// The property that the frame's expression begins with.
-    begins_with: Option<Use>,
+    begins_with: Option<PropertyUse>,
 }
 
 impl Step<'_> {
     /// Whether the expression begins with a property that `other` is part of.
     fn reads(&self, other: &Self) -> bool {
         self.frame.place.uri == other.frame.place.uri
-            && self.begins_with.as_ref().is_some_and(|it| it.property.span.contains(other.offset))
+            && self.begins_with.as_ref().is_some_and(|name_use| name_use.property.span.contains(other.offset))
     }
 
     fn hides(&self) -> bool {
-        self.begins_with.as_ref().is_some_and(|it| it.hidden.is_some())
+        self.begins_with.as_ref().is_some_and(|name_use| name_use.hidden.is_some())
     }
 }
 
@@ -153,14 +153,14 @@ impl Walk<'_, '_, '_> {
         };
         let mut own = error.trace.iter().filter(|frame| !is_foreign(&frame.place.uri));
         match error.code {
-            ErrorCode::StackOverflow if error.trace.len() < DEEP => {
+            ErrorCode::StackOverflow if error.trace.len() < RECURSION_FRAMES => {
                 let steps: Vec<Step<'_>> = own.filter_map(|frame| self.step(frame)).collect();
                 self.cycle(&steps)
             }
             ErrorCode::StackOverflow => {
                 let frame = own.next()?;
                 let module = self.module_at(&frame.place)?;
-                let found = Use::of_itself(&module, span_of(&module, &frame.place))?;
+                let found = PropertyUse::of_itself(&module, span_of(&module, &frame.place))?;
                 found.hidden.map(|_| self.refers_to_itself(&found, found.text(), None, frame))
             }
             // An object that is read in place of the outer value fails in any of these ways.
@@ -180,7 +180,7 @@ impl Walk<'_, '_, '_> {
         let module = self.module_at(&frame.place)?;
         let offset = module.offset(frame.place.line, frame.place.column);
         let name = module.names_in(pkl_parser::Span::new(offset, offset.saturating_add(1))).next();
-        Some(Step { frame, offset, begins_with: name.and_then(|name| Use::of(&module, name)) })
+        Some(Step { frame, offset, begins_with: name.and_then(|name| PropertyUse::of(&module, name)) })
     }
 
     /// Finds the cycle in a trace: it runs from a read to the frame of the property that is read.
@@ -189,20 +189,22 @@ impl Walk<'_, '_, '_> {
             let length = steps[first..].iter().position(|other| step.reads(other))?;
             steps.get(first..=first + length)
         })?;
-        let hiding = cycle.iter().position(|step| step.hides() && cycle.iter().any(|it| step.reads(it)));
+        let hiding =
+            cycle.iter().position(|step| step.hides() && cycle.iter().any(|other| step.reads(other)));
         let index = hiding.unwrap_or(0);
         let step = &cycle[index];
         let next = &cycle[(index + cycle.len() - 1) % cycle.len()];
         let found = step.begins_with.as_ref()?;
         let path = |step: &Step<'_>| Some(code_at(&step.frame.place)).filter(|code| is_path(code));
-        let shown = path(step).filter(|_| hiding.is_none()).unwrap_or_else(|| found.text().to_owned());
-        let through = path(next).filter(|_| cycle.len() > 1);
+        let written = if hiding.is_none() { path(step) } else { None };
+        let shown = written.unwrap_or_else(|| found.text().to_owned());
+        let through = if cycle.len() > 1 { path(next) } else { None };
         Some(self.refers_to_itself(found, &shown, through.as_deref(), step.frame))
     }
 
     fn refers_to_itself(
         &mut self,
-        found: &Use,
+        found: &PropertyUse,
         shown: &str,
         through: Option<&str>,
         at: &TraceFrame,
@@ -213,7 +215,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The message, and the hint with its notes.
-    fn wording(&mut self, found: &Use, shown: &str, through: Option<&str>) -> (String, String) {
+    fn wording(&mut self, found: &PropertyUse, shown: &str, through: Option<&str>) -> (String, String) {
         let name = found.text();
         let is_amendment = matches!(found.property.kind, Kind::Property { holder: Holder::Amendment, .. });
         let hint = match found.hidden {
@@ -242,12 +244,16 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Reports a name within a span that refers to itself, if it is `wanted`. Returns whether there is one.
-    fn report_self_reference(&mut self, span: Span, wanted: fn(&Use) -> bool) -> bool {
-        let Some(file) = self.sources.file(span).filter(|_| span != Span::default()) else { return false };
+    fn report_self_reference(&mut self, span: Span, wanted: fn(&PropertyUse) -> bool) -> bool {
+        if span == Span::default() {
+            return false;
+        }
+        let Some(file) = self.sources.file(span) else { return false };
         let name = Arc::clone(&file.name);
         let text = Arc::clone(&file.text);
         let module = self.parsed(&name, &text);
-        let Some(found) = Use::of_itself(&module, pkl_parser::Span::new(span.start, span.end)).filter(wanted)
+        let Some(found) =
+            PropertyUse::of_itself(&module, pkl_parser::Span::new(span.start, span.end)).filter(wanted)
         else {
             return false;
         };

@@ -10,7 +10,10 @@ pub(in crate::lower) const DOCUMENT_MARK: &str = "default";
 impl Walk<'_, '_, '_> {
     /// Rejects an empty list in a document, where no schema is checked before the apply.
     pub(super) fn check_document_read(&mut self, read: &PropertyRead) {
-        let Some(body) = read.empty_list.filter(|_| &*read.name == DOCUMENT_MARK) else { return };
+        if &*read.name != DOCUMENT_MARK {
+            return;
+        }
+        let Some(body) = read.empty_list else { return };
         let message = "This list is empty and has no type, so the document would have `{}` in place of `[]`";
         let error = Diagnostic::error(DiagnosticCode::WrongType, Path::root(), message);
         self.report_empty_list(error.detail(DiagnosticDetail::UntypedEmptyList), body);

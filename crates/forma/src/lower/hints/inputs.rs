@@ -75,7 +75,10 @@ impl Walk<'_, '_, '_> {
         // One of Pkl's aliases fails in its own definition. The trace then has only a read of the property.
         let own = error.trace.iter().map(|frame| &frame.place).filter(|place| !is_foreign(&place.uri));
         own.take(2).find_map(|place| {
-            let module = self.module_at(place).filter(|_| &*first.uri == "pkl:base")?;
+            let module = self.module_at(place)?;
+            if &*first.uri != "pkl:base" {
+                return None;
+            }
             let code = code_at(place);
             let named = module.ast.properties().iter().filter(|property| module.name(property.name) == code);
             let declared: Vec<_> = named.filter_map(|property| Some(module.ast[property.ty?].span)).collect();
@@ -123,13 +126,16 @@ impl Walk<'_, '_, '_> {
                 if self.is_resource(value) {
                     // An input of a resource's type has a blank one as its default.
                     let is_own = self.session.code_of_property(value, "label").is_some();
-                    singles
-                        .extend(is_own.then(|| (self.session.identity(value), format!("{holder}.{name}"))));
+                    if is_own {
+                        singles.push((self.session.identity(value), format!("{holder}.{name}")));
+                    }
                     continue;
                 }
                 let mut held = self.values_in(value);
                 held.retain(|item| self.is_resource(*item));
-                if let Some(suffix) = self.spread(value).filter(|_| !held.is_empty()) {
+                if let Some(suffix) = self.spread(value)
+                    && !held.is_empty()
+                {
                     items.push(format!("...{holder}.{name}{suffix}"));
                     spread.extend(held.into_iter().map(|item| self.session.identity(item)));
                 }

@@ -63,7 +63,7 @@ fn interpolation(
     if literal.delimiter.pounds > 0 {
         return None;
     }
-    let texts = module.ast[literal.parts].iter().filter(|it| matches!(it.kind, StringPartKind::Text(_)));
+    let texts = module.ast[literal.parts].iter().filter(|part| matches!(part.kind, StringPartKind::Text(_)));
     for part in texts {
         for (at, path) in placeholders(part.span.text(&module.text)) {
             let start = part.span.start + u32::try_from(at).ok()?;
@@ -78,7 +78,7 @@ fn interpolation(
                     Kind::Variable(_) => true,
                     Kind::Import => !rest.is_empty(),
                 };
-                if !module.bindings(first, start).into_iter().any(|it| is_meant(it.kind)) {
+                if !module.bindings(first, start).into_iter().any(|binding| is_meant(binding.kind)) {
                     continue;
                 }
             }

@@ -103,7 +103,9 @@ impl Walk<'_, '_, '_> {
     fn is_local_of_module(&mut self, name: &str, place: &SourcePlace) -> bool {
         let Some(module) = self.module_at(place) else { return false };
         let bindings = module.bindings(name, module.offset(place.line, place.column));
-        bindings.iter().any(|it| it.kind == Kind::Property { holder: Holder::Module, reach: Reach::Local })
+        bindings
+            .iter()
+            .any(|binding| binding.kind == Kind::Property { holder: Holder::Module, reach: Reach::Local })
     }
 
     /// Whether the innermost block around a place declares a name. Only a generator's header fails to see such a name.
@@ -143,7 +145,7 @@ impl Walk<'_, '_, '_> {
             }
         }
         super::by_detail(error).or_else(|| {
-            let names = similar(error, |it| it != "valueProperty" && it != "managed");
+            let names = similar(error, |other| other != "valueProperty" && other != "managed");
             Some(with_similar(error, &names))
         })
     }
@@ -187,9 +189,9 @@ impl Walk<'_, '_, '_> {
     fn unknown_of_resource(&mut self, error: &DetailedError, name: &str, resource: Handle) -> DetailedError {
         let settable = self.settable(resource);
         let reference = self.session.probe_property(resource, "res").ok();
-        let offered = reference.map(|it| self.referable(it)).unwrap_or_default();
-        let meant = reference.and_then(|it| self.meant_reference(name, it, &offered));
-        let declared = Suggest::default().nearest(name, settable.iter().map(|it| &**it).chain(["res"]));
+        let offered = reference.map(|handle| self.referable(handle)).unwrap_or_default();
+        let meant = reference.and_then(|handle| self.meant_reference(name, handle, &offered));
+        let declared = Suggest::default().nearest(name, settable.iter().map(|other| &**other).chain(["res"]));
         let hint = match (meant, declared) {
             (Some(meant), declared) if declared.is_none() || contains(&offered, name) => {
                 format!("write `.res.{meant}`")
@@ -249,14 +251,16 @@ impl Walk<'_, '_, '_> {
 
     /// The code, after `.res.`, of the value that a wrong name most likely means.
     fn meant_reference(&mut self, name: &str, reference: Handle, offered: &[Arc<str>]) -> Option<String> {
-        let near = Suggest::default().nearest(name, offered.iter().map(|it| &**it));
-        let holder =
-            self.session.probe_property(reference, "valueProperty").and_then(|it| self.session.view(it));
+        let near = Suggest::default().nearest(name, offered.iter().map(|other| &**other));
+        let holder = self
+            .session
+            .probe_property(reference, "valueProperty")
+            .and_then(|handle| self.session.view(handle));
         let sounds_secret = SECRET_NAMES.contains(&name)
             || name.starts_with("value")
             || matches!(holder, Ok(View::String(holder)) if holder.eq_ignore_ascii_case(name));
         let is_secret =
-            contains(offered, "secretValue") && near.map_or(sounds_secret, |it| it == "secretValue");
+            contains(offered, "secretValue") && near.map_or(sounds_secret, |other| other == "secretValue");
         if is_secret {
             return Some(self.secret_of(reference).to_owned());
         }
@@ -266,7 +270,7 @@ impl Walk<'_, '_, '_> {
     /// The code that reads the secret from a reference to the resource which holds it.
     pub(super) fn secret_of(&mut self, reference: Handle) -> &'static str {
         let secret = self.session.probe_property(reference, "secretValue").ok();
-        if secret.is_some_and(|it| self.role_of(it).is_none()) {
+        if secret.is_some_and(|handle| self.role_of(handle).is_none()) {
             "secretValue.at(\"KEY\")"
         } else {
             "secretValue"
@@ -282,7 +286,9 @@ impl Walk<'_, '_, '_> {
         if matches!(self.classes.role(self.session, class), Some(Meaning::Embedded)) {
             names.clear();
         }
-        names.retain(|it| !it.starts_with('$') && !BOOKKEEPING.contains(&&**it) && !inherited.contains(it));
+        names.retain(|name| {
+            !name.starts_with('$') && !BOOKKEEPING.contains(&&**name) && !inherited.contains(name)
+        });
         names
     }
 
@@ -302,7 +308,7 @@ impl Walk<'_, '_, '_> {
 }
 
 pub(super) fn contains(names: &[Arc<str>], name: &str) -> bool {
-    names.iter().any(|it| &**it == name)
+    names.iter().any(|other| &**other == name)
 }
 
 pub(super) fn list(title: &str, names: &[Arc<str>]) -> String {
@@ -321,7 +327,7 @@ fn is_internal_method(shown: &str) -> bool {
         "ifNonNull(",
     ]
     .iter()
-    .any(|it| shown.starts_with(it))
+    .any(|prefix| shown.starts_with(prefix))
 }
 
 /// The similar names that Pkl suggests, as far as they are wanted.

@@ -65,7 +65,10 @@ pub(super) struct Hints {
 impl Walk<'_, '_, '_> {
     /// Returns the error, with a better message or hint if its cause is a known mistake.
     pub(super) fn explained(&mut self, error: &DetailedError) -> DetailedError {
-        let Some(place) = own_place(error).filter(|_| error.code != ErrorCode::LimitExceeded) else {
+        if error.code == ErrorCode::LimitExceeded {
+            return error.clone();
+        }
+        let Some(place) = own_place(error) else {
             return error.clone();
         };
         let key = (error.message.clone(), Arc::clone(&place.uri), place.line, place.column);

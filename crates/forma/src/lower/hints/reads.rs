@@ -25,8 +25,8 @@ impl Walk<'_, '_, '_> {
             let start = read.code.start as usize;
             let end = read.code.end as usize;
             let code = text.get(start..end).unwrap_or_default();
-            let is_interpolated = text.get(..start).is_some_and(|it| it.ends_with("\\("))
-                && text.get(end..).is_some_and(|it| it.starts_with(')'));
+            let is_interpolated = text.get(..start).is_some_and(|before| before.ends_with("\\("))
+                && text.get(end..).is_some_and(|after| after.starts_with(')'));
             let found = match self.classes.role(self.session, read.receiver) {
                 Some(role @ (Meaning::Resource | Meaning::Reference)) if &*read.name == VALUE_PROPERTY => {
                     self.value_property(read.receiver, &role)
@@ -61,7 +61,7 @@ impl Walk<'_, '_, '_> {
         let blank = self.session.blank(class);
         // A type may have a real property of this name.
         let value = self.session.probe_property(blank, VALUE_PROPERTY).ok();
-        if value.is_some_and(|it| self.session.identity(it).is_some())
+        if value.is_some_and(|handle| self.session.identity(handle).is_some())
             || contains(&self.settable(blank), VALUE_PROPERTY)
         {
             return None;
@@ -105,7 +105,7 @@ impl Walk<'_, '_, '_> {
         }
         let blank = self.session.blank(read.receiver);
         let reference = self.session.probe_property(blank, "res").ok();
-        let is_referable = reference.is_some_and(|it| contains(&self.referable(it), name));
+        let is_referable = reference.is_some_and(|handle| contains(&self.referable(handle), name));
         let hint = match (is_referable && self.has_provider_default(read), is_interpolated) {
             (true, false) => format!("for the provider's value, write `.res.{name}`"),
             (true, true) => format!("for the provider's value, write `.res.{name}` inside `formae.embed(…)`"),

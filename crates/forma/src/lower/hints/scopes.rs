@@ -139,12 +139,20 @@ impl Module {
                     // In these, `outer` is the innermost object itself.
                     is_in_function |=
                         level == 0 && matches!(kind, Variable::Let | Variable::FunctionParameter);
-                    let named = variables.iter().filter_map(|it| it.name).find(|it| self.name(*it) == name);
+                    let named = variables
+                        .iter()
+                        .filter_map(|parameter| parameter.name)
+                        .find(|variable| self.name(*variable) == name);
                     let kind = Kind::Variable(kind);
-                    found.extend(named.map(|it| Binding { span: it.span, at: it.span.start, kind }));
+                    found.extend(named.map(|variable| Binding {
+                        span: variable.span,
+                        at: variable.span.start,
+                        kind,
+                    }));
                 }
                 Scope::Object(properties, holder) => {
-                    for property in properties.into_iter().filter(|it| self.name(it.name) == name) {
+                    for property in properties.into_iter().filter(|property| self.name(property.name) == name)
+                    {
                         let modifiers = self.ast.modifier_set(property.modifiers);
                         let reach = match holder {
                             _ if is_in_class && !modifiers.contains(ModifierKind::Const) => Reach::NotConst,
@@ -165,7 +173,11 @@ impl Module {
             Some(alias) => self.name(alias) == name,
             None => self.ast.constant(import.uri).is_some_and(|uri| import_name(uri) == name),
         });
-        found.extend(import.map(|it| Binding { span: it.span, at: it.span.start, kind: Kind::Import }));
+        found.extend(import.map(|import| Binding {
+            span: import.span,
+            at: import.span.start,
+            kind: Kind::Import,
+        }));
         found
     }
 
@@ -184,7 +196,8 @@ impl Module {
         for method in ast.methods().iter().filter(|method| method.span.contains(at)) {
             scopes.push((method.span, Scope::Variables(&ast[method.params], Variable::MethodParameter)));
         }
-        for body in ast.classes().iter().filter_map(|class| class.body).filter(|it| it.span.contains(at)) {
+        for body in ast.classes().iter().filter_map(|class| class.body).filter(|body| body.span.contains(at))
+        {
             let properties = ast[body.members].iter().filter_map(|member| match member {
                 ClassMember::Property(id) => Some(&ast[*id]),
                 ClassMember::Method(_) => None,
@@ -211,7 +224,9 @@ impl Module {
                 scopes.push((body.span, Scope::Variables(&ast[body.params], Variable::MethodParameter)));
                 objects.push(body);
             }
-            let Some(member) = ast[body.members].iter().find(|it| it.span.contains(at)) else { continue };
+            let Some(member) = ast[body.members].iter().find(|member| member.span.contains(at)) else {
+                continue;
+            };
             let header = match member.kind {
                 ObjectMemberKind::For { variables, iterable, body } => {
                     scopes.push((ast[body].span, Scope::Variables(&ast[variables], Variable::Loop)));

@@ -37,9 +37,10 @@ impl Walk<'_, '_, '_> {
 /// The marked properties that are `local`, or at the top level of a forma. Another module may be a variable's type.
 fn misplaced(module: &Module) -> Vec<&Property> {
     let ast = &module.ast;
-    let is_local = |it: &&Property| ast.modifier_set(it.modifiers).contains(ModifierKind::Local);
-    let is_forma = module.top_level().any(|it| module.name(it.name) == "forma");
-    let mut found: Vec<&Property> = module.top_level().filter(|it| is_forma || is_local(it)).collect();
+    let is_local = |property: &&Property| ast.modifier_set(property.modifiers).contains(ModifierKind::Local);
+    let is_forma = module.top_level().any(|property| module.name(property.name) == "forma");
+    let mut found: Vec<&Property> =
+        module.top_level().filter(|property| is_forma || is_local(property)).collect();
     for body in ast.classes().iter().filter_map(|class| class.body) {
         let properties = ast[body.members].iter().filter_map(|member| match member {
             ClassMember::Property(id) => Some(&ast[*id]),

@@ -82,7 +82,7 @@ fn data() -> BoxedStrategy<Json> {
         texts(),
         any::<bool>().prop_map(Json::from),
         any::<i64>().prop_map(Json::from),
-        any::<f64>().prop_filter_map("a number of JSON", |it| it.is_finite().then(|| json!(it))),
+        any::<f64>().prop_filter_map("a number of JSON", |number| number.is_finite().then(|| json!(number))),
     ];
     leaf.prop_recursive(3, 12, 3, |inner| prop_oneof![list_of(inner.clone().boxed()), map_of(inner.boxed())])
         .boxed()

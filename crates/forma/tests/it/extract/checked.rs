@@ -9,8 +9,8 @@ const ZONE: &str = "SHAPED::Test::Zone";
 
 /// The reports about resources and files, as label, path and name.
 fn reports(written: &Extracted) -> Vec<(&str, &str, &str)> {
-    let all = written.reports.iter().filter(|it| it.loss != Loss::Untyped);
-    all.map(|it| (&*it.label, &*it.path, it.loss.name())).collect()
+    let all = written.reports.iter().filter(|report| report.loss != Loss::Untyped);
+    all.map(|report| (&*report.label, &*report.path, report.loss.name())).collect()
 }
 
 #[test]
@@ -96,5 +96,5 @@ fn a_configuration_that_its_class_would_change_is_written_as_it_is_sent() {
 fn an_extract_that_does_not_evaluate_says_so() {
     let mut world = World::of_forma("shaped");
     world.formae = "file:///nowhere/".to_owned();
-    assert!(world.checked(Split::None).reports.iter().any(|it| it.loss == Loss::Invalid));
+    assert!(world.checked(Split::None).reports.iter().any(|report| report.loss == Loss::Invalid));
 }

@@ -128,7 +128,8 @@ fn no_secret_is_in_the_text() {
         let written = world.written(Split::None);
         assert!(!written.files[0].text.contains("canary"), "{}", written.files[0].text);
         assert!(!format!("{:?}", written.reports).contains("canary"));
-        let secrets = written.reports.iter().filter(|it| matches!(it.loss, Loss::Secret { .. })).count();
+        let secrets =
+            written.reports.iter().filter(|report| matches!(report.loss, Loss::Secret { .. })).count();
         assert_eq!(secrets, 2);
     }
 }
@@ -145,9 +146,9 @@ fn one_resource_that_cannot_be_written_is_reported_and_the_rest_comes_out() {
     ];
     world.resources[1].stack = None;
     let written = world.written(Split::None);
-    let about_resources = written.reports.iter().filter(|it| it.type_name.is_some());
+    let about_resources = written.reports.iter().filter(|report| report.type_name.is_some());
     let told: Vec<(&str, &str)> =
-        about_resources.clone().map(|it| (it.label.as_str(), it.message.as_str())).collect();
+        about_resources.clone().map(|report| (report.label.as_str(), report.message.as_str())).collect();
     assert_eq!(
         told,
         [
@@ -156,7 +157,7 @@ fn one_resource_that_cannot_be_written_is_reported_and_the_rest_comes_out() {
             ("part", "its type does not accept this string"),
         ]
     );
-    assert!(about_resources.clone().all(|it| it.loss == Loss::LeftOut));
+    assert!(about_resources.clone().all(|report| report.loss == Loss::LeftOut));
     world.resources.truncate(1);
     world.comes_back(Split::None);
 }
@@ -170,7 +171,9 @@ fn what_refers_to_something_that_cannot_be_written_says_what_it_gave() {
             "user",
             "CLOUD::STORAGE::Thing1",
             "AttachedTo",
-            ("bad", "CLOUD::COMPUTE::Part0", "Id"),
+            "bad",
+            "CLOUD::COMPUTE::Part0",
+            "Id",
             Some("i-1"),
         ),
     ];
@@ -196,7 +199,7 @@ fn a_property_that_cannot_be_written_is_noted_and_reported() {
         json!({ "metadata": {}, "binaryData": { "a": "%%" } }),
     )];
     let written = world.written(Split::None);
-    let report = written.reports.iter().find(|it| it.label == "m").unwrap();
+    let report = written.reports.iter().find(|report| report.label == "m").unwrap();
     assert_eq!((&report.loss, &*report.path), (&Loss::PropertyLeftOut, "binaryData"));
     assert!(
         written.files[0]
@@ -267,7 +270,7 @@ fn things_that_nobody_is_in_charge_of_come_into_a_new_stack_with_labels_of_their
     let text = &written.files[0].text;
     assert!(text.contains("label = \"same\"") && text.contains("label = \"same_2\""), "{text}");
     assert!(text.contains("// The resources in this stack were unmanaged"), "{text}");
-    assert!(written.reports.iter().any(|it| it.loss == Loss::Renamed));
+    assert!(written.reports.iter().any(|report| report.loss == Loss::Renamed));
     assert_eq!(world.lowered(&written).resources.len(), 2);
 }
 
@@ -283,18 +286,33 @@ fn what_must_be_renamed_is_adopted_by_its_id_and_takes_no_other_label() {
         });
     }
     let lowered = world.lowered(&world.written(Split::None));
-    let names: Vec<_> = lowered.resources.iter().map(|it| (it.label.as_str(), it.alias.clone())).collect();
+    let names: Vec<_> =
+        lowered.resources.iter().map(|resource| (resource.label.as_str(), resource.alias.clone())).collect();
     assert_eq!(names, [("a", None), ("a_3", Some("i-1".into())), ("a_2", None)]);
 }
 
 #[test]
 fn a_name_is_not_hidden_by_a_property_of_that_name() {
     let mut world = World::empty("cloud");
-    let to = ("settings", "CLOUD::STORAGE::Thing1", "Id");
     world.add("settings", "CLOUD::STORAGE::Thing1", json!({ "Mode": "Disabled" }));
-    world.resources.push(reference("attachedTo", "CLOUD::STORAGE::Thing1", "AttachedTo", to, None));
-    let to = ("attachedTo", "CLOUD::STORAGE::Thing1", "Id");
-    world.resources.push(reference("b", "CLOUD::STORAGE::Thing1", "AttachedTo", to, None));
+    world.resources.push(reference(
+        "attachedTo",
+        "CLOUD::STORAGE::Thing1",
+        "AttachedTo",
+        "settings",
+        "CLOUD::STORAGE::Thing1",
+        "Id",
+        None,
+    ));
+    world.resources.push(reference(
+        "b",
+        "CLOUD::STORAGE::Thing1",
+        "AttachedTo",
+        "attachedTo",
+        "CLOUD::STORAGE::Thing1",
+        "Id",
+        None,
+    ));
     world.in_stack("main");
     world.comes_back(Split::None);
     let text = world.text();
@@ -332,7 +350,7 @@ fn policies_come_back() {
         let lowered = world.lowered(&world.written(split));
         assert_eq!(lowered.policies[0].config, shared);
         for stack in &world.stacks {
-            let found = lowered.stacks.iter().find(|it| it.label == stack.label).unwrap();
+            let found = lowered.stacks.iter().find(|other| other.label == stack.label).unwrap();
             assert_eq!((&found.policies, &found.description), (&stack.policies, &stack.description));
         }
     }
@@ -370,7 +388,7 @@ fn end_to_end_step_6_the_text_evaluates_against_the_same_tree() {
     let world = World::of_forma("cluster");
     let lowered = world.lowered(&world.written(Split::None));
     let pod = TypeName::from("CLUSTER::Apps::Deployment");
-    assert!(lowered.resources.iter().any(|it| it.type_name == pod));
+    assert!(lowered.resources.iter().any(|resource| resource.type_name == pod));
 }
 
 /// A discovered resource refers to its parent if exactly one resource matches all identifying values.
@@ -454,12 +472,12 @@ proptest! {
         for (from, to, property) in edges {
             let label = format!("thing{from}");
             let to = format!("thing{to}");
-            if !world.resources.iter().any(|it| it.label.as_str() == to) {
+            if !world.resources.iter().any(|resource| resource.label.as_str() == to) {
                 world.add(&to, "CLOUD::STORAGE::Thing1", json!({ "Mode": "Disabled" }));
             }
             let property = ["Id", "Arn", "Endpoints", "Endpoints.a\\.b", "Settings.Zone"][property];
-            world.resources.retain(|it| it.label.as_str() != label);
-            world.resources.push(reference(&label, "CLOUD::STORAGE::Thing1", "AttachedTo", (&to, "CLOUD::STORAGE::Thing1", property), None));
+            world.resources.retain(|resource| resource.label.as_str() != label);
+            world.resources.push(reference(&label, "CLOUD::STORAGE::Thing1", "AttachedTo", &to, "CLOUD::STORAGE::Thing1", property, None));
         }
         // On the wire, references include their stacks.
         world.in_stack("main");

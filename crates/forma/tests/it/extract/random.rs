@@ -140,7 +140,7 @@ impl Maker {
             key,
             takes,
             is_optional: self.chance.happens(600),
-            default: default.filter(|_| self.chance.happens(400)),
+            default: if default.is_some() && self.chance.happens(400) { default } else { None },
         }
     }
 
@@ -152,7 +152,7 @@ impl Maker {
             _ => {
                 let end = self.one_of(&[0x100, 0x3000, 0x1_0000, 0x11_0000]);
                 let letter = char::from_u32(u32::try_from(self.chance.below(end)).unwrap());
-                letter.filter(|it| !matches!(it, '\u{1e}' | '\u{1f}')).into_iter().collect()
+                letter.filter(|letter| !matches!(letter, '\u{1e}' | '\u{1f}')).into_iter().collect()
             }
         });
         pieces.collect()
@@ -177,7 +177,7 @@ impl Maker {
             Type::Keyed(_, element) => some.map(|_| (self.text(), self.value(element))).collect(),
             Type::Class(_, fields) => {
                 let set: Vec<_> =
-                    fields.iter().filter(|it| !it.is_optional || self.chance.happens(700)).collect();
+                    fields.iter().filter(|field| !field.is_optional || self.chance.happens(700)).collect();
                 set.into_iter().map(|field| (field.key.clone(), self.value(&field.takes))).collect()
             }
             Type::Union(members) => {
@@ -200,8 +200,9 @@ impl Maker {
 
 fn package_comes_back(seed: u64) {
     let mut maker = Maker { chance: Chance::new(seed), classes: Vec::new() };
-    let resources: Vec<_> =
-        (0..TYPES_OF_A_PACKAGE).flat_map(|it| maker.resources(&format!("ANY::Random::T{it}"))).collect();
+    let resources: Vec<_> = (0..TYPES_OF_A_PACKAGE)
+        .flat_map(|index| maker.resources(&format!("ANY::Random::T{index}")))
+        .collect();
     let root = tempfile::tempdir().unwrap();
     let formae = schemas::formae();
     let schema = format!("import \"{formae}formae.pkl\"\n\n{}", maker.classes.concat());
@@ -240,7 +241,7 @@ fn package_comes_back(seed: u64) {
 
 #[test]
 fn random_schemas_and_values_come_back() {
-    let number = |name, usual: u64| std::env::var(name).map_or(usual, |it| it.parse().unwrap());
+    let number = |name, usual: u64| std::env::var(name).map_or(usual, |text| text.parse().unwrap());
     let first = number("FORMWORK_SEED", 1);
     (first..first + number("FORMWORK_SCHEMAS", 50).div_ceil(TYPES_OF_A_PACKAGE)).for_each(package_comes_back);
 }

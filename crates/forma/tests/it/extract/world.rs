@@ -89,33 +89,33 @@ impl World {
     pub(crate) fn of_forma(package: &'static str) -> Self {
         let known = &PACKAGES[package];
         let forma = lowered(&known.package.forma(), &[]);
-        let stack = |it: &formwork_forma::Stack| FoundStack {
-            label: Arc::clone(&it.label),
-            description: it.description.clone(),
-            policies: it.policies.clone(),
-            safeguards: it.safeguards,
-            outputs: it.outputs.clone().into_iter().collect(),
+        let stack = |stack: &formwork_forma::Stack| FoundStack {
+            label: Arc::clone(&stack.label),
+            description: stack.description.clone(),
+            policies: stack.policies.clone(),
+            safeguards: stack.safeguards,
+            outputs: stack.outputs.clone().into_iter().collect(),
         };
-        let target = |it: &formwork_forma::Target| FoundTarget {
-            label: it.label.clone(),
-            namespace: Arc::clone(&it.namespace),
-            config: from_declared(&it.config),
-            discoverable: it.discoverable,
-            reaping: it.reaping.clone(),
+        let target = |target: &formwork_forma::Target| FoundTarget {
+            label: target.label.clone(),
+            namespace: Arc::clone(&target.namespace),
+            config: from_declared(&target.config),
+            discoverable: target.discoverable,
+            reaping: target.reaping.clone(),
         };
-        let resource = |it: &formwork_forma::Resource| FoundResource {
-            label: it.label.clone(),
-            type_name: it.type_name.clone(),
-            stack: Some(Arc::clone(&it.stack)),
-            target: it.target.clone(),
+        let resource = |resource: &formwork_forma::Resource| FoundResource {
+            label: resource.label.clone(),
+            type_name: resource.type_name.clone(),
+            stack: Some(Arc::clone(&resource.stack)),
+            target: resource.target.clone(),
             version: None,
             native_id: None,
-            group: it.group.clone(),
-            alias: it.alias.clone(),
-            replace_order: it.replace_order,
-            lifecycle: it.lifecycle.clone(),
-            deletion_policy: forma.safeguards_of(it).policy(),
-            properties: from_declared(&it.properties),
+            group: resource.group.clone(),
+            alias: resource.alias.clone(),
+            replace_order: resource.replace_order,
+            lifecycle: resource.lifecycle.clone(),
+            deletion_policy: forma.safeguards_of(resource).policy(),
+            properties: from_declared(&resource.properties),
         };
         let mut shapes = known.shapes.clone();
         for class in &mut shapes.classes {
@@ -132,7 +132,9 @@ impl World {
 
     /// Adds a resource, unless one with its label and type exists.
     pub(crate) fn add(&mut self, label: &str, type_name: &str, properties: Json) {
-        let is_there = |it: &FoundResource| it.label.as_str() == label && it.type_name.as_str() == type_name;
+        let is_there = |resource: &FoundResource| {
+            resource.label.as_str() == label && resource.type_name.as_str() == type_name
+        };
         if !self.resources.iter().any(is_there) {
             self.resources.push(resource(label, type_name, properties));
         }
@@ -283,7 +285,9 @@ pub(crate) fn reference(
     label: &str,
     type_name: &str,
     key: &str,
-    (to, to_type, property): (&str, &str, &str),
+    to: &str,
+    to_type: &str,
+    property: &str,
     gave: Option<&str>,
 ) -> FoundResource {
     let to = Ref {
@@ -366,12 +370,13 @@ fn masked(type_name: &str, mut properties: Json) -> Json {
     if type_name == "VAULT::Secrets::Map" && properties.get("data") == Some(&json!({})) {
         properties["data"] = json!("<secret>");
     }
-    let data = properties
-        .get_mut("data")
-        .and_then(Json::as_object_mut)
-        .filter(|_| type_name == "VAULT::Secrets::Map");
-    for secret in data.into_iter().flat_map(|data| data.values_mut()) {
-        *secret = json!("<secret>");
+    let data = properties.get_mut("data").and_then(Json::as_object_mut);
+    if type_name == "VAULT::Secrets::Map"
+        && let Some(data) = data
+    {
+        for secret in data.values_mut() {
+            *secret = json!("<secret>");
+        }
     }
     let owners = properties.get_mut("owners").and_then(Json::as_array_mut);
     for owner in owners.into_iter().flatten() {
@@ -396,20 +401,44 @@ fn told(label: &str, type_name: &str, stack: Option<&str>, target: &str, propert
     json!([type_name, label, stack, target, masked(type_name, properties)])
 }
 
-fn told_found(it: &FoundResource) -> Json {
-    let properties = observed(&it.properties);
-    told(it.label.as_str(), it.type_name.as_str(), it.stack.as_deref(), it.target.as_str(), properties)
+fn told_found(resource: &FoundResource) -> Json {
+    let properties = observed(&resource.properties);
+    told(
+        resource.label.as_str(),
+        resource.type_name.as_str(),
+        resource.stack.as_deref(),
+        resource.target.as_str(),
+        properties,
+    )
 }
 
-fn told_lowered(it: &formwork_forma::Resource) -> Json {
-    let properties = shown(&it.properties);
-    told(it.label.as_str(), it.type_name.as_str(), Some(&it.stack), it.target.as_str(), properties)
+fn told_lowered(resource: &formwork_forma::Resource) -> Json {
+    let properties = shown(&resource.properties);
+    told(
+        resource.label.as_str(),
+        resource.type_name.as_str(),
+        Some(&resource.stack),
+        resource.target.as_str(),
+        properties,
+    )
 }
 
-fn told_target(it: &FoundTarget) -> Json {
-    json!([it.label.as_str(), it.namespace, observed(&it.config), it.discoverable, it.reaping])
+fn told_target(target: &FoundTarget) -> Json {
+    json!([
+        target.label.as_str(),
+        target.namespace,
+        observed(&target.config),
+        target.discoverable,
+        target.reaping
+    ])
 }
 
-fn told_lowered_target(it: &formwork_forma::Target) -> Json {
-    json!([it.label.as_str(), it.namespace, shown(&it.config), it.discoverable, it.reaping])
+fn told_lowered_target(target: &formwork_forma::Target) -> Json {
+    json!([
+        target.label.as_str(),
+        target.namespace,
+        shown(&target.config),
+        target.discoverable,
+        target.reaping
+    ])
 }

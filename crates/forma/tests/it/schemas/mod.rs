@@ -42,8 +42,12 @@ impl Package {
 /// The prefix with which the packages' modules import `formae.pkl`.
 pub(crate) fn formae() -> String {
     // `cargo xtask bench` has this module too.
-    let mut places = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|it| it.join("crates/forma/pkl"));
-    format!("file://{}/", places.find(|it| it.is_dir()).expect("this is in the repository").display())
+    let mut places =
+        Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|directory| directory.join("crates/forma/pkl"));
+    format!(
+        "file://{}/",
+        places.find(|directory| directory.is_dir()).expect("this is in the repository").display()
+    )
 }
 
 /// All packages.

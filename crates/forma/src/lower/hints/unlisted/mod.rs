@@ -29,7 +29,7 @@ const MAX_DEPTH: usize = 3;
 const FORMA: &str = "`forma { }`";
 
 /// A name whose value is an unlisted declaration, or holds one.
-struct Declared {
+struct UnlistedDeclaration {
     code: CodeSpan,
     value: Handle,
     /// The role of the declaration.
@@ -45,7 +45,7 @@ enum Held {
     Otherwise,
 }
 
-impl Declared {
+impl UnlistedDeclaration {
     fn is_collection(&self) -> bool {
         self.held.is_some()
     }
@@ -73,7 +73,7 @@ impl Search {
         }
         let result = probe();
         self.exhausted +=
-            usize::from(result.as_ref().is_err_and(|it| it.code == pkl_core::ErrorCode::LimitExceeded));
+            usize::from(result.as_ref().is_err_and(|error| error.code == pkl_core::ErrorCode::LimitExceeded));
         result.ok()
     }
 }
@@ -85,7 +85,8 @@ impl Walk<'_, '_, '_> {
         let listing = self.session.property(self.contents, "listing")?;
         let mut definitions = self.session.definitions(module);
         definitions.extend(self.session.definitions(listing));
-        let mut sources: HashSet<SourceId> = definitions.iter().map(|it| it.code.source).collect();
+        let mut sources: HashSet<SourceId> =
+            definitions.iter().map(|definition| definition.code.source).collect();
         sources.retain(|source| !is_foreign(&self.session.source(*source).0));
         let listed =
             self.hints.listed.iter().filter_map(|(value, _)| self.session.identity(*value)).collect();
@@ -99,12 +100,12 @@ impl Walk<'_, '_, '_> {
         };
         let nested = self.nested(&search);
         let checked = definitions.iter().map(|definition| definition.code).collect();
-        definitions.retain(|it| {
-            let identity = it.value.and_then(|value| self.session.identity(value));
-            search.sources.contains(&it.code.source)
-                && !identity.is_some_and(|it| search.listed.contains(&it))
+        definitions.retain(|definition| {
+            let identity = definition.value.and_then(|value| self.session.identity(value));
+            search.sources.contains(&definition.code.source)
+                && !identity.is_some_and(|identity| search.listed.contains(&identity))
         });
-        definitions.sort_by_key(|it| it.code.start);
+        definitions.sort_by_key(|definition| definition.code.start);
         for definition in &definitions {
             if self.found.warnings().count() >= formwork_core_model::Diagnostics::MOST {
                 break;
@@ -119,7 +120,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Warns of a declaration. `list` names the place to list it in.
-    fn report_unlisted(&mut self, declared: &Declared, list: &str) {
+    fn report_unlisted(&mut self, declared: &UnlistedDeclaration, list: &str) {
         let Some(span) = self.sources.own_name(self.session, declared.code) else { return };
         let (_, text) = self.session.source(declared.code.source);
         let name = text.get(span.start as usize..span.end as usize).unwrap_or_default();
@@ -167,9 +168,9 @@ impl Walk<'_, '_, '_> {
         Some(is_flat && !plan.fields.iter().any(|field| field.opaque && line.contains(&*field.name)))
     }
 
-    /// A member of the forma itself, if it is unlisted and has no use. Scopes are ignored, so a namesake can only
+    /// A member of the forma itself, if it is unlisted and has no use. Scopes are ignored, so an equal name can only
     /// suppress a warning.
-    fn unlisted(&mut self, definition: &Definition, search: &mut Search) -> Option<Declared> {
+    fn unlisted(&mut self, definition: &Definition, search: &mut Search) -> Option<UnlistedDeclaration> {
         let code = definition.code;
         let (uri, _) = self.session.source(code.source);
         // Other formae may list the members of a shared module, and a misspelt `forma` has its own warning.
@@ -207,7 +208,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The unlisted declaration that a member is or holds.
-    fn declared(&mut self, definition: &Definition, search: &mut Search) -> Option<Declared> {
+    fn declared(&mut self, definition: &Definition, search: &mut Search) -> Option<UnlistedDeclaration> {
         let code = definition.code;
         let value = definition.value.or_else(|| search.probe(|| self.session.probe(definition)))?;
         match self.role_of(value) {
@@ -215,7 +216,7 @@ impl Walk<'_, '_, '_> {
             Some(role) => {
                 let is_whole =
                     kind_of(&role).is_some() && (matches!(role, Meaning::Policy) || self.has_label(value));
-                is_whole.then_some(Declared { code, value, role, held: None })
+                is_whole.then_some(UnlistedDeclaration { code, value, role, held: None })
             }
             // A collection that the forma has read is in use.
             None if definition.value.is_some() => None,
@@ -223,8 +224,14 @@ impl Walk<'_, '_, '_> {
                 search.members = MAX_MEMBERS;
                 search.holds_listed = false;
                 let (role, depth) = self.held_declaration(value, 1, search)?;
-                let spread = self.spread(value).filter(|_| depth == 1 && !search.holds_listed);
-                Some(Declared { code, value, role, held: Some(spread.map_or(Held::Otherwise, Held::Spread)) })
+                let spread = self.spread(value);
+                let spread = if depth == 1 && !search.holds_listed { spread } else { None };
+                Some(UnlistedDeclaration {
+                    code,
+                    value,
+                    role,
+                    held: Some(spread.map_or(Held::Otherwise, Held::Spread)),
+                })
             }
         }
     }
@@ -266,7 +273,7 @@ impl Walk<'_, '_, '_> {
             View::Map(entries) => entries.into_iter().map(|(_, value)| value).collect(),
             View::Object(object) => {
                 let mut held = Vec::new();
-                let items = object.members.iter().filter(|it| !matches!(it.key, Key::Property(_)));
+                let items = object.members.iter().filter(|member| !matches!(member.key, Key::Property(_)));
                 for member in items.take(search.members) {
                     held.extend(search.probe(|| self.session.probe_member(member)));
                 }
@@ -283,7 +290,7 @@ impl Walk<'_, '_, '_> {
         held.truncate(search.members);
         search.members -= held.len();
         held.into_iter().find_map(|value| match self.role_of(value) {
-            _ if self.session.identity(value).is_some_and(|it| search.listed.contains(&it)) => {
+            _ if self.session.identity(value).is_some_and(|identity| search.listed.contains(&identity)) => {
                 search.holds_listed = true;
                 None
             }
@@ -300,7 +307,7 @@ impl Walk<'_, '_, '_> {
             View::Object(object) if object.kind == Members::Entries => Some(".toMap().values"),
             View::Object(object) if object.kind == Members::Properties => None,
             View::Object(object) => {
-                object.members.iter().all(|it| matches!(it.key, Key::Element(_))).then_some("")
+                object.members.iter().all(|member| matches!(member.key, Key::Element(_))).then_some("")
             }
             _ => None,
         }
@@ -327,7 +334,8 @@ impl Walk<'_, '_, '_> {
             }) else {
                 continue;
             };
-            let is_elsewhere = stack.is_some_and(|stack| forma.stacks.iter().all(|it| it.label != stack));
+            let is_elsewhere =
+                stack.is_some_and(|stack| forma.stacks.iter().all(|declared| declared.label != stack));
             let key = (Arc::from(crate::platform::type_name(&type_name)), label);
             if is_elsewhere || &*type_name == "Formae::Policy" || self.stacks.contains_key(&key) {
                 continue;

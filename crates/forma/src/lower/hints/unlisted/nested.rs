@@ -4,7 +4,7 @@
 //! any other member, so such a member is reported only if its object shows that it was forgotten.
 
 use super::mentions::Receiver;
-use super::{Declared, MAX_MEMBERS, Search, kind_of};
+use super::{MAX_MEMBERS, Search, UnlistedDeclaration, kind_of};
 use crate::lower::Walk;
 use crate::lower::hints::scopes::{Holder, Kind, Module};
 use crate::lower::sources::is_foreign;
@@ -34,7 +34,7 @@ pub(super) struct Nested {
 }
 
 /// How an object takes part in the forma.
-enum Part {
+enum Participation {
     /// Nothing in it is listed.
     None,
     /// Some of its members are listed.
@@ -52,7 +52,9 @@ impl Walk<'_, '_, '_> {
             nested.sources.extend(body.map(|body| body.source));
             if let Some(role) = self.role_of(object) {
                 let is_unlisted = kind_of(&role).is_some() && !self.is_listed(object, search);
-                nested.unlisted.extend(body.filter(|_| is_unlisted).map(|body| (object, body)));
+                if is_unlisted && let Some(body) = body {
+                    nested.unlisted.push((object, body));
+                }
                 continue;
             }
             let mut definitions = self.session.definitions(object);
@@ -100,7 +102,7 @@ impl Walk<'_, '_, '_> {
                     self.is_forgotten_member(definition, &declared, part, search)
                 };
                 if is_forgotten {
-                    let list = if let Part::List(list) = part { list.as_str() } else { ANY_LIST };
+                    let list = if let Participation::List(list) = part { list.as_str() } else { ANY_LIST };
                     self.report_unlisted(&declared, list);
                 }
                 if is_forgotten || is_local {
@@ -115,19 +117,19 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    fn part(&mut self, owner: Handle, definitions: &[Definition], search: &mut Search) -> Part {
+    fn part(&mut self, owner: Handle, definitions: &[Definition], search: &mut Search) -> Participation {
         if self.lists_any(owner, search) {
-            return Part::List("the list that it is declared in".to_owned());
+            return Participation::List("the list that it is declared in".to_owned());
         }
-        let mut part = Part::None;
+        let mut part = Participation::None;
         for definition in definitions {
             let Some(value) = definition.value else { continue };
             if self.is_listed(value, search) {
-                if matches!(part, Part::None) {
-                    part = Part::Members;
+                if matches!(part, Participation::None) {
+                    part = Participation::Members;
                 }
             } else if self.lists_any(value, search) {
-                part = Part::List(format!("`{}`", definition.name));
+                part = Participation::List(format!("`{}`", definition.name));
                 // A local list is more likely a part of the whole one.
                 if !self.is_local(definition) {
                     break;
@@ -192,8 +194,8 @@ impl Walk<'_, '_, '_> {
     fn is_forgotten_member(
         &mut self,
         definition: &Definition,
-        declared: &Declared,
-        part: &Part,
+        declared: &UnlistedDeclaration,
+        part: &Participation,
         search: &mut Search,
     ) -> bool {
         let code = definition.code;
@@ -204,10 +206,10 @@ impl Walk<'_, '_, '_> {
         let is_expected = match holder {
             // A further visible list beside a listed one is an option for other formae.
             Holder::Class if declared.is_collection() => {
-                matches!(part, Part::None) || self.has_modifier(definition, "hidden")
+                matches!(part, Participation::None) || self.has_modifier(definition, "hidden")
             }
-            Holder::Class => !matches!(part, Part::None),
-            Holder::Module => !declared.is_collection() && matches!(part, Part::List(_)),
+            Holder::Class => !matches!(part, Participation::None),
+            Holder::Module => !declared.is_collection() && matches!(part, Participation::List(_)),
             Holder::Body | Holder::Amendment => false,
         };
         if !is_expected {
@@ -222,7 +224,12 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The declaration that a body has made, if it is the value of a `let` whose variable has no use.
-    fn unused_variable(&mut self, value: Handle, body: CodeSpan, search: &mut Search) -> Option<Declared> {
+    fn unused_variable(
+        &mut self,
+        value: Handle,
+        body: CodeSpan,
+        search: &mut Search,
+    ) -> Option<UnlistedDeclaration> {
         if !self.session.source(body.source).1.contains("let") || !self.has_label(value) {
             return None;
         }
@@ -239,7 +246,7 @@ impl Walk<'_, '_, '_> {
             return None;
         }
         let code = CodeSpan { name: Some((name.span.start, name.span.end)), ..body };
-        Some(Declared { code, value, role: self.role_of(value)?, held: None })
+        Some(UnlistedDeclaration { code, value, role: self.role_of(value)?, held: None })
     }
 }
 
