@@ -12,7 +12,7 @@ use tokio::time::Instant;
 /// Calls to a plugin, beside any formation, about the objects of one type at one target.
 #[derive(Clone, Copy)]
 pub struct Calls<'a> {
-    /// What is called.
+    /// The plugin to call.
     pub plugin: &'a dyn ResourcePlugin,
     /// The type.
     pub type_name: &'a TypeName,
@@ -29,7 +29,7 @@ pub struct Calls<'a> {
 pub struct Ended {
     /// Its last answer.
     pub result: ProgressResult,
-    /// What was wrong with its progress; `None` if it had none.
+    /// Whether its polling ended properly; `None` if it was never in progress.
     pub progress: Option<Result<(), String>>,
 }
 

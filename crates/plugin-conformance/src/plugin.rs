@@ -174,7 +174,7 @@ impl ResourcePlugin for FakeCloudPlugin {
 
 /// An empty target configuration: the fake cloud needs none.
 impl FakeCloudPlugin {
-    /// What to pass as target configuration.
+    /// The target configuration to pass.
     pub fn target_config() -> Json {
         Json::Object(serde_json::Map::new())
     }

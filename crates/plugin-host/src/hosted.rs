@@ -66,7 +66,7 @@ pub(crate) struct Hosted {
     /// The operator's override of its rate limit.
     rate_limit: Option<u32>,
     identifiers: Identifiers,
-    omitted: checks::Omitted,
+    omitted: checks::UnsupportedCalls,
 }
 
 impl Hosted {
@@ -84,7 +84,7 @@ impl Hosted {
             receipts: ReceiptsDirectory::default(),
             rate_limit,
             identifiers,
-            omitted: checks::Omitted::default(),
+            omitted: checks::UnsupportedCalls::default(),
         }
     }
 

@@ -91,7 +91,7 @@ impl Launch {
             _ = stopping.wait_for(|stopping| *stopping) => Err(HandshakeFailure::Failed(LaunchError::Stopping)),
         };
         match started {
-            Ok((client, (announcement, description))) => {
+            Ok((client, announcement, description)) => {
                 Ok(Running::new(client, announcement, description, handle, last_words))
             }
             Err(failure) => Err(self.failed(failure, &handle, &last_words).await),
@@ -193,7 +193,7 @@ impl Launch {
         &self,
         socket: &Path,
         token: &Secret<String>,
-    ) -> Result<(Client, (Announcement, Description)), HandshakeFailure> {
+    ) -> Result<(Client, Announcement, Description), HandshakeFailure> {
         let stream = connect(socket).await.map_err(|error| HandshakeFailure::Broken(error.to_string()))?;
         let channel = channel(stream).await.map_err(|error| HandshakeFailure::Broken(chain(&error)))?;
         let question = AnnounceRequest {
@@ -218,7 +218,7 @@ impl Launch {
             Err(status) if std::error::Error::source(&status).is_none() => Description::default(),
             Err(status) => return Err(HandshakeFailure::Broken(chain(&status))),
         };
-        Ok((client, (announcement, description)))
+        Ok((client, announcement, description))
     }
 
     /// Validates an announcement against the token, the manifest and the first handshake.

@@ -187,7 +187,7 @@ pub enum Source {
 pub struct File {
     /// Its path in the plugin's directory.
     pub path: String,
-    /// What is in it.
+    /// Its content.
     pub text: String,
 }
 

@@ -21,7 +21,7 @@ use formwork_store_core::{MemOptions, MemStore, SystemClock};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// What the formation is called.
+/// The name of the formation and of its project.
 const NAME: &str = "scenario";
 
 /// Why there is no bench.
@@ -43,7 +43,7 @@ pub struct Bench {
 #[derive(Default)]
 struct State {
     formation: Option<StackId>,
-    /// What was deployed first: all resources of the scenario are in it.
+    /// The template that was deployed first, which has all of the scenario's resources.
     whole: Json,
 }
 

@@ -19,7 +19,7 @@ pub(crate) fn to<'a>(
     Calls { plugin, type_name, target_config, patience: PATIENCE, poll_every: POLL }
 }
 
-/// What came of a create.
+/// The outcome of a create.
 pub(crate) struct CreateOutcome {
     /// The object that is there now, also if it failed.
     pub(crate) left: Option<NativeId>,

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// What a resource's `metadata.contracts` says of how its type is tried.
+/// A resource's `metadata.contracts`, which says how its type is tested.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Said {
@@ -24,7 +24,7 @@ struct Said {
     siblings: Option<Vec<Json>>,
 }
 
-/// What the `metadata.contracts` of a target says of it.
+/// A target's `metadata.contracts`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SaidOfTarget {
@@ -33,7 +33,7 @@ struct SaidOfTarget {
     secrets: Vec<String>,
 }
 
-/// What all attempts are made with.
+/// The settings that all attempts share.
 pub(crate) struct TrialTools<'a> {
     pub(crate) catalog: &'a dyn Catalog,
     /// How long a call may take.
@@ -52,7 +52,7 @@ pub(crate) struct Attempt {
     create: Json,
     update: Option<Json>,
     siblings: Vec<Json>,
-    /// What is secret of its target's configuration.
+    /// The secret members of its target's configuration.
     secret_config: Vec<String>,
     settings: Said,
 }
@@ -78,7 +78,7 @@ pub(crate) fn attempts(scenarios: &[Scenario]) -> Result<Vec<Attempt>, ScenarioE
     Ok(attempts)
 }
 
-/// What a resource's `metadata.contracts` says.
+/// Parses a resource's `metadata.contracts`; `None` if it has none.
 fn read_settings<S: for<'de> Deserialize<'de>>(
     scenario: &Scenario,
     label: &str,
@@ -94,7 +94,7 @@ fn read_settings<S: for<'de> Deserialize<'de>>(
     })
 }
 
-/// What is secret of the configuration of a resource's target.
+/// The secret members of the configuration of a resource's target.
 fn secrets_of_target(scenario: &Scenario, declaration: &Json) -> Result<Vec<String>, ScenarioError> {
     let Some(name) = declaration.get("target").and_then(Json::as_str) else { return Ok(Vec::new()) };
     let target = scenario.create.get("resources").and_then(|all| all.get(name));
@@ -250,7 +250,7 @@ fn referred(template: &Json, label: &str) -> BTreeSet<String> {
     names
 }
 
-/// What is there while a resource is tried.
+/// The objects that the tested resource refers to. They exist while it is tested.
 struct Fixture<'a> {
     attempt: &'a Attempt,
     served: &'a Served,
@@ -270,7 +270,7 @@ impl Fixture<'_> {
             let plugin = self.served.plugin(&type_name)?;
             let target_config = self.target_config(&label)?;
             let made = calls::create(calls::to(&*plugin, &type_name, &target_config), &properties).await;
-            // What is left of a create that failed is deleted as well.
+            // An object that a failed create left behind is deleted as well.
             self.made.extend(made.left.map(|native_id| (label.clone(), native_id)));
             made.failed.map_err(|why| format!("`{label}`: {why}"))?;
         }
@@ -300,7 +300,7 @@ impl Fixture<'_> {
             else {
                 continue;
             };
-            // What stands in its way is told by the contracts of its own type.
+            // A failure is ignored here: the contracts of the object's own type report it.
             let _ = calls::delete(calls::to(&*plugin, &type_name, &config), &native_id).await;
         }
     }

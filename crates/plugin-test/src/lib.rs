@@ -6,7 +6,7 @@
 //!                                   └─ Bench: control, phase by phase ──────► the plugin
 //! ```
 //!
-//! What must come of each contract and each phase is `plugin-conformance`'s to say.
+//! The contracts and the phases themselves are defined in `plugin-conformance`.
 
 mod bench;
 mod calls;

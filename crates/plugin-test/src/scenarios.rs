@@ -44,7 +44,7 @@ pub enum ScenarioError {
         /// Of which file.
         scenario: String,
     },
-    /// What a resource says of how its type is tried can't be read.
+    /// A resource's `metadata.contracts` is invalid.
     #[error("`metadata.contracts` of `{resource}` in `{scenario}` can't be read: {source}")]
     Contracts {
         /// The template.

@@ -4,12 +4,12 @@ use formwork_core_model::TypeName;
 use formwork_plugin::ResourcePlugin;
 use std::sync::Arc;
 
-/// What serves which types.
+/// Each plugin with the types that it serves.
 #[derive(Clone)]
 pub(crate) struct Served(pub(crate) Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)>);
 
 impl Served {
-    /// What serves a type.
+    /// The plugin that serves a type.
     ///
     /// # Errors
     /// Nothing does, in words.

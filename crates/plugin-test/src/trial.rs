@@ -28,7 +28,7 @@ pub struct Trial {
     listener: Option<Listener>,
 }
 
-/// What came of a trial.
+/// The results of a trial.
 #[derive(Clone, Debug, Default)]
 pub struct TrialReport {
     /// The contracts.

@@ -24,13 +24,13 @@ impl PluginType {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct RateLimitConfig {
-    /// What shares the limit.
+    /// The calls that share the limit.
     pub scope: RateLimitScope,
     /// Calls per second over all types of the namespace; 0 is no limit.
     pub max_requests_per_second_for_namespace: u32,
 }
 
-/// What shares a rate limit.
+/// The set of calls that share a rate limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RateLimitScope {
     /// All types of the plugin's namespace.
@@ -51,7 +51,7 @@ impl Default for RateLimitConfig {
 pub struct MatchFilter {
     /// The types it is for.
     pub resource_types: Vec<String>,
-    /// What must hold.
+    /// The conditions, all of which must hold.
     pub conditions: Vec<FilterCondition>,
 }
 

@@ -22,7 +22,7 @@ pub struct CallContext {
     pub row: Option<RowId>,
     /// The author's name for the resource.
     pub label: Option<Label>,
-    /// What makes a repeated call the same call; absent on reads.
+    /// The idempotency token, which a repeated call shares with the first; absent on reads.
     pub token: Option<ClientToken>,
     /// The attempt, from 1.
     pub attempt: u32,

@@ -24,7 +24,7 @@ impl DataRequest {
     }
 }
 
-/// What a data source answered.
+/// The result of reading a data source.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DataResult {
@@ -34,7 +34,7 @@ pub struct DataResult {
     pub secret_paths: Vec<Path>,
     /// Why it could not be read. With any, the properties are ignored.
     pub problems: Vec<PropertyProblem>,
-    /// What the plan shows below it.
+    /// Warnings that the plan shows below the data source.
     pub warnings: Vec<String>,
 }
 

@@ -34,7 +34,7 @@ pub enum PluginError {
     Nonsense {
         /// Which plugin.
         namespace: String,
-        /// What is wrong with it.
+        /// The problem with the answer.
         reason: String,
     },
     /// The plugin says itself what failed, where the call's result has no room for it.
@@ -42,7 +42,7 @@ pub enum PluginError {
     Failed {
         /// The code to show a person.
         code: WireCode,
-        /// What failed, in words.
+        /// The error message.
         message: String,
         /// Facts to show with it.
         meta: Json,

@@ -64,7 +64,7 @@ pub struct Imported {
     pub declaration: Option<Secret<Json>>,
     /// The secrets in the declaration. They must not be written to source files.
     pub secret_paths: Vec<Path>,
-    /// What the user should know, such as a property that still differs.
+    /// Warnings for the user, such as a property that still differs.
     pub warnings: Vec<String>,
 }
 

@@ -57,14 +57,14 @@ impl PlanChangeRequest {
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Opinion {
-    /// What would differ afterwards, outputs included; for a create, every value that would not be null. No path lies
+    /// The values that would change, outputs included; for a create, every value that would not be null. No path lies
     /// below another. Ignored for a type that only has `dry_runs`.
     pub changes: Vec<PropertyChange>,
     /// The changed properties that force a replacement; [`Path::root`] if the provider does not say which.
     pub replace_paths: Vec<Path>,
     /// Why the declaration would be rejected. With any, planning fails and nothing is applied.
     pub problems: Vec<PropertyProblem>,
-    /// What the plan shows below the change.
+    /// Warnings that the plan shows below the change.
     pub warnings: Vec<String>,
     /// The problems are dropped if the same plan creates or changes a resource of one of these types, such as the
     /// namespace whose absence they report.

@@ -29,7 +29,7 @@ impl Receipts {
 pub struct CancelRequest {
     /// The type.
     pub resource_type: TypeName,
-    /// What the unfinished call answered.
+    /// The request id that the unfinished call returned.
     pub request_id: String,
     /// Credentials and endpoint.
     pub target_config: Secret<Json>,

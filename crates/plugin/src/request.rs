@@ -41,7 +41,7 @@ pub struct UpdateRequest {
     /// Its previous properties. Write-only ones have the values that were last sent, so do not log them. Other secrets are
     /// left out.
     pub prior_properties: Json,
-    /// What it should be.
+    /// Its desired properties.
     pub desired_properties: Secret<Json>,
     /// The change, as RFC 6902.
     pub patch_document: Secret<Json>,
@@ -81,7 +81,7 @@ pub struct DeleteRequest {
 pub struct StatusRequest {
     /// The type.
     pub resource_type: TypeName,
-    /// What the unfinished call answered.
+    /// The request id that the unfinished call returned.
     pub request_id: String,
     /// The object that the call concerns, if it is known.
     pub native_id: Option<NativeId>,

@@ -12,7 +12,7 @@ pub struct ProgressResult {
     pub operation: Operation,
     /// How far it is.
     pub operation_status: OperationStatus,
-    /// What to ask for the status with, when it is in progress.
+    /// The id with which to poll its status, when it is in progress.
     #[serde(rename = "RequestID", default, skip_serializing_if = "Option::is_none")]
     pub request_id: Option<String>,
     /// The object. On a failed create: the object that was left behind.
@@ -21,10 +21,10 @@ pub struct ProgressResult {
     /// The object's properties after the call; secrets left out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resource_properties: Option<Json>,
-    /// What went wrong.
+    /// The code of a failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_code: Option<OperationErrorCode>,
-    /// What went wrong, in words.
+    /// The message of a failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status_message: Option<String>,
     /// An API error code to show instead of the protocol's, such as `AGENT_NOT_FOUND`.
@@ -122,7 +122,7 @@ pub enum OperationStatus {
     Pending,
 }
 
-/// What a read found.
+/// The result of a read.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct ReadResult {
@@ -235,6 +235,6 @@ pub struct DeleteBlocker {
 pub struct PropertyProblem {
     /// Where, from the properties.
     pub path: Path,
-    /// What is wrong, in words for a person.
+    /// The message for the user.
     pub message: String,
 }

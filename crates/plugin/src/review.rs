@@ -21,7 +21,7 @@ pub enum ChangeKind {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ReviewRequest {
-    /// What would happen to the object.
+    /// The planned change to the object.
     pub kind: ChangeKind,
     /// The object's type.
     pub resource_type: TypeName,

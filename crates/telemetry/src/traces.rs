@@ -90,7 +90,7 @@ impl Traces {
     }
 }
 
-/// What the `OTEL_*` variables say of this process, with our own name where they give none.
+/// The OpenTelemetry resource from the `OTEL_*` variables, with `formwork` as the default service name.
 fn resource() -> Resource {
     let given = Resource::builder().build().get(&Key::new("service.name"));
     let name = given.filter(|name| !name.as_str().starts_with("unknown_service"));

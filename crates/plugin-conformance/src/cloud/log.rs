@@ -22,11 +22,11 @@ pub struct LogLine {
     pub token: Option<String>,
     /// The attempt that the caller named.
     pub attempt: u32,
-    /// What happened.
+    /// The event.
     pub moment: Moment,
 }
 
-/// What happened to a call, or to an object.
+/// An event in the life of a call or of an object.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Moment {
     /// The call arrived.

@@ -24,7 +24,7 @@ pub struct CloudObject {
     pub row: Option<String>,
 }
 
-/// What there is, and all that happened.
+/// The fake cloud's objects and its log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Snapshot {
     /// The living objects, oldest first.

@@ -18,11 +18,11 @@ pub struct Rule {
 /// How a call goes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Behaviour {
-    /// What happens between its arrival and its effect.
+    /// The pause between its arrival and its effect.
     pub before: Pause,
-    /// What comes of it.
+    /// Its outcome.
     pub outcome: Outcome,
-    /// What happens between its effect and its answer.
+    /// The pause between its effect and its answer.
     pub after: Pause,
     /// Whether its caller hears of it.
     pub answering: Answering,
@@ -42,10 +42,10 @@ pub enum Pause {
     UntilReleased,
 }
 
-/// What comes of a call.
+/// The scripted outcome of a call.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum Outcome {
-    /// What its type says.
+    /// The type's normal behaviour.
     #[default]
     Usual,
     /// Nothing happens, and it says so.
@@ -73,7 +73,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// What a call that changes nothing answers instead of what there is.
+    /// The error that a read or a list returns in place of its result.
     pub(super) fn refusal(&self) -> Option<(OperationErrorCode, &str)> {
         match self {
             Self::Usual => None,

@@ -84,7 +84,7 @@ impl FakeCloud {
         self.shared.changed.notify_all();
     }
 
-    /// What there is, and all that happened.
+    /// A copy of the objects and the log.
     pub fn snapshot(&self) -> Snapshot {
         let state = self.shared.lock();
         Snapshot { objects: state.record.objects.clone(), log: state.record.log.clone() }

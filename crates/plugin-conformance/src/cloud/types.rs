@@ -1,4 +1,4 @@
-//! What a type of the fake cloud can do.
+//! The capabilities of a resource type in the fake cloud.
 
 use formwork_model::Json;
 use serde_json::Map;
@@ -22,7 +22,7 @@ pub struct CloudType {
     pub replaces: Vec<String>,
     /// Properties that are never read back.
     pub write_only: Vec<String>,
-    /// What is filled in where nothing was sent.
+    /// The default values of omitted properties.
     pub defaults: Map<String, Json>,
     /// The property that names the object that one is part of: a list is told it, and shows nothing without it.
     pub parent: Option<String>,

@@ -18,7 +18,7 @@ pub(crate) struct Ask {
     pub(crate) what: What,
 }
 
-/// What is asked for.
+/// The operation of a call, with its arguments.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum What {

@@ -9,7 +9,7 @@ use std::time::Duration;
 const KEPT: usize = 8 << 10;
 /// How much is shown around a secret, in characters on either side.
 const AROUND: usize = 100;
-/// What a redacted text has in a secret's place.
+/// The placeholder for a secret in a redacted text.
 const REDACTED: &str = "(secret)";
 /// How long a process has, after it answered, until what it wrote before is here.
 const ON_ITS_WAY: Duration = Duration::from_millis(300);

@@ -47,7 +47,7 @@ pub struct Case {
     pub unordered: Vec<String>,
     /// A property that takes any text, to try long and strange ones with.
     pub text: Option<String>,
-    /// What a list is told of the parent of the objects.
+    /// The parent's property values that a list needs, by parameter name.
     pub list_parameters: BTreeMap<String, Json>,
     /// Whether the type claims to know client tokens.
     pub tokens: bool,

@@ -56,7 +56,7 @@ pub enum Contract {
     UpdateOfNothingFails,
     /// The native id of an object is the same in every answer.
     NativeIdIsStable,
-    /// What is never read back is in no answer, and what is sensitive only in a read that asks for it.
+    /// Write-only properties are in no answer, and sensitive ones only in a read that asks for them.
     WriteOnlyStaysAway,
     /// A read that is to leave out what is sensitive does.
     RedactsWhenAsked,
@@ -132,25 +132,25 @@ impl Contract {
     }
 }
 
-/// What became of one contract for one type.
+/// The result of one contract for one type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// The type.
     pub type_name: TypeName,
     /// The contract.
     pub contract: Contract,
-    /// What became of it.
+    /// Its result.
     pub verdict: Verdict,
 }
 
-/// What became of a contract.
+/// Whether a contract passed, failed or was skipped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The plugin keeps it.
     Kept,
     /// The plugin breaks it.
     Broken {
-        /// What it did instead.
+        /// A description of the plugin's actual behaviour.
         instead: String,
     },
     /// It could not be tried.
@@ -211,7 +211,7 @@ impl Report {
         self.findings.iter().filter(|finding| matches!(finding.verdict, Verdict::Broken { .. }))
     }
 
-    /// What was not tried though the case has what it takes.
+    /// The contracts that were skipped because of an earlier failure, although the case supports them.
     pub fn left_out(&self) -> impl Iterator<Item = &Finding> {
         let is_left_out = |verdict: &Verdict| match verdict {
             Verdict::NotTried { because } => !because::OF_THE_TYPE.contains(because),
@@ -220,7 +220,7 @@ impl Report {
         self.findings.iter().filter(move |finding| is_left_out(&finding.verdict))
     }
 
-    /// What became of a contract, for all types.
+    /// The results of one contract, for all types.
     pub fn verdicts(&self, contract: Contract) -> impl Iterator<Item = &Verdict> {
         self.findings.iter().filter(move |found| found.contract == contract).map(|found| &found.verdict)
     }

@@ -16,7 +16,7 @@ const LONG: usize = 1 << 20;
 const STRANGE: &str = "Grüße, 世界 👩‍🚀 e\u{301} \"two\" 'one' \\ $1 %s {{x}} <b> tab\tend";
 
 impl CaseRun<'_> {
-    /// That the answers name one object, and that none shows what is never read back.
+    /// Checks that a read returns the same native id, and that no response shows a write-only property.
     pub(super) async fn check_id_and_write_only(&mut self, native_id: &NativeId, created: &Json) {
         let read = match self.caller.read(native_id).await {
             Ok(read) => read,
@@ -50,7 +50,7 @@ impl CaseRun<'_> {
         self.redact(native_id).await;
     }
 
-    /// That a read which is to leave out what is sensitive does.
+    /// Checks that a redacted read leaves out the sensitive properties.
     async fn redact(&mut self, native_id: &NativeId) {
         let contract = Contract::RedactsWhenAsked;
         let read = match self.caller.read_redacted(native_id).await {
@@ -76,7 +76,7 @@ impl CaseRun<'_> {
         shown.next().map(|(name, _)| format!("{who} shows `{name}`"))
     }
 
-    /// That many reads at once answer as one does.
+    /// Checks that concurrent reads of one object all return the same.
     pub(super) async fn check_concurrent_reads(&mut self, native_id: &NativeId) {
         let reads = join_all((0..AT_ONCE).map(|_| self.caller.read(native_id))).await;
         let first = match &reads[0] {
@@ -94,7 +94,7 @@ impl CaseRun<'_> {
         }
     }
 
-    /// That the plugin still answers after a caller left in the middle of a call.
+    /// Checks that the plugin still answers after a caller left in the middle of a call.
     pub(super) async fn check_cancelled_call(&mut self, native_id: &NativeId, prior: &Json) {
         let contract = Contract::GivenUpCallsLeaveItAble;
         let Some(desired) = &self.case.update else {
@@ -110,7 +110,7 @@ impl CaseRun<'_> {
         }
     }
 
-    /// That nonsense is refused in the protocol's words.
+    /// Checks that an unknown type and an invalid target configuration are rejected with an error code.
     pub(super) async fn refuse(&mut self) {
         let unknown = unknown_type(&self.case.type_name);
         let contract = Contract::UnknownTypeFails;
@@ -135,7 +135,7 @@ impl CaseRun<'_> {
         self.refused(Contract::WrongTargetFails, answers);
     }
 
-    /// That a call failed for good, with a code.
+    /// Checks that a call failed with a code that is not retriable.
     fn refused(&mut self, contract: Contract, answer: Result<Ended, String>) {
         use OperationErrorCode::{AccessDenied, InvalidRequest, NotFound};
         match answer {
@@ -159,7 +159,7 @@ impl CaseRun<'_> {
         }
     }
 
-    /// That long and strange texts come back as they were, or are refused.
+    /// Checks that a very long string and a non-ASCII one are each stored unchanged or rejected.
     pub(super) async fn check_long_and_unicode_text(&mut self) {
         for (contract, text) in [
             (Contract::LargeIsKeptOrRefused, "x".repeat(LONG)),

@@ -8,7 +8,7 @@ use formwork_plugin::OperationStatus;
 use formwork_secret::{Secret, hex, random_bytes};
 
 impl CaseRun<'_> {
-    /// That none of what is secret is written, whether the plugin takes it or refuses it.
+    /// Checks that the plugin writes no secret to its output, whether it accepts or rejects the call.
     pub(super) async fn check_no_secret_is_written(&mut self) {
         let contract = Contract::SecretsAreNotWritten;
         let Some(listener) = &self.case.listener else {
@@ -28,7 +28,7 @@ impl CaseRun<'_> {
         self.kept(contract);
     }
 
-    /// A life with secrets. How far it gets is no matter: what a plugin refuses is no less secret.
+    /// Creates, reads, updates and deletes an object with secrets. Failures are ignored: only the output is checked.
     async fn live_with(&mut self, secrets: &Secrets) {
         if let Some(create) = &secrets.create {
             let ended = self.caller.create(create, None).await;
@@ -52,7 +52,7 @@ impl CaseRun<'_> {
             let type_name = &self.case.type_name;
             let ended = self.caller.create_at(type_name, target_config).await;
             self.remember(&ended);
-            // What the target is reached with all the same must not stand in the way of what comes next.
+            // If the create succeeded despite the changed configuration, its object must not disturb later checks.
             if let Some(native_id) = ended.ok().and_then(|ended| ended.result.native_id) {
                 let _ = self.caller.delete(&native_id).await;
             }
@@ -114,7 +114,7 @@ fn plain() -> Secret<String> {
     Secret::new(format!("Canary7x{}", hex(&random_bytes::<16>())))
 }
 
-/// A secret that is spelled otherwise nearly everywhere.
+/// A secret with characters that most encodings escape.
 fn strange() -> Secret<String> {
     Secret::new(format!("Canary \"{}\" \\ 7% ü", hex(&random_bytes::<16>())))
 }

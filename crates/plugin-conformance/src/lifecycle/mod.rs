@@ -1,5 +1,5 @@
-//! A plugin's types through a whole deployment: made, looked at, changed, replaced, lost, found, taken
-//! down, by whatever deploys formations.
+//! The lifecycle suite: deploys a template, then checks sync, discovery, update, replacement, deletion outside
+//! Formwork and destroy. A [`Deployer`] does the deploying.
 //!
 //! A [`Scenario`] is a template and two variants of it. What is deployed is compared with what the
 //! template says, and each [`Phase`] is reported as kept, broken or not tried.
@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 /// A template, and what it becomes.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    /// What reports call it.
+    /// Its name in reports.
     pub name: String,
     /// The template that everything begins with.
     pub create: Json,
@@ -45,13 +45,13 @@ pub struct Deployed {
 pub struct Change {
     /// The resource.
     pub label: String,
-    /// What would be done: `create`, `update`, `replace`, `delete`.
+    /// The action: `create`, `update`, `replace`, `delete`.
     pub action: String,
     /// Why, and what changes.
     pub detail: String,
 }
 
-/// What became of a resource without a deploy.
+/// A change to a resource's object that no deploy made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drift {
     /// Its object is gone.
@@ -62,13 +62,13 @@ pub enum Drift {
     Unreadable,
 }
 
-/// What deploys the one formation of a scenario. Failures are told in words.
+/// Deploys and inspects the one formation of a scenario. Errors are messages for the report.
 #[async_trait]
 pub trait Deployer: Send + Sync {
     /// Makes the formation what the template says.
     async fn deploy(&self, template: &Json) -> Result<(), String>;
 
-    /// What a deploy of the template would change.
+    /// The changes that a deploy of the template would make.
     async fn plan(&self, template: &Json) -> Result<Vec<Change>, String>;
 
     /// The resources that have an object, targets left out, by label.

@@ -24,9 +24,9 @@ pub(super) struct ScenarioRun<'a> {
     deployer: &'a dyn Deployer,
     scenario: &'a Scenario,
     report: &'a mut ScenarioReport,
-    /// Whether objects show what is declared: if not, that is told once.
+    /// Whether the objects had their declared properties. If not, later phases do not report it again.
     matches_declaration: bool,
-    /// Whether what stands stays as it is: if not, that is told once.
+    /// Whether the objects showed no drift and needed no change. If not, later phases do not report it again.
     is_stable: bool,
 }
 
@@ -42,9 +42,9 @@ impl<'a> ScenarioRun<'a> {
     pub(super) async fn run(mut self) {
         let create = &self.scenario.create;
         let created = PhaseOutcome::from(self.deployer.deploy(create).await);
-        let stands = matches!(created, PhaseOutcome::Kept);
+        let is_created = matches!(created, PhaseOutcome::Kept);
         self.note(Phase::Create, created);
-        if stands {
+        if is_created {
             let verified = self.verify(create).await;
             self.matches_declaration = verified.is_ok();
             self.note(Phase::Verify, verified.into());
@@ -72,7 +72,7 @@ impl<'a> ScenarioRun<'a> {
         self.report.findings.sort_by_key(|finding| finding.phase);
     }
 
-    /// That each declared resource has an object with the declared properties.
+    /// Checks that each declared resource has an object with the declared properties.
     async fn verify(&self, template: &Json) -> Result<(), String> {
         let deployed = self.deployer.resources().await?;
         for (label, declaration) in resources(template) {
@@ -113,8 +113,8 @@ impl<'a> ScenarioRun<'a> {
         }
     }
 
-    /// That an object which somebody else made is found, that one alone, and none of those that are deployed. Such a
-    /// one is the object of a declared resource that is left out for so long.
+    /// Checks that discovery finds exactly the unmanaged object. To get one, a declared resource is left out of the
+    /// deploy, and its object is created directly.
     async fn discover(&self) -> PhaseOutcome {
         let template = &self.scenario.create;
         let labels: Vec<&str> = resources(template).map(|(label, _)| label).collect();
@@ -157,7 +157,7 @@ impl<'a> ScenarioRun<'a> {
         {
             return Err(format!("`{}` of `{label}` is reported as unmanaged", one.native_id));
         }
-        // What is of another type may have come with it.
+        // Creating it may also have created objects of other types, which are ignored.
         let mut new = found.iter().filter(|one| one.0 == other.type_name && !before.contains(one));
         match (new.next(), new.next()) {
             (Some(one), None) if is_of(&other, one) => Ok(()),
@@ -199,11 +199,11 @@ impl<'a> ScenarioRun<'a> {
         if !replaces && let Some(label) = changed(&before, &self.deployer.resources().await?) {
             return Err(format!("`{label}` is now a different object"));
         }
-        self.stands(template).await
+        self.check_deployed(template).await
     }
 
-    /// That what was deployed shows what is declared and stays as it is, as far as that was so before.
-    async fn stands(&self, template: &Json) -> Result<(), String> {
+    /// Repeats the checks that the objects match the template and that a new plan is empty, unless they failed earlier.
+    async fn check_deployed(&self, template: &Json) -> Result<(), String> {
         if self.matches_declaration {
             self.verify(template).await?;
         }
@@ -228,7 +228,7 @@ impl<'a> ScenarioRun<'a> {
             None => return Err(format!("the deletion of `{last}` is not detected")),
         }
         self.deployer.deploy(template).await?;
-        self.stands(template).await
+        self.check_deployed(template).await
     }
 
     async fn destroy(&self) -> Result<(), String> {

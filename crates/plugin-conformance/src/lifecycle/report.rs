@@ -1,4 +1,4 @@
-//! What became of each phase.
+//! The phases of a scenario, and the report of their results.
 
 use super::Scenario;
 use crate::conformance::Verdict;
@@ -11,19 +11,19 @@ use std::fmt;
 pub enum Phase {
     /// The template is deployed.
     Create,
-    /// What there is has the declared properties.
+    /// The live objects have the declared properties.
     Verify,
     /// Deploying the same again would change nothing.
     ReApply,
     /// Looking at it shows no drift.
     Sync,
-    /// What somebody else made is discovered, and nothing of ours.
+    /// An unmanaged object is discovered, and no managed one is.
     Discover,
     /// The variant is deployed in place.
     Update,
     /// The variant is deployed by replacing.
     Replace,
-    /// What is deleted outside is noticed, and made again.
+    /// An object that is deleted outside Formwork is detected and recreated.
     OutOfBandDelete,
     /// All is deleted.
     Destroy,
@@ -43,7 +43,7 @@ impl Phase {
         Self::Destroy,
     ];
 
-    /// What should happen, in a sentence.
+    /// The expected behaviour, in a sentence.
     pub fn sentence(self) -> &'static str {
         match self {
             Self::Create => "the template is deployed",
@@ -59,16 +59,16 @@ impl Phase {
     }
 }
 
-/// What became of a phase.
+/// The result of a phase.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PhaseFinding {
     /// The phase.
     pub phase: Phase,
-    /// What became of it.
+    /// Its result.
     pub verdict: Verdict,
 }
 
-/// What became of a scenario.
+/// The results of a scenario's phases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScenarioReport {
     /// The scenario's name.

@@ -21,7 +21,7 @@ type Validated = Result<Vec<PropertyProblem>, PluginError>;
 
 /// The calls that a plugin has said it does not answer.
 #[derive(Default)]
-pub(super) struct Omitted {
+pub(super) struct UnsupportedCalls {
     reviews: AtomicBool,
     batches: AtomicBool,
 }

@@ -107,7 +107,7 @@ pub enum ServeError {
     /// Nobody started it as a plugin.
     #[error("`{variable}` is not set: this is a plugin, which Formwork starts by itself")]
     NotLaunched {
-        /// What it should have been given.
+        /// The missing environment variable.
         variable: &'static str,
     },
     /// It was started by a Formwork that speaks another version of the protocol.
@@ -131,7 +131,7 @@ pub enum ServeError {
     /// It can't ask the operating system for something.
     #[error("cannot {action}")]
     System {
-        /// What.
+        /// The action that failed.
         action: &'static str,
         /// Why.
         source: std::io::Error,
@@ -240,7 +240,7 @@ fn run_shared(about: About, options: ServeOptions, plugin: Arc<dyn ResourcePlugi
     let served = match runtime {
         Ok(runtime) => {
             let served = runtime.block_on(serve_shared(about, options, plugin));
-            // What still runs was told to stop and had its time.
+            // Any remaining tasks were told to stop, and their grace period is over.
             runtime.shutdown_background();
             served
         }
@@ -258,7 +258,7 @@ fn run_shared(about: About, options: ServeOptions, plugin: Arc<dyn ResourcePlugi
     }
 }
 
-/// What the host gave this process.
+/// The socket path and the handshake token that the host passes in the environment.
 struct Launch {
     socket: PathBuf,
     token: Secret<String>,

@@ -1,4 +1,4 @@
-//! What a plugin says of itself.
+//! The announcement in which a plugin's process describes itself during the handshake.
 
 use super::value::{WireError, non_empty, present};
 use super::{PROTOCOL, path, pb};
@@ -11,7 +11,7 @@ use formwork_model::{
 };
 use serde::{Deserialize, Serialize};
 
-/// What a plugin's process says of itself, but for the token: that is compared and forgotten.
+/// A process's description of its plugin. It omits the handshake token, which is compared and then dropped.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Announcement {
     /// The first segment of its types.
@@ -31,7 +31,7 @@ pub struct Announcement {
 }
 
 impl Announcement {
-    /// What a plugin says of itself.
+    /// Builds a plugin's announcement.
     pub fn of(plugin: &dyn ResourcePlugin, name: &str, version: &str) -> Self {
         Self {
             namespace: plugin.namespace().to_owned(),

@@ -19,7 +19,7 @@ pub struct Description {
 }
 
 impl Description {
-    /// What a plugin says of its types.
+    /// Collects the abilities of a plugin's types.
     pub fn of(plugin: &dyn ResourcePlugin) -> Self {
         let abilities = plugin.types().into_iter().filter_map(|served| {
             let abilities = plugin.abilities(&served.name);

@@ -41,7 +41,7 @@ pub const PROTOCOL: u32 = 1;
 /// The most bytes of one message, in both directions.
 pub const LARGEST_MESSAGE: usize = 16 * 1024 * 1024;
 
-/// What a host that is there to stay writes to a process's standard input before it ends it. Without it, the host is gone.
+/// The host writes this to a process's standard input before closing it. Input that ends without it means the host died.
 pub const FAREWELL: &[u8] = b"stop\n";
 
 /// The name of the metadata that carries the W3C trace context.
@@ -59,7 +59,7 @@ pub mod variable {
     pub const PROTOCOL: &str = "FORMWORK_PLUGIN_PROTOCOL";
     /// Where the process listens.
     pub const SOCKET: &str = "FORMWORK_PLUGIN_SOCKET";
-    /// What the process gives back once.
+    /// The token that the process returns in the handshake, to prove that it is the one that was started.
     pub const TOKEN: &str = "FORMWORK_PLUGIN_TOKEN";
     /// The plugin's settings, as a JSON object; unset if there are none.
     pub const SETTINGS: &str = "FORMWORK_PLUGIN_SETTINGS";

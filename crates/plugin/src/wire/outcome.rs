@@ -242,7 +242,7 @@ macro_rules! response {
             /// The outcome of a call that had `millis` to a plugin of this namespace.
             ///
             /// # Errors
-            /// What the plugin says went wrong; [`PluginError::Nonsense`] if it says nothing that makes sense.
+            /// The plugin's own error, or [`PluginError::Nonsense`] if its response is invalid.
             pub fn into_outcome(self, namespace: &str, millis: u64) -> Result<$result, PluginError> {
                 let read = present("outcome", self.outcome).and_then(|outcome| match outcome {
                     pb::$module::Outcome::Result(result) => result.try_into().map(Ok),

@@ -22,7 +22,7 @@ macro_rules! private_response {
             /// The outcome of a call that had `millis` to a plugin of this namespace.
             ///
             /// # Errors
-            /// What the plugin says went wrong; [`PluginError::Nonsense`] if it says nothing that makes sense.
+            /// The plugin's own error, or [`PluginError::Nonsense`] if its response is invalid.
             pub fn into_outcome(
                 self,
                 namespace: &str,

@@ -7,7 +7,7 @@ use formwork_model::{ClientToken, InstanceKey};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 
-/// What a key and a token are.
+/// The format of a key and of a token, for error messages.
 const HEX: &str = "64 hexadecimal digits";
 
 impl From<Receipts> for pb::AttachReceiptsRequest {

@@ -16,7 +16,7 @@ pub enum WireError {
     Json {
         /// Which.
         field: &'static str,
-        /// What kind of mistake it is.
+        /// The kind of syntax error.
         kind: &'static str,
         /// Where, in the text.
         line: usize,
@@ -36,7 +36,7 @@ pub enum WireError {
     Invalid {
         /// Which.
         field: &'static str,
-        /// What it must be.
+        /// The expected form.
         expected: &'static str,
     },
 }
@@ -52,7 +52,7 @@ impl WireError {
     }
 }
 
-/// The text of a value.
+/// Encodes a value as JSON text.
 pub(super) fn text(value: &Json) -> Vec<u8> {
     // A value's keys are texts and its numbers are finite, so that it always has a text; and `null`, if it had none,
     // would be refused on the other side.
@@ -64,7 +64,7 @@ pub(super) fn secret_text(value: &Secret<Json>) -> Vec<u8> {
     text(value.expose())
 }
 
-/// The value of a text.
+/// Decodes a field's JSON text.
 pub(super) fn value(field: &'static str, text: &[u8]) -> Result<Json, WireError> {
     serde_json::from_slice(text).map_err(|error| WireError::json(field, &error))
 }
@@ -79,7 +79,7 @@ pub(super) fn optional(field: &'static str, text: Option<&[u8]>) -> Result<Optio
     text.map(|text| value(field, text)).transpose()
 }
 
-/// What must be there.
+/// A field that must be set.
 pub(super) fn present<T>(field: &'static str, found: Option<T>) -> Result<T, WireError> {
     found.ok_or(WireError::Missing { field })
 }

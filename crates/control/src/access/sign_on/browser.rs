@@ -186,8 +186,7 @@ impl SignIn {
         let provider = provider.ok_or_else(no_such_provider)?;
         let client = provider.doc.client().ok_or_else(no_such_provider)?;
         let registration = registration(&self.key, &provider, client)?;
-        let redeemed =
-            party.redeem(&registration, attempt, (code, callback.issuer), self.clock.now()).await?;
+        let redeemed = party.redeem(&registration, attempt, code, callback.issuer, self.clock.now()).await?;
         let tested = self.authenticator.tested_claims(&provider.id).await?;
         let mut user_info = None;
         if SignedOn::lacks_any(&redeemed.claims, &tested, &client.groups_claim) {
