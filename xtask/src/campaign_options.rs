@@ -35,7 +35,7 @@ impl<'a> CampaignOptions<'a> {
                 "--show" => options.show = true,
                 "--without" => {
                     let name = words.next()?;
-                    options.without = Some(*laws.iter().find(|it| it.name() == name)?);
+                    options.without = Some(*laws.iter().find(|law| law.name() == name)?);
                 }
                 _ => own(flag, words.next()?)?,
             }

@@ -164,7 +164,8 @@ fn is_citation(before: &[&str], word: &str, next: &str) -> bool {
             is_section && !before.iter().any(|word| STANDARDS.iter().any(|name| word.contains(name)))
         }
         _ => ["defect_", "defects_", "issue_"].iter().any(|prefix| {
-            word.strip_prefix(prefix).is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit()))
+            word.strip_prefix(prefix)
+                .is_some_and(|rest| rest.starts_with(|character: char| character.is_ascii_digit()))
         }),
     }
 }

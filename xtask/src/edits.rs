@@ -59,7 +59,9 @@ impl<'a> Options<'a> {
                 "--sequences" => sequences = value.parse().ok()?,
                 "--restores" => only_restores = Some(value.parse().ok()?),
                 "--plugin-dir" => plugin_dir = Some(value),
-                "--backend" => backends.push(Backend::ALL.into_iter().find(|it| it.name() == value)?),
+                "--backend" => {
+                    backends.push(Backend::ALL.into_iter().find(|backend| backend.name() == value)?)
+                }
                 _ => return None,
             }
             Some(())

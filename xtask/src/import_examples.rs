@@ -91,7 +91,7 @@ fn code_lines(directory: &Path, extension: &str) -> Result<usize, TaskError> {
     let mut count = 0;
     for entry in fs::read_dir(directory).map_err(file_error(directory))?.flatten() {
         let path = entry.path();
-        if path.extension().is_some_and(|it| it == extension) {
+        if path.extension().is_some_and(|found| found == extension) {
             let text = fs::read_to_string(&path).map_err(file_error(&path))?;
             let is_description = |line: &str| path.ends_with("outputs.tf") && line.starts_with("description");
             let is_code =

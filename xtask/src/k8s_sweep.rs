@@ -108,7 +108,7 @@ fn contents(project: &Project, name: &str) -> Result<String, TaskError> {
     };
     let objects = listed["items"].as_array().into_iter().flatten();
     let lines: Vec<String> =
-        objects.filter(|it| it["metadata"]["name"] != "kube-root-ca.crt").map(line).collect();
+        objects.filter(|object| object["metadata"]["name"] != "kube-root-ca.crt").map(line).collect();
     if lines.is_empty() { Err(failed(format!("`{name}` is empty"))) } else { Ok(lines.join("\n")) }
 }
 

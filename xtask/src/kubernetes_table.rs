@@ -16,7 +16,8 @@ const HEADER: &str =
 /// the rig's server.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let ([version] | [version, _]) = arguments else { return Err(TaskError::Usage) };
-    let minor = schema::any_minor(version).and_then(|it| u8::try_from(it).ok()).ok_or(TaskError::Usage)?;
+    let minor =
+        schema::any_minor(version).and_then(|minor| u8::try_from(minor).ok()).ok_or(TaskError::Usage)?;
     let document = match arguments.get(1) {
         Some(path) => {
             fs::read_to_string(path).map_err(|source| TaskError::File { path: (*path).to_owned(), source })?

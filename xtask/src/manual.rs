@@ -23,7 +23,9 @@ type Pages<'a> = BTreeMap<&'a str, String>;
 /// Finds the faults of the Markdown pages among `files`.
 pub(crate) fn violations(files: &[&str]) -> Result<Vec<String>, TaskError> {
     let mut pages = Pages::new();
-    for &file in files.iter().filter(|file| Path::new(file).extension().is_some_and(|it| it == "md")) {
+    for &file in
+        files.iter().filter(|file| Path::new(file).extension().is_some_and(|extension| extension == "md"))
+    {
         let text = std::fs::read_to_string(root().join(file));
         pages.insert(file, text.map_err(|source| TaskError::File { path: file.to_owned(), source })?);
     }
@@ -58,7 +60,7 @@ fn broken_links(pages: &Pages<'_>, exists: impl Fn(&str) -> bool) -> Vec<String>
                 let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
                 let path = if file.is_empty() { page.to_owned() } else { resolve(page, file) };
                 let leads_somewhere = match pages.get(path.as_str()) {
-                    Some(target) => anchor.is_empty() || anchors(target).any(|it| it == anchor),
+                    Some(target) => anchor.is_empty() || anchors(target).any(|found| found == anchor),
                     None => exists(&path),
                 };
                 if !leads_somewhere {

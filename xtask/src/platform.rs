@@ -85,7 +85,7 @@ fn class(text: &mut String, Schema { type_name, doc, properties }: &Schema) {
 
 fn pkl_type(property: &PropertySchema) -> String {
     let allowed: Vec<String> =
-        property.allowed.iter().filter(|it| it.is_string()).map(Json::to_string).collect();
+        property.allowed.iter().filter(|value| value.is_string()).map(Json::to_string).collect();
     let written = match property.kind {
         Kind::String if !allowed.is_empty() => &format!("({})", allowed.join(" | ")),
         Kind::String => "Text",

@@ -63,7 +63,10 @@ impl<'a> Options<'a> {
     fn parse(arguments: &[&'a str]) -> Option<Self> {
         let mut seeds = FULL_RUN;
         let common = CampaignOptions::parse(arguments, &[Law::Effects], |flag, value| {
-            seeds = value.parse().ok().filter(|_| flag == "--seeds")?;
+            if flag != "--seeds" {
+                return None;
+            }
+            seeds = value.parse().ok()?;
             Some(())
         })?;
         Some(Self { seeds, common })

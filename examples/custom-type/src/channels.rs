@@ -66,7 +66,7 @@ impl Channels {
     /// one that was refused may succeed when it comes again, so it is not remembered.
     pub(crate) fn answer(&mut self, request: &Request, key: &str) -> Answer {
         let changes = matches!(request.operation.as_str(), "create" | "update" | "delete");
-        if let Some(answer) = self.answered.get(key).filter(|_| changes) {
+        if changes && let Some(answer) = self.answered.get(key) {
             return answer.clone();
         }
         let answer = self.act(request);

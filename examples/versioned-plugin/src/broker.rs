@@ -38,7 +38,7 @@ impl Broker {
         if type_name.as_str() != QUEUE {
             return Err(invalid(format!("there is no type `{type_name}` here")));
         }
-        let directory = target_config["Directory"].as_str().map(PathBuf::from).filter(|it| it.is_dir());
+        let directory = target_config["Directory"].as_str().map(PathBuf::from).filter(|path| path.is_dir());
         let directory =
             directory.ok_or_else(|| invalid("`Directory` must name a directory that is there"))?;
         Ok(Self { directory, api: Api::of(target_config).map_err(invalid)? })

@@ -49,30 +49,43 @@ impl ResourcePlugin for QueuesPlugin {
 
     async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let ReadRequest { resource_type, native_id, target_config, .. } = request;
-        Ok(match Broker::of(&resource_type, target_config.expose()).and_then(|it| it.read(&native_id)) {
-            Ok(Some(queue)) => ReadResult::present(resource_type, native_id, queue),
-            Ok(None) => ReadResult::absent(resource_type, native_id),
-            Err(Refusal(code, message)) => ReadResult::failure(resource_type, native_id, code, message),
-        })
+        Ok(
+            match Broker::of(&resource_type, target_config.expose())
+                .and_then(|broker| broker.read(&native_id))
+            {
+                Ok(Some(queue)) => ReadResult::present(resource_type, native_id, queue),
+                Ok(None) => ReadResult::absent(resource_type, native_id),
+                Err(Refusal(code, message)) => ReadResult::failure(resource_type, native_id, code, message),
+            },
+        )
     }
 
     async fn update(&self, _: &CallContext, request: UpdateRequest) -> Result<ProgressResult, PluginError> {
         let broker = Broker::of(&request.resource_type, request.target_config.expose());
         let queue = request.desired_properties.expose();
-        Ok(progress(Operation::Update, broker.and_then(|it| it.put(queue, Some(&request.native_id))), queue))
+        Ok(progress(
+            Operation::Update,
+            broker.and_then(|broker| broker.put(queue, Some(&request.native_id))),
+            queue,
+        ))
     }
 
     async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
         let DeleteRequest { resource_type, native_id, target_config } = request;
-        Ok(match Broker::of(&resource_type, target_config.expose()).and_then(|it| it.delete(&native_id)) {
-            Ok(()) => ProgressResult::deleted(native_id),
-            Err(Refusal(code, message)) => ProgressResult::failure(Operation::Delete, code, message),
-        })
+        Ok(
+            match Broker::of(&resource_type, target_config.expose())
+                .and_then(|broker| broker.delete(&native_id))
+            {
+                Ok(()) => ProgressResult::deleted(native_id),
+                Err(Refusal(code, message)) => ProgressResult::failure(Operation::Delete, code, message),
+            },
+        )
     }
 
     async fn list(&self, _: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let ListRequest { resource_type, target_config, page_token, page_size, .. } = request;
-        let mut ids = match Broker::of(&resource_type, target_config.expose()).and_then(|it| it.ids()) {
+        let mut ids = match Broker::of(&resource_type, target_config.expose()).and_then(|broker| broker.ids())
+        {
             Ok(ids) => ids,
             Err(Refusal(code, message)) => return Ok(ListResult::failure(code, message)),
         };

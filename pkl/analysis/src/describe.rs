@@ -1,7 +1,7 @@
 //! Describes the name under the cursor, and finds its declaration.
 
 use crate::module::{Occurrence, Role};
-use crate::resolve::{Declaration, Declared, Resolver, Type};
+use crate::resolve::{Declaration, DeclarationKind, Resolver, Type};
 use crate::tree::Node;
 use crate::{Module, Sources};
 use pkl_parser::Span;
@@ -13,7 +13,7 @@ const MAX_DEFAULT: usize = 200;
 /// The most alternatives or arguments of an inferred type that are shown. Nested aliases multiply them.
 const MAX_LISTED: usize = 12;
 
-/// A declaration, for people.
+/// The facts about a declaration that an editor shows on hover and beside a completion.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Description {
     /// Its name and type, as Pkl.
@@ -80,29 +80,31 @@ fn declaration_at(resolver: &Resolver<'_>, module: &Rc<Module>, offset: u32) -> 
     if let Some((address, span)) = module.addresses().find(|(_, span)| span.contains(offset)) {
         return Some((
             span,
-            Declaration::new(&resolver.import(module, address)?, Declared::Node(Node::Module)),
+            Declaration::new(&resolver.import(module, address)?, DeclarationKind::Node(Node::Module)),
         ));
     }
-    let mut aliases =
-        ast[module.root().imports].iter().enumerate().filter_map(|(at, it)| Some((at, it.alias?.span)));
+    let mut aliases = ast[module.root().imports]
+        .iter()
+        .enumerate()
+        .filter_map(|(at, import)| Some((at, import.alias?.span)));
     if let Some((at, span)) = aliases.find(|(_, span)| span.start <= offset && offset <= span.end) {
-        return Some((span, Declaration::new(module, Declared::Import(at))));
+        return Some((span, Declaration::new(module, DeclarationKind::Import(at))));
     }
     let Occurrence { node, span, role } = module.name_at(offset)?;
     let declaration = match (node, role) {
-        (_, Role::Parameter(at)) => Declaration::new(module, Declared::Parameter(node, at)),
+        (_, Role::Parameter(at)) => Declaration::new(module, DeclarationKind::Parameter(node, at)),
         (Node::Type(id), Role::Part(at)) => {
-            let TypeKind::Declared { name, .. } = ast[id].kind else { return None };
+            let TypeKind::DeclarationKind { name, .. } = ast[id].kind else { return None };
             resolver.type_named(module, &ast[name][..=at])?
         }
         (Node::Expr(id), _) => resolver.referent(module, id)?,
-        _ => Declaration::new(module, Declared::Node(node)),
+        _ => Declaration::new(module, DeclarationKind::Node(node)),
     };
     Some((span, declaration))
 }
 
-/// Source on one line.
-fn flat(source: &str) -> String {
+/// Joins source text into one line.
+fn on_one_line(source: &str) -> String {
     source.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -110,27 +112,36 @@ impl Resolver<'_> {
     /// Describes a declaration, given with those that it overrides.
     pub(crate) fn description(&self, chain: &[Declaration]) -> Description {
         let Some(first) = chain.first() else { return Description::default() };
-        // Bodies and amending modules only set a property. What it is, is said further up.
+        // Bodies and amending modules only set a property. Its type is declared further up the chain.
         let declared = &chain[..=chain.iter().rposition(Declaration::is_typed).unwrap_or(chain.len() - 1)];
-        let is_in_class = |it: &&Declaration| {
-            it.is_typed() || matches!(it.node().and_then(|node| it.module.parent(node)), Some(Node::Class(_)))
+        let is_in_class = |declaration: &&Declaration| {
+            declaration.is_typed()
+                || matches!(
+                    declaration.node().and_then(|node| declaration.module.parent(node)),
+                    Some(Node::Class(_))
+                )
         };
-        let typed = chain.iter().find(|it| it.is_typed());
+        let typed = chain.iter().find(|declaration| declaration.is_typed());
         let default = typed.and_then(|_| declared.iter().filter(is_in_class).find_map(default_of));
         let annotations: Vec<Annotation> = declared.iter().flat_map(annotations_of).collect();
-        // A schema may demand a property whose type allows none.
-        let is_demanded = annotations.iter().any(|it| it.get("required") == Some("true"));
+        // A schema's annotation may require a property even though its type allows null.
+        let is_marked_required =
+            annotations.iter().any(|annotation| annotation.get("required") == Some("true"));
         let is_required = default.is_none()
-            && typed.is_some_and(|it| {
-                is_demanded
-                    || !it.has(ModifierKind::External) && !self.has_default(&it.module, &self.value_of(it))
+            && typed.is_some_and(|property| {
+                is_marked_required
+                    || !property.has(ModifierKind::External)
+                        && !self.has_default(&property.module, &self.value_of(property))
             });
-        let owner = default.as_ref().filter(|it| it.contains("this")).and_then(|_| owner_of_view(first));
-        let mirrored = owner.map(|it| Self::offered_by(&first.module, it, Some(first.name())));
-        let documentation =
-            chain.iter().chain(mirrored.iter().flatten()).find_map(|it| self.documentation(it));
+        let owner =
+            default.as_ref().filter(|source| source.contains("this")).and_then(|_| owner_of_view(first));
+        let mirrored = owner.map(|class| Self::offered_by(&first.module, class, Some(first.name())));
+        let documentation = chain
+            .iter()
+            .chain(mirrored.iter().flatten())
+            .find_map(|declaration| self.documentation(declaration));
         // How a view derives its properties is of no use to its reader.
-        let default = default.filter(|_| owner.is_none());
+        let default = if owner.is_none() { default } else { None };
         Description {
             signature: self.signature(typed.unwrap_or(first)),
             documentation,
@@ -144,7 +155,7 @@ impl Resolver<'_> {
     fn has_default(&self, from: &Module, of: &Type) -> bool {
         match of {
             Type::Union(members, default) => {
-                default.and_then(|at| members.get(at)).is_some_and(|it| self.has_default(from, it))
+                default.and_then(|at| members.get(at)).is_some_and(|member| self.has_default(from, member))
             }
             Type::Function(..) => false,
             Type::Class(module, Some(id), _) => {
@@ -159,18 +170,18 @@ impl Resolver<'_> {
     fn documentation(&self, declaration: &Declaration) -> Option<String> {
         let module = &declaration.module;
         let ast = declaration.module.ast();
-        let comment = match declaration.what {
-            Declared::Import(at) => {
+        let comment = match declaration.kind {
+            DeclarationKind::Import(at) => {
                 return self.documentation(&Declaration::new(
                     &self.imported(module, at)?,
-                    Declared::Node(Node::Module),
+                    DeclarationKind::Node(Node::Module),
                 ));
             }
-            Declared::Node(Node::Module) => module.root().decl?.doc,
-            Declared::Node(Node::Class(id)) => ast[id].doc,
-            Declared::Node(Node::Alias(id)) => ast[id].doc,
-            Declared::Node(Node::Property(id)) => ast[id].doc,
-            Declared::Node(Node::Method(id)) => ast[id].doc,
+            DeclarationKind::Node(Node::Module) => module.root().decl?.doc,
+            DeclarationKind::Node(Node::Class(id)) => ast[id].doc,
+            DeclarationKind::Node(Node::Alias(id)) => ast[id].doc,
+            DeclarationKind::Node(Node::Property(id)) => ast[id].doc,
+            DeclarationKind::Node(Node::Method(id)) => ast[id].doc,
             _ => None,
         };
         Some(comment?.text(module.text().as_str()).into_owned())
@@ -180,65 +191,74 @@ impl Resolver<'_> {
         let module = &declaration.module;
         let ast = declaration.module.ast();
         let name = module.source(declaration.span());
-        let source = |span: Span| flat(module.source(span));
+        let source = |span: Span| on_one_line(module.source(span));
         let with_type = |written: Option<_>| {
-            let inferred = || shown(&self.value_of(declaration), 3);
+            let inferred = || format_type(&self.value_of(declaration), 3);
             format!(
                 "{name}: {}",
                 written.map_or_else(inferred, |id: pkl_parser::ast::TypeId| source(ast[id].span))
             )
         };
-        match declaration.what {
-            Declared::Import(at) => source(ast[module.root().imports][at].span),
-            Declared::Parameter(node, at) => with_type(node.parameters(ast)[at].ty),
-            Declared::Node(Node::Property(id)) => with_type(ast[id].ty),
-            Declared::Node(Node::Alias(id)) => format!("typealias {name} = {}", source(ast[ast[id].ty].span)),
-            Declared::Node(Node::Class(id)) => {
-                let parent = ast[id].superclass.map(|it| format!(" extends {}", source(ast[it].span)));
+        match declaration.kind {
+            DeclarationKind::Import(at) => source(ast[module.root().imports][at].span),
+            DeclarationKind::Parameter(node, at) => with_type(node.parameters(ast)[at].ty),
+            DeclarationKind::Node(Node::Property(id)) => with_type(ast[id].ty),
+            DeclarationKind::Node(Node::Alias(id)) => {
+                format!("typealias {name} = {}", source(ast[ast[id].ty].span))
+            }
+            DeclarationKind::Node(Node::Class(id)) => {
+                let parent = ast[id].superclass.map(|ty| format!(" extends {}", source(ast[ty].span)));
                 format!("class {name}{}", parent.unwrap_or_default())
             }
-            Declared::Node(Node::Method(id)) => {
-                let parameters: Vec<String> = ast[ast[id].params].iter().map(|it| source(it.span)).collect();
-                let result = ast[id].return_type.map(|it| format!(": {}", source(ast[it].span)));
+            DeclarationKind::Node(Node::Method(id)) => {
+                let parameters: Vec<String> =
+                    ast[ast[id].params].iter().map(|parameter| source(parameter.span)).collect();
+                let result = ast[id].return_type.map(|ty| format!(": {}", source(ast[ty].span)));
                 format!("function {name}({}){}", parameters.join(", "), result.unwrap_or_default())
             }
-            Declared::Node(_) => format!("module {}", module_name(module)),
+            DeclarationKind::Node(_) => format!("module {}", module_name(module)),
         }
     }
 }
 
-/// For `name` in `object.view.name`, the class of `object`. Both properties must be hidden, and in one module.
+/// For `name` in `object.view.name`, returns the class of `object`.
+///
+/// A *view* is a hidden property whose class mirrors its owner's properties as hidden ones, as `res` does in
+/// `bucket.res.arn`. Both classes must be in one module.
 fn owner_of_view(property: &Declaration) -> Option<Node> {
     let module = &property.module;
     let ast = property.module.ast();
-    let view = module.parent(property.node().filter(|_| property.has(ModifierKind::Hidden))?)?;
+    if !property.has(ModifierKind::Hidden) {
+        return None;
+    }
+    let view = module.parent(property.node()?)?;
     let Node::Class(id) = view else { return None };
     let name = module.source(ast[id].name.span);
     let is_view = |member: Node| {
-        matches!(member, Node::Property(id) if ast[id].ty.is_some_and(|it| module.source(ast[it].span) == name))
+        matches!(member, Node::Property(id) if ast[id].ty.is_some_and(|ty| module.source(ast[ty].span) == name))
             && module.modifiers(member).contains(ModifierKind::Hidden)
     };
-    let mut classes = module.members(Node::Module).into_iter().filter(|it| matches!(it, Node::Class(_)));
+    let mut classes = module.members(Node::Module).into_iter().filter(|node| matches!(node, Node::Class(_)));
     classes.find(|class| *class != view && module.members(*class).into_iter().any(is_view))
 }
 
 fn module_name(module: &Module) -> String {
-    let parts = module.root().decl.map_or(&[][..], |it| &module.ast()[it.name]);
+    let parts = module.root().decl.map_or(&[][..], |header| &module.ast()[header.name]);
     match (parts.first(), parts.last()) {
         (Some(first), Some(last)) => module.source(first.span.to(last.span)).to_owned(),
         _ => pkl_parser::import_name(module.uri()).to_owned(),
     }
 }
 
-/// A type as Pkl, down to a depth.
-fn shown(of: &Type, depth: u8) -> String {
+/// Formats a type as Pkl, with `…` for everything below a depth.
+fn format_type(of: &Type, depth: u8) -> String {
     let Some(depth) = depth.checked_sub(1) else { return "…".to_owned() };
     let all = |types: &[Type], separator| {
         let rest = (types.len() > MAX_LISTED).then(|| "…".to_owned());
         types
             .iter()
             .take(MAX_LISTED)
-            .map(|it| shown(it, depth))
+            .map(|element| format_type(element, depth))
             .chain(rest)
             .collect::<Vec<_>>()
             .join(separator)
@@ -254,28 +274,30 @@ fn shown(of: &Type, depth: u8) -> String {
                 name.to_owned()
             }
         }
-        Type::Object(_, _, amended) if amended.is_known() => shown(amended, depth + 1),
+        Type::Object(_, _, amended) if amended.is_known() => format_type(amended, depth + 1),
         Type::Object(..) => "Object".to_owned(),
         Type::Literal(text) => text.to_string(),
         Type::Nullable(inner) if matches!(**inner, Type::Union(..)) => {
-            format!("({})?", shown(inner, depth + 1))
+            format!("({})?", format_type(inner, depth + 1))
         }
-        Type::Nullable(inner) => format!("{}?", shown(inner, depth + 1)),
+        Type::Nullable(inner) => format!("{}?", format_type(inner, depth + 1)),
         Type::Union(members, _) => all(members, " | "),
         Type::Function(parameters, result) => {
-            format!("({}) -> {}", all(parameters, ", "), shown(result, depth))
+            format!("({}) -> {}", all(parameters, ", "), format_type(result, depth))
         }
     }
 }
 
+/// The source of a property's value, on one line and cut off after [`MAX_DEFAULT`] characters.
 fn default_of(declaration: &Declaration) -> Option<String> {
-    let (Some(Node::Property(id)), ast) = (declaration.node(), declaration.module.ast()) else { return None };
+    let Some(Node::Property(id)) = declaration.node() else { return None };
+    let ast = declaration.module.ast();
     let span = match ast[id].value {
         PropertyValue::None => return None,
         PropertyValue::Expr(value) => ast[value].span,
         PropertyValue::Bodies(bodies) => ast[*ast[bodies].first()?].span,
     };
-    let source = flat(declaration.module.source(span));
+    let source = on_one_line(declaration.module.source(span));
     Some(match source.char_indices().nth(MAX_DEFAULT) {
         Some((end, _)) => format!("{}…", &source[..end]),
         None => source,
@@ -286,12 +308,12 @@ fn annotations_of(declaration: &Declaration) -> Vec<Annotation> {
     let module = &declaration.module;
     let ast = declaration.module.ast();
     let property = |node: Node| {
-        let value = default_of(&Declaration::new(module, Declared::Node(node)))?;
+        let value = default_of(&Declaration::new(module, DeclarationKind::Node(node)))?;
         Some((module.word(module.name(node)?.span).to_owned(), value))
     };
-    let annotation = |it: &pkl_parser::ast::Annotation| Annotation {
-        name: module.source(ast[it.ty].span).rsplit('.').next().unwrap_or_default().to_owned(),
-        properties: it
+    let annotation = |annotation: &pkl_parser::ast::Annotation| Annotation {
+        name: module.source(ast[annotation.ty].span).rsplit('.').next().unwrap_or_default().to_owned(),
+        properties: annotation
             .body
             .into_iter()
             .flat_map(|body| module.members(Node::Body(body)))

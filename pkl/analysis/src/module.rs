@@ -1,6 +1,6 @@
-//! A parsed text, with what the parser leaves out: links to parents, and a search by offset.
+//! A parsed Pkl file, with two things that the parser leaves out: links to parent nodes, and a search by offset.
 
-use crate::resolve::Declared;
+use crate::resolve::DeclarationKind;
 use crate::text::Text;
 use crate::tree::Node;
 use pkl_parser::ast::{self, Ast, BodyId, ExprKind, ModifierSet, Name, ObjectMemberKind, StringId, TypeKind};
@@ -15,12 +15,12 @@ use std::sync::Arc;
 pub struct Module {
     uri: String,
     text: Text,
-    /// Its own, so that the names of earlier edits are freed with them.
+    /// Each module has its own interner, so that the names of earlier edits are freed with them.
     interner: Interner,
     parsed: Parsed<ast::Module>,
     parents: OnceCell<HashMap<Node, Node>>,
     /// Its own members and imports by name, for the resolver.
-    pub(crate) names: OnceCell<HashMap<String, Vec<Declared>>>,
+    pub(crate) names: OnceCell<HashMap<String, Vec<DeclarationKind>>>,
 }
 
 /// A name in the source.
@@ -31,6 +31,7 @@ pub(crate) struct Occurrence {
     pub(crate) role: Role,
 }
 
+/// Which of a node's names an [`Occurrence`] is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
     /// The name that the node declares, reads or calls.
@@ -41,8 +42,8 @@ pub(crate) enum Role {
     Part(usize),
 }
 
-/// The text with blanks in place of a byte order mark, so that offsets stay.
-pub(crate) fn without_mark(text: &str) -> Cow<'_, str> {
+/// The text with blanks in place of a byte order mark, so that offsets do not shift.
+pub(crate) fn without_bom(text: &str) -> Cow<'_, str> {
     text.strip_prefix('\u{feff}').map_or(Cow::Borrowed(text), |rest| Cow::Owned(format!("   {rest}")))
 }
 
@@ -51,7 +52,7 @@ impl Module {
     pub fn parse(uri: impl Into<String>, text: impl Into<Arc<str>>) -> Rc<Self> {
         let text = Text::new(text);
         let interner = Interner::new();
-        let parsed = parse_module(&without_mark(text.as_str()), &interner);
+        let parsed = parse_module(&without_bom(text.as_str()), &interner);
         Rc::new(Self {
             uri: uri.into(),
             text,
@@ -78,7 +79,7 @@ impl Module {
             return self.parsed.diagnostics.clone();
         }
         let origin = if self.uri.starts_with("pkl:") { Origin::StandardLibrary } else { Origin::User };
-        check_module(&without_mark(self.text.as_str()), &self.parsed, &self.interner, origin)
+        check_module(&without_bom(self.text.as_str()), &self.parsed, &self.interner, origin)
     }
 
     /// The address of the module that it amends or extends, as written.
@@ -89,17 +90,22 @@ impl Module {
     /// The addresses that it amends, extends and imports, as written, each with the place of its string.
     pub fn addresses(&self) -> impl Iterator<Item = (&str, Span)> {
         let ast = self.ast();
-        let base = self.root().decl.and_then(|it| it.base).map(|it| it.uri);
-        let clauses = ast[self.root().imports].iter().map(|it| it.uri);
-        let expressions = (ast.exprs().iter())
-            .filter_map(|it| if let ExprKind::Import { uri, .. } = it.kind { Some(uri) } else { None });
+        let base = self.root().decl.and_then(|header| header.base).map(|base| base.uri);
+        let clauses = ast[self.root().imports].iter().map(|import| import.uri);
+        let expressions = (ast.exprs().iter()).filter_map(|expression| {
+            if let ExprKind::Import { uri, .. } = expression.kind { Some(uri) } else { None }
+        });
         let with_span = move |id: StringId| Some((ast.constant(id)?, ast[id].span));
         base.into_iter().chain(clauses).chain(expressions).filter_map(with_span)
     }
 
     /// The places of the names of the properties that are declared with this name, anywhere in it.
     pub fn properties_named<'a>(&'a self, name: &'a str) -> impl Iterator<Item = Span> {
-        self.ast().properties().iter().map(|it| it.name.span).filter(move |span| self.word(*span) == name)
+        self.ast()
+            .properties()
+            .iter()
+            .map(|property| property.name.span)
+            .filter(move |span| self.word(*span) == name)
     }
 
     pub(crate) fn ast(&self) -> &Ast {
@@ -164,7 +170,7 @@ impl Module {
 
     /// The body of the object that a body's members belong to.
     pub(crate) fn object_body(&self, body: BodyId) -> BodyId {
-        std::iter::successors(Some(body), |it| self.generating(*it)).last().unwrap_or(body)
+        std::iter::successors(Some(body), |inner| self.generating(*inner)).last().unwrap_or(body)
     }
 
     /// The name that a node declares, reads or calls.
@@ -189,7 +195,7 @@ impl Module {
     pub(crate) fn modifiers(&self, node: Node) -> ModifierSet {
         let ast = self.ast();
         ast.modifier_set(match node {
-            Node::Module => self.root().decl.map_or(ast::List::EMPTY, |it| it.modifiers),
+            Node::Module => self.root().decl.map_or(ast::List::EMPTY, |header| header.modifiers),
             Node::Class(id) => ast[id].modifiers,
             Node::Alias(id) => ast[id].modifiers,
             Node::Property(id) => ast[id].modifiers,
@@ -204,21 +210,21 @@ impl Module {
         let within = |&node: &Node| {
             let parts = match node {
                 Node::Type(id) => match ast[id].kind {
-                    TypeKind::Declared { name, .. } => &ast[name],
+                    TypeKind::DeclarationKind { name, .. } => &ast[name],
                     _ => &[][..],
                 },
                 _ => &[][..],
             };
             let parameters = node.parameters(ast).iter().enumerate();
             (self.name(node).map(|name| (name, Role::Own)).into_iter())
-                .chain(parameters.filter_map(|(at, it)| Some((it.name?, Role::Parameter(at)))))
+                .chain(parameters.filter_map(|(at, parameter)| Some((parameter.name?, Role::Parameter(at)))))
                 .chain(parts.iter().enumerate().map(|(at, name)| (*name, Role::Part(at))))
                 .find(|(name, _)| {
                     name.span.start <= offset && offset <= name.span.end && !name.span.is_empty()
                 })
                 .map(|(name, role)| Occurrence { node, span: name.span, role })
         };
-        self.parents().keys().filter_map(within).max_by_key(|it| it.span.start)
+        self.parents().keys().filter_map(within).max_by_key(|occurrence| occurrence.span.start)
     }
 
     /// The string expression that begins at an offset.

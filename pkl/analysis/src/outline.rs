@@ -1,4 +1,4 @@
-//! The outline of a module.
+//! Builds the outline that an editor shows for a module: a tree of its classes, properties, methods and objects.
 
 use crate::Module;
 use crate::tree::Node;
@@ -17,9 +17,9 @@ pub struct Symbol {
     pub detail: Option<String>,
     /// Its kind.
     pub kind: SymbolKind,
-    /// All of it.
+    /// The span of the whole declaration.
     pub span: Span,
-    /// Its name.
+    /// The span of its name.
     pub name_span: Span,
     /// The entries within it.
     pub children: Vec<Self>,
@@ -40,16 +40,17 @@ pub enum SymbolKind {
 
 /// The classes, properties, methods and objects of a module.
 pub fn outline(module: &Module) -> Vec<Symbol> {
-    below(module, Node::Module, 0)
+    symbols_below(module, Node::Module, 0)
 }
 
-fn below(module: &Module, node: Node, depth: usize) -> Vec<Symbol> {
-    let is_searched = |it: &Node| depth < MAX_DEPTH && !matches!(it, Node::Annotation(..) | Node::Type(_));
+fn symbols_below(module: &Module, node: Node, depth: usize) -> Vec<Symbol> {
+    let is_searched =
+        |child: &Node| depth < MAX_DEPTH && !matches!(child, Node::Annotation(..) | Node::Type(_));
     let mut symbols = Vec::new();
     for child in module.children(node).into_iter().filter(is_searched) {
-        let children = below(module, child, depth + 1);
+        let children = symbols_below(module, child, depth + 1);
         // Editors reject an entry without a name.
-        match symbol(module, child).filter(|it| !it.name.trim().is_empty()) {
+        match symbol(module, child).filter(|entry| !entry.name.trim().is_empty()) {
             Some(symbol) => symbols.push(Symbol { children, ..symbol }),
             None => symbols.extend(children),
         }
@@ -72,9 +73,12 @@ fn symbol(module: &Module, node: Node) -> Option<Symbol> {
         Node::Class(id) => (SymbolKind::Type, ast[id].span, ast[id].name.span, None),
         Node::Alias(id) => (SymbolKind::Type, ast[id].span, ast[id].name.span, None),
         Node::Method(id) => (SymbolKind::Method, ast[id].span, ast[id].name.span, None),
-        Node::Property(id) => {
-            (SymbolKind::Property, ast[id].span, ast[id].name.span, ast[id].ty.map(|it| ast[it].span))
-        }
+        Node::Property(id) => (
+            SymbolKind::Property,
+            ast[id].span,
+            ast[id].name.span,
+            ast[id].ty.map(|written| ast[written].span),
+        ),
         Node::Member(body, at) => {
             let member = ast[ast[body].members][at];
             match member.kind {
@@ -83,7 +87,7 @@ fn symbol(module: &Module, node: Node) -> Option<Symbol> {
                     let ExprKind::New { ty, body } = ast[value].kind else { return None };
                     let keyword = Span::new(member.span.start, member.span.start + 3);
                     let detail = module.members(Node::Body(body)).into_iter().find_map(first_string);
-                    (SymbolKind::Object, member.span, ty.map_or(keyword, |it| ast[it].span), detail)
+                    (SymbolKind::Object, member.span, ty.map_or(keyword, |written| ast[written].span), detail)
                 }
                 _ => return None,
             }

@@ -53,12 +53,12 @@ impl<Stamp: PartialEq> Cache<Stamp> {
         self.modules.remove(uri);
         let module = Module::parse(uri, read()?);
         let size = |module: &Module| module.text().as_str().len();
-        let mut total = size(&module) + self.modules.values().map(|(it, ..)| size(it)).sum::<usize>();
+        let mut total = size(&module) + self.modules.values().map(|(module, ..)| size(module)).sum::<usize>();
         while total > MAX_BYTES
             && let Some(oldest) =
                 self.modules.iter().min_by_key(|(_, (.., used))| *used).map(|(uri, _)| uri.clone())
         {
-            total -= self.modules.remove(&oldest).map_or(0, |(it, ..)| size(&it));
+            total -= self.modules.remove(&oldest).map_or(0, |(evicted, ..)| size(&evicted));
         }
         self.modules.insert(uri.to_owned(), (Rc::clone(&module), stamp, self.uses));
         Some(module)
@@ -73,7 +73,7 @@ mod tests {
     fn a_module_is_read_again_only_after_a_change_or_an_eviction() {
         let mut cache = Cache::default();
         let mut text = |uri: &str, stamp: u8, text: &str| {
-            cache.get(uri, stamp, || Some(text.to_owned())).map(|it| it.text().as_str().len())
+            cache.get(uri, stamp, || Some(text.to_owned())).map(|module| module.text().as_str().len())
         };
         assert_eq!([text("a", 1, " "), text("a", 1, "  "), text("a", 2, "   ")], [1, 1, 3].map(Some));
         text("large", 1, &" ".repeat(MAX_BYTES));

@@ -19,7 +19,8 @@ pub struct Text {
     starts: Vec<u32>,
 }
 
-pub(crate) fn narrow(number: usize) -> u32 {
+/// Converts an offset or a count to `u32`, saturating.
+pub(crate) fn saturating_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
@@ -30,8 +31,9 @@ impl Text {
         let bytes = text.as_bytes();
         let ends_line =
             |at: &usize| bytes[*at] == b'\n' || bytes[*at] == b'\r' && bytes.get(at + 1) != Some(&b'\n');
-        let starts =
-            std::iter::once(0).chain((0..bytes.len()).filter(ends_line).map(|at| narrow(at + 1))).collect();
+        let starts = std::iter::once(0)
+            .chain((0..bytes.len()).filter(ends_line).map(|at| saturating_u32(at + 1)))
+            .collect();
         Self { text, starts }
     }
 
@@ -45,9 +47,9 @@ impl Text {
         Arc::clone(&self.text)
     }
 
-    /// All of it.
+    /// The span of the whole text.
     pub fn span(&self) -> Span {
-        Span::new(0, narrow(self.text.len()))
+        Span::new(0, saturating_u32(self.text.len()))
     }
 
     /// The line end that it uses.
@@ -65,8 +67,11 @@ impl Text {
     pub fn position(&self, offset: u32) -> Position {
         let line = self.starts.partition_point(|start| *start <= offset) - 1;
         let within = (offset - self.starts[line]) as usize;
-        let before = self.line(narrow(line)).char_indices().take_while(|(at, _)| *at < within);
-        Position { line: narrow(line), column: narrow(before.map(|(_, it)| it.len_utf16()).sum()) }
+        let before = self.line(saturating_u32(line)).char_indices().take_while(|(at, _)| *at < within);
+        Position {
+            line: saturating_u32(line),
+            column: saturating_u32(before.map(|(_, letter)| letter.len_utf16()).sum()),
+        }
     }
 
     /// The byte at a position.
@@ -78,7 +83,7 @@ impl Text {
             units += letter.len_utf16();
             units > position.column as usize
         };
-        start + narrow(line.char_indices().find(is_past).map_or(line.len(), |(at, _)| at))
+        start + saturating_u32(line.char_indices().find(is_past).map_or(line.len(), |(at, _)| at))
     }
 
     /// The byte at a place of the evaluator, which counts lines and characters from 1. It ends lines only at `\n`, and does
@@ -90,7 +95,7 @@ impl Text {
         let own = lines.next().unwrap_or_default().trim_end_matches(['\r', '\n']);
         let within =
             own.char_indices().nth(column.saturating_sub(1) as usize).map_or(own.len(), |(at, _)| at);
-        narrow(self.text.len() - text.len() + before + within)
+        saturating_u32(self.text.len() - text.len() + before + within)
     }
 
     /// The smallest replacement that turns it into `after`. It splits no character and no line end.
@@ -108,7 +113,10 @@ impl Text {
         while !is_boundary(before, before.len() - kept) || !is_boundary(after, after.len() - kept) {
             kept -= 1;
         }
-        (Span::new(narrow(start), narrow(before.len() - kept)), &after[start..after.len() - kept])
+        (
+            Span::new(saturating_u32(start), saturating_u32(before.len() - kept)),
+            &after[start..after.len() - kept],
+        )
     }
 }
 
@@ -119,7 +127,7 @@ mod tests {
     #[test]
     fn the_three_ways_of_counting_agree() {
         let text = Text::new("\u{feff}a\r\n\"é😀\" + b\rc");
-        let offset = narrow(text.as_str().find('b').expect("it is there"));
+        let offset = saturating_u32(text.as_str().find('b').expect("it is there"));
         assert_eq!(text.position(offset), Position { line: 1, column: 8 });
         assert_eq!(text.offset(Position { line: 1, column: 8 }), offset);
         assert_eq!(text.offset_of_place(2, 8), offset);

@@ -74,7 +74,7 @@ impl Node {
 
     pub(crate) fn annotations<'a>(self, ast: &'a Ast, root: &Module) -> &'a [Annotation] {
         &ast[match self {
-            Self::Module => root.decl.map_or(List::EMPTY, |it| it.annotations),
+            Self::Module => root.decl.map_or(List::EMPTY, |header| header.annotations),
             Self::Class(id) => ast[id].annotations,
             Self::Alias(id) => ast[id].annotations,
             Self::Property(id) => ast[id].annotations,
@@ -86,8 +86,12 @@ impl Node {
     /// The nodes directly below it.
     pub(crate) fn children(self, ast: &Ast, root: &Module) -> Vec<Self> {
         let mut all = self.members(ast, root);
-        all.extend(self.annotations(ast, root).iter().map(|it| Self::Annotation(it.ty, it.body)));
-        all.extend(self.parameters(ast).iter().filter_map(|it| it.ty).map(Self::Type));
+        all.extend(
+            self.annotations(ast, root)
+                .iter()
+                .map(|annotation| Self::Annotation(annotation.ty, annotation.body)),
+        );
+        all.extend(self.parameters(ast).iter().filter_map(|parameter| parameter.ty).map(Self::Type));
         match self {
             Self::Module | Self::Body(_) => {}
             Self::Class(id) => all.extend(ast[id].superclass.map(Self::Type)),
@@ -108,15 +112,17 @@ impl Node {
             Self::Annotation(ty, body) => {
                 all.extend([Self::Type(ty)].into_iter().chain(body.map(Self::Body)));
             }
-            Self::Member(..) => all.extend(self.member(ast).into_iter().flat_map(|it| of_member(ast, it))),
-            Self::Expr(id) => all.extend(of_expression(ast, ast[id].kind)),
-            Self::Type(id) => all.extend(of_type(ast, ast[id].kind)),
+            Self::Member(..) => {
+                all.extend(self.member(ast).into_iter().flat_map(|member| member_children(ast, member)))
+            }
+            Self::Expr(id) => all.extend(expression_children(ast, ast[id].kind)),
+            Self::Type(id) => all.extend(type_children(ast, ast[id].kind)),
         }
         all
     }
 }
 
-fn of_member(ast: &Ast, member: ObjectMemberKind) -> Vec<Node> {
+fn member_children(ast: &Ast, member: ObjectMemberKind) -> Vec<Node> {
     use ObjectMemberKind as M;
     match member {
         M::Property(_) | M::Method(_) => Vec::new(),
@@ -134,7 +140,7 @@ fn of_member(ast: &Ast, member: ObjectMemberKind) -> Vec<Node> {
     }
 }
 
-fn of_expression(ast: &Ast, kind: ExprKind) -> Vec<Node> {
+fn expression_children(ast: &Ast, kind: ExprKind) -> Vec<Node> {
     use ExprKind as E;
     let all = |list: &[ExprId]| list.iter().copied().map(Node::Expr).collect::<Vec<_>>();
     let arguments = |args: Option<List<ExprId>>| all(&ast[args.unwrap_or(List::EMPTY)]);
@@ -167,10 +173,12 @@ fn of_expression(ast: &Ast, kind: ExprKind) -> Vec<Node> {
     }
 }
 
-fn of_type(ast: &Ast, kind: TypeKind) -> Vec<Node> {
+fn type_children(ast: &Ast, kind: TypeKind) -> Vec<Node> {
     let all = |list: List<TypeId>| ast[list].iter().copied().map(Node::Type);
     match kind {
-        TypeKind::Declared { args: list, .. } | TypeKind::Union { members: list, .. } => all(list).collect(),
+        TypeKind::DeclarationKind { args: list, .. } | TypeKind::Union { members: list, .. } => {
+            all(list).collect()
+        }
         TypeKind::Nullable(inner) | TypeKind::Parenthesized(inner) => vec![Node::Type(inner)],
         TypeKind::Constrained { base, constraints } => {
             ast[constraints].iter().copied().map(Node::Expr).chain([Node::Type(base)]).collect()

@@ -83,7 +83,9 @@ impl Work {
 /// Of annotations that are written alike, an evaluation mostly needs the code of the first only.
 fn lower_annotations(store: &Store, module: &ModuleIr) {
     let mut seen = FxHashSet::default();
-    for annotation in module.ast.annotations().iter().filter(|it| seen.insert(it.span.text(&module.source))) {
+    for annotation in
+        module.ast.annotations().iter().filter(|annotation| seen.insert(annotation.span.text(&module.source)))
+    {
         let code = store.annotation_code(module, annotation, &module.scope);
         let Expr::New { body: Some(body), .. } = &code.exprs[code.root as usize] else { continue };
         for member in store.body(body).members.iter().filter(|member| member.source_is_code()) {

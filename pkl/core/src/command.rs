@@ -228,7 +228,7 @@ impl Vm<'_> {
         }
         let (help, annotated) = self.described(class, symbol)?;
         let kind = annotated.map_or(OptionKind::Flag, |(kind, _)| kind);
-        let annotation = annotated.map(|(_, it)| it);
+        let annotation = annotated.map(|(_, annotation)| annotation);
         let declared = self.property_referent(class, symbol)?;
         let (null, mut members): (Vec<_>, Vec<_>) =
             declared.members().iter().cloned().partition(|member| self.is_class(member, Known::Null));

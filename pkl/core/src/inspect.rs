@@ -104,7 +104,9 @@ impl<E: From<DetailedError>> Session<'_, '_, E> {
         let Value::Object(mut object) = value.0 else { return Vec::new() };
         let vm = self.vm();
         // A view reads through its parent, so only the parent's locals are ever evaluated.
-        while let Some(parent) = vm.heap.object(object).parent.filter(|_| vm.heap.object(object).is_view()) {
+        while let Some(parent) = vm.heap.object(object).parent
+            && vm.heap.object(object).is_view()
+        {
             object = parent;
         }
         let record = vm.heap.object(object);

@@ -146,7 +146,7 @@ impl Store {
         if let Some(known) = self.known().get(uri).and_then(|versions| self.with_text(versions, &text)) {
             return Ok(known);
         }
-        let kept = self.kept.as_ref().filter(|_| !uri.starts_with("pkl:"));
+        let kept = if uri.starts_with("pkl:") { None } else { self.kept.as_ref() };
         let kept = kept.map(|kept| (kept, trees::hash(&text)));
         let module = match kept.and_then(|(kept, hash)| kept.trees.find(&hash, &text, &self.interner)) {
             Some((outline, syntax)) => self.lower(Source { uri: uri.into(), text, outline, syntax }),

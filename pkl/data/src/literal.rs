@@ -157,7 +157,7 @@ mod tests {
     fn the_caller_selects_the_characters_that_are_written_as_code_points() {
         assert_eq!(with_code_points("a\"\\(b)\n", char::is_control), r#""a\"\\(b)\u{a}""#);
         assert_eq!(
-            with_code_points("\n\r\té\u{e0041}\"", |it| !it.is_ascii()),
+            with_code_points("\n\r\té\u{e0041}\"", |character| !character.is_ascii()),
             r#""\n\r\t\u{e9}\u{e0041}\"""#
         );
         assert_eq!(with_code_points("", |_| true), r#""""#);

@@ -1,11 +1,11 @@
-//! Readers of modules and resources that are processes of their own, over the documented message-passing
-//! protocol of Pkl.
+//! External readers: separate processes that read modules and resources for the evaluator, over Pkl's documented
+//! message-passing protocol.
 //!
-//! - [`Process`] runs one; [`ExternalModuleReader`] and [`ExternalResourceReader`] give it to an evaluator.
-//! - [`serve()`] is one: it answers for readers of this process.
+//! - [`Process`] runs such a process; [`ExternalModuleReader`] and [`ExternalResourceReader`] connect it to an evaluator.
+//! - [`serve()`] is the other side: it makes this process an external reader.
 //!
-//! **Architecture invariant:** what the other side sends is not trusted. Messages are bounded, answers are
-//! waited for until a time, and whatever doesn't fit ends the conversation with one error.
+//! **Architecture invariant:** the other side is not trusted. Messages are limited in size, requests time out, and
+//! any breach of the protocol ends the conversation with one error.
 
 mod message;
 mod process;

@@ -1,4 +1,4 @@
-//! Messages, and how they are written: MessagePack, an array of a code and a map.
+//! The messages between an evaluator and an external reader. Each is a MessagePack array of a code and a map.
 
 use pkl_core::host::Listed;
 use rmpv::Value;
@@ -7,45 +7,45 @@ use std::io::{self, Read, Write};
 /// The largest message that is read, in bytes.
 pub const LARGEST_MESSAGE: u64 = 64 << 20;
 
-/// How many pieces a message is read in: each of its values is one or two. A value takes much more memory
-/// than its byte does, so that bytes alone are no bound.
-const MOST_PIECES: u32 = 1 << 20;
+/// The most `read` calls for one message; each of its values needs one or two. A limit on bytes is not enough,
+/// because a decoded value takes far more memory than its one byte.
+const MAX_READS: u32 = 1 << 20;
 
 /// How deep the values of a message may nest; the protocol's nest five deep.
-const DEEPEST: usize = 16;
+const MAX_DEPTH: usize = 16;
 
-/// What is read or listed.
+/// Whether a message is about modules or resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Module,
     Resource,
 }
 
-/// What an evaluator asks.
+/// A request from the evaluator to a reader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Request {
-    /// What the reader of a scheme can do.
+    /// Asks for the capabilities of a scheme's reader.
     Describe { kind: Kind, scheme: String },
-    /// What is at a URI.
+    /// Asks for the contents at a URI.
     Read { kind: Kind, uri: String },
-    /// What is in the directory at a URI.
+    /// Asks for the entries of the directory at a URI.
     List { kind: Kind, uri: String },
 }
 
-/// What a reader answers.
+/// A reader's response to a [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Response {
-    /// What it can do; nothing if it doesn't know the scheme.
+    /// The reader's capabilities; `None` if it doesn't know the scheme.
     Described { kind: Kind, spec: Option<Spec> },
     /// A resource.
     Bytes(Result<Vec<u8>, String>),
     /// A module.
     Text(Result<String, String>),
-    /// What is in a directory.
+    /// The entries of a directory.
     Elements { kind: Kind, elements: Result<Vec<Listed>, String> },
 }
 
-/// What the reader of a scheme can do.
+/// The capabilities of a scheme's reader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Spec {
     pub(crate) scheme: String,
@@ -53,31 +53,31 @@ pub(crate) struct Spec {
     pub(crate) is_globbable: bool,
 }
 
-/// What an evaluator sends.
+/// A message from the evaluator to a reader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ToReader {
     Request { id: i64, request: Request },
     Close,
 }
 
-/// Why bytes are no message.
+/// Why a message could not be decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum MessageError {
-    /// They can't be read.
+    /// Reading failed.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// They are more than a message may have.
+    /// The message has too many bytes or values.
     #[error("a message is longer than {LARGEST_MESSAGE} bytes, or has too many values")]
     TooLarge,
-    /// They aren't MessagePack, or nest too deeply.
+    /// The input is not MessagePack, or nests too deeply.
     #[error("what was sent is not MessagePack")]
     NotMessagePack,
-    /// They are something else than the protocol has.
+    /// The input is not a message of the protocol.
     #[error("what was sent is no message: {0}")]
     NoMessage(&'static str),
 }
 
-/// What a request is for.
+/// The operation that a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Purpose {
     Describe,
@@ -85,7 +85,7 @@ enum Purpose {
     List,
 }
 
-/// The codes of requests. That of a response is its request's and one.
+/// The codes of requests. A response has its request's code plus one.
 const CODES: [(u64, Purpose, Kind); 6] = [
     (0x26, Purpose::Read, Kind::Resource),
     (0x28, Purpose::Read, Kind::Module),
@@ -101,12 +101,12 @@ fn code_of(purpose: Purpose, kind: Kind) -> u64 {
     found.expect("each request has a code").0
 }
 
-fn meaning_of(code: u64) -> Option<(Purpose, Kind)> {
+fn decode_request_code(code: u64) -> Option<(Purpose, Kind)> {
     CODES.iter().find(|(of, ..)| *of == code).map(|&(_, purpose, kind)| (purpose, kind))
 }
 
-/// The evaluator that asks: a reader's process belongs to one only.
-const EVALUATOR: i64 = 0;
+/// The evaluator's id. It is constant, because a reader's process serves only one evaluator.
+const EVALUATOR_ID: i64 = 0;
 
 impl Request {
     fn code(&self) -> u64 {
@@ -117,10 +117,10 @@ impl Request {
         }
     }
 
-    /// Writes it.
+    /// Encodes the message and writes it.
     ///
     /// # Errors
-    /// The other side doesn't take it.
+    /// Writing to the output fails.
     pub(crate) fn write(&self, id: i64, output: &mut impl Write) -> io::Result<()> {
         let fields = match self {
             Self::Describe { scheme, .. } => {
@@ -128,7 +128,7 @@ impl Request {
             }
             Self::Read { uri, .. } | Self::List { uri, .. } => vec![
                 ("requestId", id.into()),
-                ("evaluatorId", EVALUATOR.into()),
+                ("evaluatorId", EVALUATOR_ID.into()),
                 ("uri", uri.as_str().into()),
             ],
         };
@@ -139,23 +139,23 @@ impl Request {
 /// Writes that there will be no more requests.
 ///
 /// # Errors
-/// The other side doesn't take it.
+/// Writing to the output fails.
 pub(crate) fn write_close(output: &mut impl Write) -> io::Result<()> {
     write(CLOSE, Vec::new(), output)
 }
 
 impl Response {
-    /// Writes it.
+    /// Encodes the message and writes it.
     ///
     /// # Errors
-    /// The other side doesn't take it.
+    /// Writing to the output fails.
     pub(crate) fn write(self, id: i64, output: &mut impl Write) -> io::Result<()> {
         let answer = |name: &'static str, answer: Result<Value, String>| {
             let (name, value) = match answer {
                 Ok(value) => (name, value),
                 Err(error) => ("error", error.into()),
             };
-            vec![("requestId", id.into()), ("evaluatorId", EVALUATOR.into()), (name, value)]
+            vec![("requestId", id.into()), ("evaluatorId", EVALUATOR_ID.into()), (name, value)]
         };
         let (request, fields) = match self {
             Self::Described { kind, spec } => {
@@ -208,28 +208,28 @@ fn write(code: u64, fields: Vec<(&'static str, Value)>, output: &mut impl Write)
     output.flush()
 }
 
-/// Input that ends where a message may not be longer.
+/// Input that ends as soon as a message exceeds its limit of bytes or of reads.
 struct Bounded<R> {
     input: io::Take<R>,
-    pieces: u32,
+    reads_left: u32,
 }
 
 impl<R: Read> Bounded<R> {
     fn new(input: R) -> Self {
-        Self { input: input.take(LARGEST_MESSAGE), pieces: MOST_PIECES }
+        Self { input: input.take(LARGEST_MESSAGE), reads_left: MAX_READS }
     }
 
-    fn is_spent(&self) -> bool {
-        self.input.limit() == 0 || self.pieces == 0
+    fn is_exhausted(&self) -> bool {
+        self.input.limit() == 0 || self.reads_left == 0
     }
 }
 
 impl<R: Read> Read for Bounded<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.pieces == 0 {
+        if self.reads_left == 0 {
             return Ok(0);
         }
-        self.pieces -= 1;
+        self.reads_left -= 1;
         self.input.read(buffer)
     }
 }
@@ -241,7 +241,7 @@ struct Message {
 }
 
 impl Message {
-    /// The next one; `None` at the end.
+    /// Reads the next message; `None` at the end of the input.
     fn read(input: &mut impl Read) -> Result<Option<Self>, MessageError> {
         let mut first = [0];
         loop {
@@ -252,14 +252,14 @@ impl Message {
                 Err(error) => return Err(error.into()),
             }
         }
-        // An array is told by its first byte: garbage is found out before anything is waited for.
+        // The first byte identifies an array, so garbage is rejected without waiting for more input.
         if !matches!(first[0], 0x92 | 0xdc | 0xdd) {
             return Err(MessageError::NoMessage("it is no array of two"));
         }
         let mut bounded = Bounded::new(first.as_slice().chain(input));
-        let value = rmpv::decode::read_value_with_max_depth(&mut bounded, DEEPEST);
+        let value = rmpv::decode::read_value_with_max_depth(&mut bounded, MAX_DEPTH);
         let value = value.map_err(|error| match error {
-            _ if bounded.is_spent() => MessageError::TooLarge,
+            _ if bounded.is_exhausted() => MessageError::TooLarge,
             rmpv::decode::Error::InvalidMarkerRead(error) | rmpv::decode::Error::InvalidDataRead(error) => {
                 MessageError::Io(error)
             }
@@ -275,7 +275,7 @@ impl Message {
         }
     }
 
-    /// Takes a field out; what is `nil` isn't there.
+    /// Removes and returns a field. A `nil` field counts as absent.
     fn take(&mut self, name: &str) -> Option<Value> {
         let position = self.fields.iter().position(|(key, _)| key.as_str() == Some(name))?;
         Some(self.fields.swap_remove(position).1).filter(|value| !value.is_nil())
@@ -290,7 +290,7 @@ impl Message {
         self.take(name).and_then(text).ok_or(MessageError::NoMessage(why))
     }
 
-    /// A field, or else what the message says went wrong.
+    /// Parses a field, unless the message carries an `error`, which becomes the inner `Err`.
     fn answer<T>(
         &mut self,
         name: &str,
@@ -316,7 +316,7 @@ fn text(value: Value) -> Option<String> {
     }
 }
 
-/// The fields of a map by their names.
+/// Looks up a field of a map by name.
 fn field<'a>(map: &'a Value, name: &str) -> Option<&'a Value> {
     map.as_map()?.iter().find(|(key, _)| key.as_str() == Some(name)).map(|(_, value)| value)
 }
@@ -324,13 +324,13 @@ fn field<'a>(map: &'a Value, name: &str) -> Option<&'a Value> {
 /// Reads what an evaluator sends; `None` at the end.
 ///
 /// # Errors
-/// It is no message of the protocol.
+/// The input is not a message of the protocol.
 pub(crate) fn read_request(input: &mut impl Read) -> Result<Option<ToReader>, MessageError> {
     let Some(mut message) = Message::read(input)? else { return Ok(None) };
     if message.code == CLOSE {
         return Ok(Some(ToReader::Close));
     }
-    let meaning = meaning_of(message.code);
+    let meaning = decode_request_code(message.code);
     let (purpose, kind) = meaning.ok_or(MessageError::NoMessage("its code is none that a reader is sent"))?;
     let id = message.id()?;
     let request = match purpose {
@@ -346,11 +346,11 @@ pub(crate) fn read_request(input: &mut impl Read) -> Result<Option<ToReader>, Me
 /// Reads what a reader answers, with the number of the request; `None` at the end.
 ///
 /// # Errors
-/// It is no message of the protocol.
+/// The input is not a message of the protocol.
 pub(crate) fn read_response(input: &mut impl Read) -> Result<Option<(i64, Response)>, MessageError> {
     let Some(mut message) = Message::read(input)? else { return Ok(None) };
     let id = message.id()?;
-    let meaning = message.code.checked_sub(1).and_then(meaning_of);
+    let meaning = message.code.checked_sub(1).and_then(decode_request_code);
     let meaning = meaning.ok_or(MessageError::NoMessage("its code is none that a reader sends"))?;
     let response = match meaning {
         (Purpose::Describe, kind) => {
@@ -358,7 +358,7 @@ pub(crate) fn read_response(input: &mut impl Read) -> Result<Option<(i64, Respon
             Response::Described { kind, spec }
         }
         (Purpose::Read, Kind::Resource) => {
-            // Without contents, it is empty: as the official evaluator takes it.
+            // A resource without contents is empty, as in the official evaluator.
             Response::Bytes(message.answer("contents", Vec::new(), |value| match value {
                 Value::Binary(bytes) => Some(bytes),
                 _ => None,

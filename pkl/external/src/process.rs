@@ -1,4 +1,4 @@
-//! A reader's process: started when it is first needed, asked one thing at a time, ended with its owner.
+//! Runs an external reader's process. It starts on first use, gets one request at a time, and ends when dropped.
 
 use crate::message::{self, Kind, MessageError, Request, Response, Spec};
 use std::collections::BTreeMap;
@@ -11,11 +11,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// How long a process may take to end by itself once it was told to.
-const FAREWELL: Duration = Duration::from_secs(2);
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(2);
 
-/// How many messages may wait in each direction. There is one request at a time, so that more answers are
-/// answers to nothing.
-const MOST_MESSAGES: usize = 4;
+/// How many messages may wait in each direction. There is one request at a time, so any further responses
+/// are unsolicited.
+const CHANNEL_CAPACITY: usize = 4;
 
 /// How a reader's process is started.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -41,33 +41,33 @@ pub enum ProcessError {
     /// It can't be started.
     #[error("The external reader `{command}` cannot be started: {source}.")]
     Start {
-        /// How.
+        /// The reader's command.
         command: Command,
-        /// Why.
+        /// The operating system's error.
         source: Arc<std::io::Error>,
     },
     /// It has ended.
     #[error("The external reader `{command}` ended without an answer{}.", status.as_ref().map(|status| format!(" ({status})")).unwrap_or_default())]
     Ended {
-        /// Which.
+        /// The reader's command.
         command: Command,
-        /// How, if that is known.
+        /// Its exit status, if known.
         status: Option<ExitStatus>,
     },
     /// It doesn't answer in time.
     #[error("The external reader `{command}` did not answer within {} s.", timeout.as_secs_f64())]
     Timeout {
-        /// Which.
+        /// The reader's command.
         command: Command,
-        /// How long was waited.
+        /// The time limit.
         timeout: Duration,
     },
-    /// It says something that is no answer.
+    /// It sent something other than a response to the request.
     #[error("The external reader `{command}` does not keep to the protocol: {source}.")]
     Protocol {
-        /// Which.
+        /// The reader's command.
         command: Command,
-        /// Why.
+        /// The breach of the protocol.
         source: Arc<MessageError>,
     },
 }
@@ -91,13 +91,13 @@ enum State {
 struct Running {
     child: Child,
     requests: SyncSender<Vec<u8>>,
-    answers: Receiver<Answer>,
+    answers: Receiver<Received>,
     next_id: i64,
     specs: Vec<(Kind, String, Option<Spec>)>,
 }
 
-/// What the process said: nothing more at its end.
-type Answer = Result<Option<(i64, Response)>, MessageError>;
+/// A response from the process with its request's id; `None` when the output has ended.
+type Received = Result<Option<(i64, Response)>, MessageError>;
 
 impl Process {
     /// A process that gets this environment and nothing else of ours, and that must answer each request
@@ -111,9 +111,9 @@ impl Process {
         Self { command, environment, timeout, state: Mutex::new(State::NotStarted) }
     }
 
-    /// What the reader of a scheme can do; `None` if it doesn't know the scheme.
+    /// The capabilities of a scheme's reader; `None` if it doesn't know the scheme.
     pub(crate) fn spec(&self, kind: Kind, scheme: &str) -> Result<Option<Spec>, ProcessError> {
-        self.with(|running| {
+        self.with_running(|running| {
             let known = running.specs.iter().find(|(known, name, _)| *known == kind && name == scheme);
             if let Some((_, _, spec)) = known {
                 return Ok(spec.clone());
@@ -121,21 +121,25 @@ impl Process {
             let request = Request::Describe { kind, scheme: scheme.to_owned() };
             match running.ask(&request, self.timeout)? {
                 Response::Described { kind: answered, spec } if answered == kind => {
-                    // One for each scheme that the host names: no more than it has flags.
+                    // The cache stays small: it has one entry for each scheme that the host has configured.
                     running.specs.push((kind, scheme.to_owned(), spec.clone()));
                     Ok(spec)
                 }
-                _ => Err(Broken::other()),
+                _ => Err(ConnectionError::mismatched_response()),
             }
         })
     }
 
-    /// Asks for something.
+    /// Sends a request and waits for its response.
     pub(crate) fn ask(&self, request: &Request) -> Result<Response, ProcessError> {
-        self.with(|running| running.ask(request, self.timeout))
+        self.with_running(|running| running.ask(request, self.timeout))
     }
 
-    fn with<T>(&self, work: impl FnOnce(&mut Running) -> Result<T, Broken>) -> Result<T, ProcessError> {
+    /// Runs `work` on the process, starting it if need be. A failure kills the process and is returned ever after.
+    fn with_running<T>(
+        &self,
+        work: impl FnOnce(&mut Running) -> Result<T, ConnectionError>,
+    ) -> Result<T, ProcessError> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if matches!(*state, State::NotStarted) {
             *state = match self.start() {
@@ -148,19 +152,19 @@ impl Process {
             State::NotStarted => unreachable!("it was started just now"),
             State::Running(running) => match work(running) {
                 Ok(answer) => return Ok(answer),
-                Err(broken) => self.error(broken, running.kill()),
+                Err(failure) => self.error(failure, running.kill()),
             },
         };
         *state = State::Failed(error.clone());
         Err(error)
     }
 
-    fn error(&self, broken: Broken, status: Option<ExitStatus>) -> ProcessError {
+    fn error(&self, failure: ConnectionError, status: Option<ExitStatus>) -> ProcessError {
         let command = self.command.clone();
-        match broken {
-            Broken::Ended => ProcessError::Ended { command, status },
-            Broken::Timeout => ProcessError::Timeout { command, timeout: self.timeout },
-            Broken::Protocol(source) => ProcessError::Protocol { command, source: Arc::new(source) },
+        match failure {
+            ConnectionError::Ended => ProcessError::Ended { command, status },
+            ConnectionError::Timeout => ProcessError::Timeout { command, timeout: self.timeout },
+            ConnectionError::Protocol(source) => ProcessError::Protocol { command, source: Arc::new(source) },
         }
     }
 
@@ -185,14 +189,14 @@ impl Process {
         let (Some(input), Some(output)) = (child.stdin.take(), child.stdout.take()) else {
             unreachable!("both are pipes");
         };
-        let (sender, answers) = sync_channel(MOST_MESSAGES);
-        let (requests, pending) = sync_channel(MOST_MESSAGES);
+        let (sender, answers) = sync_channel(CHANNEL_CAPACITY);
+        let (requests, pending) = sync_channel(CHANNEL_CAPACITY);
         let thread = |name: &str| thread::Builder::new().name(name.to_owned());
         let started = thread("reader-answers")
-            .spawn(move || listen(output, &sender))
-            .and_then(|_| thread("reader-requests").spawn(move || speak(input, &pending)));
+            .spawn(move || read_responses(output, &sender))
+            .and_then(|_| thread("reader-requests").spawn(move || write_requests(input, &pending)));
         if let Err(source) = started {
-            end(&mut child);
+            kill_and_wait(&mut child);
             return Err(failed(source));
         }
         Ok(Running { child, requests, answers, next_id: 1, specs: Vec::new() })
@@ -200,45 +204,45 @@ impl Process {
 }
 
 /// Why a conversation can't go on.
-enum Broken {
+enum ConnectionError {
     Ended,
     Timeout,
     Protocol(MessageError),
 }
 
-impl Broken {
-    fn other() -> Self {
+impl ConnectionError {
+    fn mismatched_response() -> Self {
         Self::Protocol(MessageError::NoMessage("it answers another request"))
     }
 }
 
 impl Running {
-    fn ask(&mut self, request: &Request, timeout: Duration) -> Result<Response, Broken> {
+    fn ask(&mut self, request: &Request, timeout: Duration) -> Result<Response, ConnectionError> {
         let id = self.next_id;
         self.next_id += 1;
         let mut message = Vec::new();
         request.write(id, &mut message).expect("memory takes everything");
         // Written by a thread: a process that doesn't read must not make us wait for longer than any other.
         if self.requests.try_send(message).is_err() {
-            return Err(Broken::Ended);
+            return Err(ConnectionError::Ended);
         }
         match self.answers.recv_timeout(timeout) {
             Ok(Ok(Some((answered, response)))) if answered == id => Ok(response),
-            Ok(Ok(Some(_))) => Err(Broken::other()),
+            Ok(Ok(Some(_))) => Err(ConnectionError::mismatched_response()),
             Ok(Err(MessageError::Io(_)) | Ok(None)) | Err(RecvTimeoutError::Disconnected) => {
-                Err(Broken::Ended)
+                Err(ConnectionError::Ended)
             }
-            Ok(Err(error)) => Err(Broken::Protocol(error)),
-            Err(RecvTimeoutError::Timeout) => Err(Broken::Timeout),
+            Ok(Err(error)) => Err(ConnectionError::Protocol(error)),
+            Err(RecvTimeoutError::Timeout) => Err(ConnectionError::Timeout),
         }
     }
 
-    /// Ends the process at once. How it ended, if it did so by itself.
+    /// Ends the process at once. Returns its exit status if it had ended by itself.
     fn kill(&mut self) -> Option<ExitStatus> {
         // Its output ends a moment before it can be waited for.
-        let own = waited(&mut self.child, Duration::from_millis(100));
+        let own = wait_for_exit(&mut self.child, Duration::from_millis(100));
         if own.is_none() {
-            end(&mut self.child);
+            kill_and_wait(&mut self.child);
         }
         own
     }
@@ -251,19 +255,19 @@ impl Drop for Process {
             let Running { mut child, requests, .. } = *running;
             let mut message = Vec::new();
             message::write_close(&mut message).expect("memory takes everything");
-            // Who has ended already needs no farewell. Without requests its input ends.
+            // Sending fails harmlessly if the process has ended. Dropping the sender closes its input.
             let _ = requests.try_send(message);
             drop(requests);
-            if waited(&mut child, FAREWELL).is_none() {
-                end(&mut child);
+            if wait_for_exit(&mut child, SHUTDOWN_GRACE).is_none() {
+                kill_and_wait(&mut child);
             }
         }
     }
 }
 
-/// How a process ended, if it does within a time.
-fn waited(child: &mut Child, patience: Duration) -> Option<ExitStatus> {
-    let deadline = Instant::now() + patience;
+/// Waits for a process to exit, and returns its status if it does so in time.
+fn wait_for_exit(child: &mut Child, timeout: Duration) -> Option<ExitStatus> {
+    let deadline = Instant::now() + timeout;
     loop {
         match child.try_wait() {
             Ok(None) if Instant::now() < deadline => thread::sleep(Duration::from_millis(1)),
@@ -273,14 +277,14 @@ fn waited(child: &mut Child, patience: Duration) -> Option<ExitStatus> {
     }
 }
 
-fn end(child: &mut Child) {
+fn kill_and_wait(child: &mut Child) {
     // It fails only for a process that has ended.
     let _ = child.kill();
     let _ = child.wait();
 }
 
 /// Writes messages to a process until there are no more, or it takes no more.
-fn speak(mut input: ChildStdin, pending: &Receiver<Vec<u8>>) {
+fn write_requests(mut input: ChildStdin, pending: &Receiver<Vec<u8>>) {
     for message in pending {
         if input.write_all(&message).and_then(|()| input.flush()).is_err() {
             return;
@@ -288,8 +292,8 @@ fn speak(mut input: ChildStdin, pending: &Receiver<Vec<u8>>) {
     }
 }
 
-/// Passes on what a process says, until it ends, says what is none, or says more than it is asked.
-fn listen(output: ChildStdout, answers: &SyncSender<Answer>) {
+/// Forwards a process's responses until it ends, sends an invalid message, or sends more than was requested.
+fn read_responses(output: ChildStdout, answers: &SyncSender<Received>) {
     let mut output = BufReader::new(output);
     loop {
         let answer = message::read_response(&mut output);

@@ -1,4 +1,4 @@
-//! A process as the readers of an evaluator.
+//! Adapts an external reader's [`Process`] to the evaluator's `ModuleReader` and `ResourceReader` traits.
 
 use crate::message::{Kind, Request, Response, Spec};
 use crate::process::{Process, ProcessError};
@@ -37,7 +37,7 @@ impl ExternalResourceReader {
 
 impl Reader {
     fn spec(&self) -> Result<Spec, ReadError> {
-        let spec = self.process.spec(self.kind, &self.scheme).map_err(|error| failed(&error))?;
+        let spec = self.process.spec(self.kind, &self.scheme).map_err(|error| process_error(&error))?;
         spec.ok_or_else(|| {
             let kind = if self.kind == Kind::Module { "module" } else { "resource" };
             let message = format!("External {kind} reader does not support scheme `{}`.", self.scheme);
@@ -46,13 +46,13 @@ impl Reader {
     }
 
     fn is_hierarchical(&self) -> bool {
-        // Who can't say so can't read either, and reading says why.
+        // The error can be dropped: reading fails for the same reason, and reports it.
         self.spec().is_ok_and(|spec| spec.is_hierarchical)
     }
 
     fn ask(&self, request: &Request) -> Result<Response, ReadError> {
         self.spec()?;
-        self.process.ask(request).map_err(|error| failed(&error))
+        self.process.ask(request).map_err(|error| process_error(&error))
     }
 
     fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
@@ -61,23 +61,23 @@ impl Reader {
         }
         match self.ask(&Request::List { kind: self.kind, uri: uri.to_owned() })? {
             Response::Elements { kind, elements } if kind == self.kind => {
-                elements.map_err(|error| own(&error))
+                elements.map_err(|error| reported_error(&error))
             }
-            _ => Err(other()),
+            _ => Err(mismatched_response()),
         }
     }
 }
 
-/// What a reader says went wrong, as the official evaluator shows it.
-fn own(error: &str) -> ReadError {
+/// Wraps an error that the reader reported, worded as the official evaluator does.
+fn reported_error(error: &str) -> ReadError {
     ReadError::Failed(format!("IOException: {error}"))
 }
 
-fn failed(error: &ProcessError) -> ReadError {
+fn process_error(error: &ProcessError) -> ReadError {
     ReadError::Failed(error.to_string())
 }
 
-fn other() -> ReadError {
+fn mismatched_response() -> ReadError {
     ReadError::Failed("The external reader answered another request.".to_owned())
 }
 
@@ -92,8 +92,8 @@ impl ModuleReader for ExternalModuleReader {
 
     fn read(&self, uri: &str) -> Result<String, ReadError> {
         match self.0.ask(&Request::Read { kind: Kind::Module, uri: uri.to_owned() })? {
-            Response::Text(text) => text.map_err(|error| own(&error)),
-            _ => Err(other()),
+            Response::Text(text) => text.map_err(|error| reported_error(&error)),
+            _ => Err(mismatched_response()),
         }
     }
 
@@ -114,9 +114,9 @@ impl ResourceReader for ExternalResourceReader {
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         match self.0.ask(&Request::Read { kind: Kind::Resource, uri: uri.to_owned() })? {
             Response::Bytes(bytes) => {
-                bytes.map(|bytes| Some(Resource::Bytes(bytes.into()))).map_err(|error| own(&error))
+                bytes.map(|bytes| Some(Resource::Bytes(bytes.into()))).map_err(|error| reported_error(&error))
             }
-            _ => Err(other()),
+            _ => Err(mismatched_response()),
         }
     }
 

@@ -1,21 +1,21 @@
-//! Being a reader's process.
+//! The reader's side of the protocol: answers an evaluator's requests from readers in this process.
 
 use crate::message::{Kind, MessageError, Request, Response, Spec, ToReader, read_request};
 use pkl_core::host::{ModuleReader, ReadError, Resource, ResourceReader};
 use std::io::{self, Read, Write};
 
-/// Why an evaluator is no longer answered.
+/// Why serving stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// What it sends is no request.
+    /// The evaluator sent an invalid request.
     #[error("the evaluator does not keep to the protocol: {0}")]
     Message(#[from] MessageError),
-    /// It doesn't take answers.
+    /// Writing a response failed.
     #[error("the evaluator does not take answers: {0}")]
     Output(#[from] io::Error),
 }
 
-/// What is answered for.
+/// The readers that [`serve()`] offers to an evaluator.
 #[derive(Default)]
 pub struct Served {
     modules: Vec<Box<dyn ModuleReader>>,
@@ -52,7 +52,7 @@ impl Served {
             Kind::Module => self.module(scheme)?.is_hierarchical(),
             Kind::Resource => self.resource(scheme)?.is_hierarchical(),
         };
-        // Who can't list says so when asked.
+        // Always claim to be globbable: a reader that cannot list returns an error when asked to.
         Some(Spec { scheme: scheme.to_owned(), is_hierarchical, is_globbable: true })
     }
 
@@ -63,7 +63,7 @@ impl Served {
             }
             Request::Read { kind: Kind::Module, uri } => {
                 let text = self.module(uri).ok_or(ReadError::NotFound).and_then(|reader| reader.read(uri));
-                Response::Text(text.map_err(|error| told(&error)))
+                Response::Text(text.map_err(|error| error_message(&error)))
             }
             Request::Read { kind: Kind::Resource, uri } => {
                 let read = self.resource(uri).ok_or(ReadError::NotFound).and_then(|reader| reader.read(uri));
@@ -72,7 +72,7 @@ impl Served {
                     Some(Resource::Bytes(bytes) | Resource::Found { bytes, .. }) => Ok(bytes.to_vec()),
                     None => Err(ReadError::NotFound),
                 });
-                Response::Bytes(bytes.map_err(|error| told(&error)))
+                Response::Bytes(bytes.map_err(|error| error_message(&error)))
             }
             Request::List { kind, uri } => {
                 let elements = match kind {
@@ -80,7 +80,7 @@ impl Served {
                     Kind::Resource => self.resource(uri).map(|reader| reader.list(uri)),
                 };
                 let elements = elements.unwrap_or(Err(ReadError::NotFound));
-                Response::Elements { kind: *kind, elements: elements.map_err(|error| told(&error)) }
+                Response::Elements { kind: *kind, elements: elements.map_err(|error| error_message(&error)) }
             }
         }
     }
@@ -91,14 +91,14 @@ fn scheme(uri: &str) -> &str {
     uri.split(':').next().unwrap_or(uri)
 }
 
-fn told(error: &ReadError) -> String {
+fn error_message(error: &ReadError) -> String {
     error.to_string()
 }
 
 /// Answers an evaluator until it says that it is done, or ends.
 ///
 /// # Errors
-/// It sends what is no request, or takes no answers.
+/// The evaluator sends an invalid request, or a response cannot be written.
 pub fn serve(served: &Served, input: &mut impl Read, output: &mut impl Write) -> Result<(), ServeError> {
     while let Some(ToReader::Request { id, request }) = read_request(input)? {
         served.answer(&request).write(id, output)?;

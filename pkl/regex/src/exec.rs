@@ -114,7 +114,7 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
     fn step(&mut self, inst: &'p Inst, pc: usize, pos: usize) -> Result<Option<(usize, usize)>, LimitError> {
         Ok(match inst {
             Inst::One(one) => self.take(one, pos).map(|pos| (pc + 1, pos)),
-            Inst::RepeatOne { one, min, max, greed } => self.repeat(one, (*min, *max), *greed, pc, pos)?,
+            Inst::RepeatOne { one, min, max, greed } => self.repeat(one, *min, *max, *greed, pc, pos)?,
             Inst::Grapheme => {
                 self.text[pos..].graphemes(true).next().map(|cluster| (pc + 1, pos + cluster.len()))
             }
@@ -243,7 +243,10 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
                     return Ok(Some((pc + 1, pos)));
                 }
                 Choice::Earlier { pc, pos, left } => {
-                    let Some(pos) = self.before(pos).filter(|_| left > 0) else { continue };
+                    if left == 0 {
+                        continue;
+                    }
+                    let Some(pos) = self.before(pos) else { continue };
                     self.push(Choice::Earlier { pc, pos, left: left - 1 })?;
                     return Ok(Some((pc + 1, pos)));
                 }
@@ -314,7 +317,8 @@ impl<'p, 't, 'b> Machine<'p, 't, 'b> {
     fn repeat(
         &mut self,
         one: &One,
-        (min, max): (u32, Option<u32>),
+        min: u32,
+        max: Option<u32>,
         greed: Greed,
         pc: usize,
         mut pos: usize,

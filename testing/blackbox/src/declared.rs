@@ -156,7 +156,9 @@ impl Resource {
             Sort::Named => put("zone", json!(format!("z{}", self.version))),
             Sort::Child | Sort::GrandChild => {}
         }
-        if let Some(tier) = self.tier.filter(|_| self.sort != Sort::Named) {
+        if let Some(tier) = self.tier
+            && self.sort != Sort::Named
+        {
             put("tier", json!(format!("t{tier}")));
         }
         if matches!(self.sort, Sort::Resource | Sort::GrandChild) {

@@ -72,7 +72,9 @@ impl<'w, 's> Play<'w, 's> {
     /// The ids of the first stack's resources, where a declaration needs them.
     pub(crate) fn foreign(&mut self, resources: &[Resource]) -> Result<BTreeMap<String, String>, Violation> {
         let first = self.stacks.get(&0).and_then(|stack| stack.formation.clone());
-        match first.filter(|_| resources.iter().any(|one| matches!(one.within, Within::Foreign(_)))) {
+        let has_foreign = resources.iter().any(|one| matches!(one.within, Within::Foreign(_)));
+        let formation = if has_foreign { first } else { None };
+        match formation {
             Some(id) => {
                 let shown = self.world.run(&["get-formation", &id])?;
                 let there = self.world.look()?.0;

@@ -293,7 +293,7 @@ impl Author {
         let rule = Rule {
             id: format!("rule-{}", self.rules),
             operation: self.dice.pick(&operations).copied(),
-            type_name: sort.filter(|_| of_one_type).map(|sort| sort.type_name().to_owned()),
+            type_name: if of_one_type { sort.map(|sort| sort.type_name().to_owned()) } else { None },
             skip: u32::from(self.dice.small(3)),
             times: 1 + u32::from(self.dice.small(2)),
             ..Rule::default()

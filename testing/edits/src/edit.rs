@@ -84,11 +84,14 @@ impl Editor {
     /// Makes an edit and describes it. Returns `None`, and changes nothing, if the forma has no room for it.
     pub(crate) fn attempt(&mut self, edit: Edit) -> Option<String> {
         let before = self.world.source.clone();
-        let described = self.make(edit).filter(|_| self.world.source.is_populated() && !self.is_ambiguous());
-        if described.is_none() {
-            self.world.source = before;
+        if let Some(described) = self.make(edit)
+            && self.world.source.is_populated()
+            && !self.is_ambiguous()
+        {
+            return Some(described);
         }
-        described
+        self.world.source = before;
+        None
     }
 
     /// Whether a label has a new name that could be a rename in place, and no plain shift of a list explains that.
@@ -234,9 +237,15 @@ impl Editor {
         let old = std::mem::replace(&mut resource.label, format!("label-{number}"));
         // A provider's schema does not say which properties identify an object, and a bucket's create does not overwrite.
         let needs_alias = self.backend.is_bridged() && resource.name.is_container();
-        let applied =
-            self.world.applied.resources.iter().find(|it| it.name == resource.name && it.label == old);
-        if let Some(applied) = applied.filter(|_| wants_alias || needs_alias) {
+        let applied = self
+            .world
+            .applied
+            .resources
+            .iter()
+            .find(|other| other.name == resource.name && other.label == old);
+        if let Some(applied) = applied
+            && (wants_alias || needs_alias)
+        {
             resource.alias = Some(format!("{}/{old}", applied.stack));
         }
         let alias = if resource.alias.is_some() { " with an alias" } else { "" };
@@ -299,7 +308,8 @@ impl Editor {
         let Source { targets, resources } = &mut self.world.source;
         let Resource { name, target, .. } = resources[at];
         let target = if target == Role::Far { Role::Main } else { Role::Far };
-        for resource in resources.iter_mut().filter(|it| it.name == name || it.name.container() == Some(name))
+        for resource in
+            resources.iter_mut().filter(|other| other.name == name || other.name.container() == Some(name))
         {
             resource.target = target;
         }
@@ -341,7 +351,7 @@ fn is_plain_shift(applied: &Source, source: &Source, item: &Resource) -> bool {
 
 /// Removes the items of a container from a forma.
 pub(crate) fn drop_items(source: &mut Source, container: Name) {
-    source.resources.retain(|it| it.name.container() != Some(container));
+    source.resources.retain(|resource| resource.name.container() != Some(container));
 }
 
 #[cfg(test)]
@@ -367,7 +377,7 @@ mod tests {
                 let described = editor.attempt(edit);
                 let source = &editor.world.source;
                 assert_eq!(described.is_some(), *source != before, "{edit:?}");
-                let labels: BTreeSet<_> = source.resources.iter().map(|it| &it.label).collect();
+                let labels: BTreeSet<_> = source.resources.iter().map(|resource| &resource.label).collect();
                 assert_eq!([labels.len(), source.objects().len()], [source.resources.len(); 2]);
                 let expected = editor.world.clone().run(&Command::Apply, Context::Normal);
                 assert_eq!(expected, Expected::Leaves(source.objects()), "{edit:?}");
@@ -381,7 +391,7 @@ mod tests {
             let mut editor = applied(seed);
             editor.attempt(Edit::Shift).unwrap();
             let World { source, applied, .. } = &editor.world;
-            let items = applied.resources.iter().filter(|it| it.name.container().is_some());
+            let items = applied.resources.iter().filter(|resource| resource.name.container().is_some());
             let kept: Vec<_> = items.filter_map(|old| Some((old, source.at(old.address())?))).collect();
             assert!(kept.len() >= 2);
             assert!(kept.iter().all(|(old, new)| old.label != new.label && old.value == new.value));

@@ -19,7 +19,9 @@ pub(crate) fn render(source: &Source, site: &dyn Site) -> String {
             format!(r#"new formae.Target {{ label = "{label}"; config = {config} }}"#),
         ));
     }
-    locals.extend(source.resources.iter().map(|it| (it.name.own(), declaration(it, source, site))));
+    locals.extend(
+        source.resources.iter().map(|resource| (resource.name.own(), declaration(resource, source, site))),
+    );
 
     let mut lines =
         vec![r#"extends "@formae/forma.pkl""#.to_owned(), r#"import "@formae/formae.pkl""#.to_owned()];

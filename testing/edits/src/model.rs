@@ -275,11 +275,11 @@ impl Source {
     }
 
     pub(crate) fn objects(&self) -> Objects {
-        self.resources.iter().map(|it| (it.address(), it.value.clone())).collect()
+        self.resources.iter().map(|resource| (resource.address(), resource.value.clone())).collect()
     }
 
     pub(crate) fn at(&self, address: Address) -> Option<&Resource> {
-        self.resources.iter().find(|it| it.address() == address)
+        self.resources.iter().find(|resource| resource.address() == address)
     }
 
     pub(crate) fn has_secret(&self) -> bool {
@@ -287,12 +287,13 @@ impl Source {
     }
 
     pub(crate) fn uses(&self, role: Role) -> bool {
-        self.resources.iter().any(|it| it.target == role)
+        self.resources.iter().any(|resource| resource.target == role)
     }
 
     /// Whether both stacks and the main target have a resource. The oracle does not model the rules for emptying a
     /// stack, and a target without resources may lead anywhere.
     pub(crate) fn is_populated(&self) -> bool {
-        self.uses(Role::Main) && STACKS.iter().all(|stack| self.resources.iter().any(|it| it.stack == *stack))
+        self.uses(Role::Main)
+            && STACKS.iter().all(|stack| self.resources.iter().any(|resource| resource.stack == *stack))
     }
 }

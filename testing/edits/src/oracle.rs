@@ -213,8 +213,9 @@ impl World {
 
     fn loses_contents(&self) -> bool {
         let declared = self.source.objects();
-        let mut containers =
-            declared.keys().filter_map(|it| Some(Address { place: it.place, name: it.name.container()? }));
+        let mut containers = declared
+            .keys()
+            .filter_map(|address| Some(Address { place: address.place, name: address.name.container()? }));
         containers.any(|container| self.live.contains_key(&container) && !declared.contains_key(&container))
     }
 

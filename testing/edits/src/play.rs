@@ -427,10 +427,13 @@ impl Player<'_> {
     /// Gives each new object a marker. The next listing shows whether that worked.
     fn mark(&mut self, addresses: impl IntoIterator<Item = Address>) -> Result<(), Error> {
         for address in addresses {
-            if let Some(found) = self.listing.get_mut(&address.to_string()).filter(|it| it.marker.is_none()) {
+            if let Some(found) =
+                self.listing.get_mut(&address.to_string()).filter(|object| object.marker.is_none())
+            {
                 let marker = 1 + self.marked % MARKERS;
                 self.site.mark(address, marker)?;
-                (found.marker, self.marked) = (Some(marker), self.marked + 1);
+                found.marker = Some(marker);
+                self.marked += 1;
             }
         }
         Ok(())

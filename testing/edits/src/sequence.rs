@@ -69,7 +69,7 @@ impl Run {
     /// The objects that resources with these labels had or now have.
     pub(crate) fn objects_of(&self, labels: &[String]) -> BTreeSet<Address> {
         let resources = self.applied.resources.iter().chain(&self.source.resources);
-        resources.filter(|it| labels.contains(&it.label)).map(Resource::address).collect()
+        resources.filter(|resource| labels.contains(&resource.label)).map(Resource::address).collect()
     }
 }
 
@@ -160,8 +160,9 @@ impl Writer {
     fn replace(&mut self) {
         self.edits(|_| true);
         let Editor { dice, world: World { source, applied, .. }, .. } = &mut self.editor;
-        let is_wanted =
-            |it: &&mut Resource| matches!(it.name, Name::Loose(_)) && applied.resources.contains(it);
+        let is_wanted = |resource: &&mut Resource| {
+            matches!(resource.name, Name::Loose(_)) && applied.resources.contains(resource)
+        };
         let mut command = Command::Apply;
         if let Some(resource) = dice.pick(source.resources.iter_mut().filter(is_wanted)) {
             if dice.one_in(2) {
@@ -188,13 +189,16 @@ impl Writer {
         self.edits(|_| true);
         let value = self.editor.number().to_string();
         let Editor { dice, world: World { source, applied, live }, .. } = &mut self.editor;
-        let Some(victim) = dice.pick(applied.resources.iter().filter(|it| !it.name.is_container())) else {
+        let Some(victim) =
+            dice.pick(applied.resources.iter().filter(|resource| !resource.name.is_container()))
+        else {
             self.run(Command::Apply);
             return;
         };
         // With no object, or with a declaration that matches it, only an unmoved resource is certainly the same one.
         let is_unmoved = source.targets[&victim.target].label == applied.targets[&victim.target].label;
-        let unmoved = source.resources.iter().position(|it| it == victim).filter(|_| is_unmoved);
+        let unmoved =
+            if is_unmoved { source.resources.iter().position(|resource| resource == victim) } else { None };
         let value = (unmoved.is_none() || !dice.one_in(3)).then_some(value);
         match &value {
             Some(value) => live.insert(victim.address(), value.clone()),
@@ -205,7 +209,9 @@ impl Writer {
             self.run_one_of([Command::Drift, Command::Sync], Context::Normal);
         }
         self.run(Command::Apply);
-        if let Some((at, value)) = unmoved.zip(value).filter(|_| self.editor.dice.one_in(2)) {
+        if let Some((at, value)) = unmoved.zip(value)
+            && self.editor.dice.one_in(2)
+        {
             let resource = &mut self.editor.world.source.resources[at];
             self.steps.push(Step::Edit(format!("set `{}` to {value}, as it is now", resource.label)));
             resource.value = value;
@@ -239,10 +245,11 @@ impl Writer {
     /// Removes a container from the forma, if there is one with an item that exists and is declared.
     fn drop_container_in_use(&mut self) -> Option<Resource> {
         let Editor { dice, world: World { source, live, .. }, .. } = &mut self.editor;
-        let existing = source.resources.iter().filter(|it| live.contains_key(&it.address()));
-        let name = dice.pick(existing.filter_map(|it| it.name.container()))?;
+        let existing = source.resources.iter().filter(|resource| live.contains_key(&resource.address()));
+        let name = dice.pick(existing.filter_map(|resource| resource.name.container()))?;
         let mut rest = source.clone();
-        let container = rest.resources.remove(rest.resources.iter().position(|it| it.name == name)?);
+        let container =
+            rest.resources.remove(rest.resources.iter().position(|resource| resource.name == name)?);
         rest.is_populated().then(|| {
             *source = rest;
             container

@@ -123,7 +123,8 @@ impl Cloud {
     /// [`CloudError`] if the files can't be used.
     pub fn insert(&mut self, type_name: &str, properties: Map<String, Json>) -> Result<NativeId, CloudError> {
         let native_id = self.alone(|state, _, events| {
-            let (type_name, native_id) = (type_name.to_owned(), state.mint(type_name));
+            let native_id = state.mint(type_name);
+            let type_name = type_name.to_owned();
             let caller = Caller::default();
             events.push((0, Event::Created { type_name, native_id: native_id.clone(), properties, caller }));
             Ok(native_id)

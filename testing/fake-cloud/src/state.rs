@@ -138,7 +138,7 @@ impl State {
             Some(kind) => self.carry_out(kind, write, caller, &mut events),
             None => unknown(write.operation(), type_name),
         };
-        let token = self.remembers(type_name, caller).filter(|_| result.error_code.is_none());
+        let token = if result.error_code.is_none() { self.remembers(type_name, caller) } else { None };
         if let Some(kind) = kind.filter(|kind| kind.polls > 0 && result.error_code.is_none()) {
             events.push(Event::Polling {
                 request_id: request_id.clone(),
@@ -190,10 +190,10 @@ impl State {
         let mut events = Vec::new();
         let done = self.carry_out(&kind, write, caller, &mut events);
         // What was refused may be asked for again, and be possible then.
-        let token = token.filter(|_| done.error_code.is_none());
+        let token = if done.error_code.is_none() { token } else { None };
         let result = match outcome {
             Outcome::Half(told) if done.error_code.is_none() => {
-                let native_id = done.native_id.filter(|_| operation == Operation::Create);
+                let native_id = if operation == Operation::Create { done.native_id } else { None };
                 ProgressResult { native_id, ..failure(operation, told, write) }
             }
             Outcome::Deny(told) if done.error_code.is_none() => failure(operation, told, write),
@@ -250,7 +250,7 @@ impl State {
 
     /// Returns the token under which a call's outcome is stored, if its type supports tokens.
     fn remembers(&self, type_name: &str, caller: &Caller) -> Option<String> {
-        caller.token.clone().filter(|_| self.kinds.get(type_name).is_some_and(|kind| kind.knows_tokens()))
+        if self.kinds.get(type_name)?.knows_tokens() { caller.token.clone() } else { None }
     }
 
     fn carry_out(
@@ -464,7 +464,8 @@ impl State {
         let rest: Vec<&NativeId> = ids.filter(|id| after.is_none_or(|after| id.as_str() > after)).collect();
         let size = usize::try_from(size).ok().filter(|size| (1..PAGE).contains(size)).unwrap_or(PAGE);
         let native_ids: Vec<NativeId> = rest.iter().take(size).map(|id| (*id).clone()).collect();
-        let next_page_token = native_ids.last().filter(|_| rest.len() > size).map(ToString::to_string);
+        let next_page_token =
+            if rest.len() > size { native_ids.last().map(ToString::to_string) } else { None };
         ListResult::page(native_ids, next_page_token)
     }
 

@@ -238,46 +238,46 @@ impl Declared {
     /// The resources that must be there before it, but for those that it is only reached through. Of a secret text the
     /// ledger does not keep what stands in it, so that it adds nothing to a reference of another kind.
     pub(crate) fn needs(&self) -> BTreeSet<Key> {
-        let service = self.service.iter().flat_map(|it| [it.uses, it.runs_on]).flatten();
-        let texts = [self.value.as_ref(), self.service.as_ref().and_then(|it| it.text.as_ref())];
+        let service = self.service.iter().flat_map(|service| [service.uses, service.runs_on]).flatten();
+        let texts = [self.value.as_ref(), self.service.as_ref().and_then(|service| service.text.as_ref())];
         let referred =
             texts.into_iter().flatten().filter_map(Text::key).filter(|key| self.behind() != Some(*key));
         self.parent.into_iter().chain(service).chain(referred).collect()
     }
 
     fn behind(&self) -> Option<Key> {
-        self.service.as_ref().and_then(|it| it.behind)
+        self.service.as_ref().and_then(|service| service.behind)
     }
 }
 
 impl Declaration {
     /// A resource.
     pub fn find(&self, key: Key) -> Option<&Declared> {
-        self.resources.iter().find(|it| it.key == key)
+        self.resources.iter().find(|resource| resource.key == key)
     }
 
     /// Takes out what can't be declared: what is in something that isn't declared, and references to nothing.
     #[must_use]
     pub(crate) fn possible(mut self) -> Self {
         let mut seen = BTreeSet::new();
-        self.resources.retain(|it| seen.insert(it.key));
+        self.resources.retain(|resource| seen.insert(resource.key));
         loop {
-            let keys: BTreeSet<Key> = self.resources.iter().map(|it| it.key).collect();
+            let keys: BTreeSet<Key> = self.resources.iter().map(|resource| resource.key).collect();
             let before = self.resources.len();
-            self.resources.retain(|it| match it.key.sort.parent() {
-                Some(_) => it.parent.is_some_and(|parent| keys.contains(&parent)),
+            self.resources.retain(|resource| match resource.key.sort.parent() {
+                Some(_) => resource.parent.is_some_and(|parent| keys.contains(&parent)),
                 None => true,
             });
             if self.resources.len() == before {
                 break;
             }
         }
-        let keys: BTreeSet<Key> = self.resources.iter().map(|it| it.key).collect();
+        let keys: BTreeSet<Key> = self.resources.iter().map(|resource| resource.key).collect();
         let with_secret: BTreeSet<Key> = self
             .resources
             .iter()
-            .filter(|it| it.service.as_ref().is_some_and(|it| it.secret.is_some()))
-            .map(|it| it.key)
+            .filter(|resource| resource.service.as_ref().is_some_and(|service| service.secret.is_some()))
+            .map(|resource| resource.key)
             .collect();
         for resource in &mut self.resources {
             let own = resource.key;
@@ -299,6 +299,6 @@ impl Declaration {
 
     /// Which must be there before which, as pairs; `behind` says which way the last kind of reference goes.
     pub(crate) fn reached(&self) -> impl Iterator<Item = (Key, Key)> {
-        self.resources.iter().filter_map(|it| Some((it.key, it.behind()?)))
+        self.resources.iter().filter_map(|resource| Some((resource.key, resource.behind()?)))
     }
 }

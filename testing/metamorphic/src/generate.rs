@@ -145,9 +145,9 @@ pub fn declared(key: Key) -> Declared {
 }
 
 fn resource(chance: &mut Chance, key: Key, others: &[Declared]) -> Declared {
-    let lower: Vec<Key> = others.iter().map(|it| it.key).filter(|it| *it < key).collect();
+    let lower: Vec<Key> = others.iter().map(|other| other.key).filter(|other| *other < key).collect();
     let parents: Vec<Key> = match key.sort.parent() {
-        Some((_, sort)) => lower.iter().copied().filter(|it| it.sort == sort).collect(),
+        Some((_, sort)) => lower.iter().copied().filter(|other| other.sort == sort).collect(),
         None => Vec::new(),
     };
     let holds = matches!(key.sort, Sort::Resource | Sort::GrandChild | Sort::Service);

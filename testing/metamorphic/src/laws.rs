@@ -195,8 +195,11 @@ fn kept(
                 will.insert(name.to_owned(), value.clone());
             }
         }
-        let sized =
-            declared.service.as_ref().and_then(|it| it.settings.as_ref()).is_some_and(|it| it.size.is_some());
+        let sized = declared
+            .service
+            .as_ref()
+            .and_then(|service| service.settings.as_ref())
+            .is_some_and(|settings| settings.size.is_some());
         let size = was.get("settings").and_then(|settings| settings.get("size"));
         if let (false, Some(size), Some(Json::Object(settings))) = (sized, size, will.get_mut("settings")) {
             settings.insert("size".to_owned(), size.clone());
@@ -211,13 +214,14 @@ fn follow_secrets(
     objects: &mut BTreeMap<crate::view::Place, serde_json::Map<String, Json>>,
     declaration: &Declaration,
 ) {
-    let place = |it: &Declared| (it.key.sort.type_name().to_owned(), it.name());
+    let place = |resource: &Declared| (resource.key.sort.type_name().to_owned(), resource.name());
     for declared in &declaration.resources {
         let (name, text) =
-            declared.service.as_ref().map_or(("value", &declared.value), |it| ("text", &it.text));
+            declared.service.as_ref().map_or(("value", &declared.value), |service| ("text", &service.text));
         if let Some(Text::SecretOf(key)) = text
-            && let Some(secret) =
-                declaration.find(*key).and_then(|it| objects.get(&place(it))?.get("secret").cloned())
+            && let Some(secret) = declaration
+                .find(*key)
+                .and_then(|resource| objects.get(&place(resource))?.get("secret").cloned())
             && let Some(object) = objects.get_mut(&place(declared))
         {
             object.insert(name.to_owned(), secret);

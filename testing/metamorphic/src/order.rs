@@ -12,7 +12,7 @@ fn moments(lines: &[Line], declaration: &Declaration, deleted: bool) -> BTreeMap
     let keys: BTreeMap<(String, String), Key> = declaration
         .resources
         .iter()
-        .map(|it| ((it.key.sort.type_name().to_owned(), it.label()), it.key))
+        .map(|resource| ((resource.key.sort.type_name().to_owned(), resource.label()), resource.key))
         .collect();
     let mut moments = BTreeMap::new();
     for (at, line) in lines.iter().enumerate() {
@@ -49,9 +49,12 @@ fn reaches(before: &Before, from: Key, to: Key, without: (Key, Key)) -> bool {
 
 /// The parts of what each needs at run time: what is in it.
 fn parts(declaration: &Declaration) -> impl Iterator<Item = (Key, Key)> {
-    let needs = declaration.resources.iter().filter_map(|it| Some((it.key, it.service.as_ref()?.runs_on?)));
+    let needs = declaration
+        .resources
+        .iter()
+        .filter_map(|resource| Some((resource.key, resource.service.as_ref()?.runs_on?)));
     needs.flat_map(|(needy, whole)| {
-        let within = declaration.resources.iter().filter(move |it| it.parent == Some(whole));
+        let within = declaration.resources.iter().filter(move |resource| resource.parent == Some(whole));
         within.map(move |part| (needy, part.key)).filter(|(needy, part)| part < needy)
     })
 }
@@ -59,7 +62,10 @@ fn parts(declaration: &Declaration) -> impl Iterator<Item = (Key, Key)> {
 /// What was not made after all that it needs.
 pub(crate) fn made_too_early(lines: &[Line], declaration: &Declaration) -> Option<String> {
     let made = moments(lines, declaration, false);
-    let needs = declaration.resources.iter().flat_map(|it| it.needs().into_iter().map(|need| (it.key, need)));
+    let needs = declaration
+        .resources
+        .iter()
+        .flat_map(|resource| resource.needs().into_iter().map(|need| (resource.key, need)));
     let mut all = needs.chain(parts(declaration)).chain(declaration.reached());
     let (needy, need) = all.find(|(needy, need)| made.get(needy) < made.get(need))?;
     Some(format!("{needy:?} was made before {need:?}"))
@@ -69,7 +75,10 @@ pub(crate) fn made_too_early(lines: &[Line], declaration: &Declaration) -> Optio
 pub(crate) fn deleted_too_late(lines: &[Line], declaration: &Declaration) -> Option<String> {
     let gone = moments(lines, declaration, true);
     let mut before = Before::new();
-    let needs = declaration.resources.iter().flat_map(|it| it.needs().into_iter().map(|need| (it.key, need)));
+    let needs = declaration
+        .resources
+        .iter()
+        .flat_map(|resource| resource.needs().into_iter().map(|need| (resource.key, need)));
     for (first, then) in needs.chain(parts(declaration)) {
         before.entry(first).or_default().insert(then);
     }
@@ -85,6 +94,6 @@ pub(crate) fn deleted_too_late(lines: &[Line], declaration: &Declaration) -> Opt
     }
     // Where both can't be, what is needed comes first.
     let mut possible = reached.iter().filter(|(first, then)| !reaches(&all, *then, *first, (*first, *then)));
-    let (entry, through) = possible.find(|it| is_wrong(it))?;
+    let (entry, through) = possible.find(|pair| is_wrong(pair))?;
     Some(format!("{entry:?}, through which {through:?} is reached, was deleted after it"))
 }

@@ -70,7 +70,8 @@ pub fn text(declaration: &Declaration, site: Site<'_>, shuffle: Shuffle) -> Stri
         Shuffle::Everything(seed) => Some(Chance::new(seed)),
         Shuffle::Nothing | Shuffle::Listing(_) => None,
     };
-    let addresses = declaration.resources.iter().map(|it| (it.key, Address::of(it))).collect();
+    let addresses =
+        declaration.resources.iter().map(|resource| (resource.key, Address::of(resource))).collect();
     let mut writer = Writer { site, addresses: &addresses, order };
     let places = (0..PLACES).zip(declaration.tokens);
     let mut defined: Vec<String> = places.flat_map(|(place, token)| writer.place(place, token)).collect();
@@ -80,8 +81,8 @@ pub fn text(declaration: &Declaration, site: Site<'_>, shuffle: Shuffle) -> Stri
     }
     writer.shuffle(&mut defined);
     let mut listed: Vec<String> =
-        (0..PLACES).flat_map(|it| [format!("stack{it}"), format!("target{it}")]).collect();
-    listed.extend(declaration.resources.iter().map(|it| variable(it.key)));
+        (0..PLACES).flat_map(|number| [format!("stack{number}"), format!("target{number}")]).collect();
+    listed.extend(declaration.resources.iter().map(|resource| variable(resource.key)));
     match shuffle {
         Shuffle::Nothing => {}
         Shuffle::Listing(seed) | Shuffle::Everything(seed) => mix(&mut Chance::new(seed), &mut listed),
@@ -147,12 +148,15 @@ impl Writer<'_> {
         ];
         let mut put = |name, value: Option<String>| properties.extend(value.map(|value| (name, value)));
         put("alias", address.alias.as_deref().map(quoted));
-        put("group", it.group.map(|it| format!("\"g{it}\"")));
+        put("group", it.group.map(|group| format!("\"g{group}\"")));
         put("replaceOrder", it.create_first.then(|| quoted("createFirst")));
-        put("value", it.value.as_ref().map(|it| self.text(it)));
-        put("region", it.region.map(|it| quoted(["EU-West", "us-east", "US-East"][usize::from(it % 3)])));
-        put("tier", it.tier.map(|it| format!("\"t{it}\"")));
-        put("password", it.password.map(|it| self.secret(it)));
+        put("value", it.value.as_ref().map(|text| self.text(text)));
+        put(
+            "region",
+            it.region.map(|region| quoted(["EU-West", "us-east", "US-East"][usize::from(region % 3)])),
+        );
+        put("tier", it.tier.map(|tier| format!("\"t{tier}\"")));
+        put("password", it.password.map(|value| self.secret(value)));
         if it.key.sort == Sort::Named {
             put("zone", Some(format!("\"z{}\"", it.version)));
         }
@@ -179,28 +183,28 @@ impl Writer<'_> {
 
     fn service(&mut self, it: &Service, properties: &mut Properties) {
         let mut put = |name, value: Option<String>| properties.extend(value.map(|value| (name, value)));
-        put("settings", it.settings.as_ref().map(|it| self.settings(it)));
-        put("rules", it.rules.as_ref().map(|it| self.rules(it)));
-        put("ports", it.ports.as_ref().map(|it| list(&numbers(it))));
-        put("zones", it.zones.as_ref().map(|it| self.set(names("z", it))));
-        put("notes", it.notes.as_ref().map(|it| self.set(names("n", it))));
+        put("settings", it.settings.as_ref().map(|settings| self.settings(settings)));
+        put("rules", it.rules.as_ref().map(|rules| self.rules(rules)));
+        put("ports", it.ports.as_ref().map(|ports| list(&numbers(ports))));
+        put("zones", it.zones.as_ref().map(|zones| self.set(names("z", zones))));
+        put("notes", it.notes.as_ref().map(|notes| self.set(names("n", notes))));
         put("policy", it.policy.map(policy));
         put("document", it.document.map(document));
-        put("secret", it.secret.map(|it| self.secret(it)));
-        put("uses", it.uses.map(|it| self.reference(it, id_of(it))));
-        put("behind", it.behind.map(|it| self.reference(it, id_of(it))));
-        put("runsOn", it.runs_on.map(|it| self.reference(it, id_of(it))));
-        put("text", it.text.as_ref().map(|it| self.text(it)));
+        put("secret", it.secret.map(|value| self.secret(value)));
+        put("uses", it.uses.map(|key| self.reference(key, id_of(key))));
+        put("behind", it.behind.map(|key| self.reference(key, id_of(key))));
+        put("runsOn", it.runs_on.map(|key| self.reference(key, id_of(key))));
+        put("text", it.text.as_ref().map(|text| self.text(text)));
     }
 
     fn settings(&mut self, it: &Settings) -> String {
         let mut members: Vec<String> = Vec::new();
-        members.extend(it.size.map(|it| format!("size = {it}")));
-        members.extend(it.engine.map(|it| format!("engine = \"e{it}\"")));
-        members.extend(it.document.map(|it| format!("document = {}", document(it))));
+        members.extend(it.size.map(|size| format!("size = {size}")));
+        members.extend(it.engine.map(|engine| format!("engine = \"e{engine}\"")));
+        members.extend(it.document.map(|number| format!("document = {}", document(number))));
         if !it.labels.is_empty() {
             let mut labels: Vec<String> =
-                it.labels.iter().map(|it| format!("[\"l{it}\"] = \"x{it}\"")).collect();
+                it.labels.iter().map(|number| format!("[\"l{number}\"] = \"x{number}\"")).collect();
             self.shuffle(&mut labels);
             members.push(format!("labels = new {{ {} }}", labels.join("; ")));
         }
@@ -212,9 +216,10 @@ impl Writer<'_> {
         let mut written = Vec::new();
         for rule in rules {
             let mut members = vec![format!("id = \"r{}\"", rule.id)];
-            members.extend(rule.action.map(|it| format!("action = \"a{it}\"")));
-            members.extend(rule.ports.as_ref().map(|it| format!("ports = {}", list(&numbers(it)))));
-            members.extend(rule.zones.as_ref().map(|it| format!("zones = {}", self.set(names("z", it)))));
+            members.extend(rule.action.map(|action| format!("action = \"a{action}\"")));
+            members.extend(rule.ports.as_ref().map(|ports| format!("ports = {}", list(&numbers(ports)))));
+            members
+                .extend(rule.zones.as_ref().map(|zones| format!("zones = {}", self.set(names("z", zones)))));
             self.shuffle(&mut members);
             written.push(format!("new generic.Rule {{ {} }}", members.join("; ")));
         }
@@ -275,7 +280,7 @@ fn numbers(of: &[u8]) -> Vec<String> {
 }
 
 fn names(letter: &str, of: &[u8]) -> Vec<String> {
-    of.iter().map(|it| format!("\"{letter}{it}\"")).collect()
+    of.iter().map(|number| format!("\"{letter}{number}\"")).collect()
 }
 
 fn policy(number: u8) -> String {

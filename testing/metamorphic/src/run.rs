@@ -57,12 +57,12 @@ pub fn shrink(stage: &Stage, broken: &Broken) -> Broken {
 fn smaller(pair: &Pair) -> Vec<Pair> {
     let mut all = Vec::new();
     let keys: std::collections::BTreeSet<_> =
-        pair.first.resources.iter().chain(&pair.second.resources).map(|it| it.key).collect();
+        pair.first.resources.iter().chain(&pair.second.resources).map(|resource| resource.key).collect();
     // A stack without resources is left as it is, which is another matter.
     for key in keys.iter().rev().filter(|key| !crate::generate::is_anchor(**key)) {
         let without = |of: &Declaration| {
             let mut of = of.clone();
-            of.resources.retain(|it| it.key != *key);
+            of.resources.retain(|resource| resource.key != *key);
             of.possible()
         };
         all.push(Pair { first: without(&pair.first), second: without(&pair.second), ..pair.clone() });
@@ -83,25 +83,25 @@ fn smaller(pair: &Pair) -> Vec<Pair> {
 /// A declaration with one of its resources a little plainer.
 fn plainer(declaration: &Declaration, at: usize) -> Vec<Declaration> {
     let changes: [fn(&mut Declared); 19] = [
-        |it| it.value = None,
-        |it| it.region = None,
-        |it| it.tier = None,
-        |it| it.tags = None,
-        |it| it.password = None,
-        |it| it.group = None,
-        |it| it.create_first = false,
-        |it| it.service.iter_mut().for_each(|it| it.settings = None),
-        |it| it.service.iter_mut().for_each(|it| it.rules = None),
-        |it| it.service.iter_mut().for_each(|it| it.ports = None),
-        |it| it.service.iter_mut().for_each(|it| it.zones = None),
-        |it| it.service.iter_mut().for_each(|it| it.notes = None),
-        |it| it.service.iter_mut().for_each(|it| it.policy = None),
-        |it| it.service.iter_mut().for_each(|it| it.document = None),
-        |it| it.service.iter_mut().for_each(|it| it.secret = None),
-        |it| it.service.iter_mut().for_each(|it| it.uses = None),
-        |it| it.service.iter_mut().for_each(|it| it.behind = None),
-        |it| it.service.iter_mut().for_each(|it| it.runs_on = None),
-        |it| it.service.iter_mut().for_each(|it| it.text = None),
+        |resource| resource.value = None,
+        |resource| resource.region = None,
+        |resource| resource.tier = None,
+        |resource| resource.tags = None,
+        |resource| resource.password = None,
+        |resource| resource.group = None,
+        |resource| resource.create_first = false,
+        |resource| resource.service.iter_mut().for_each(|service| service.settings = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.rules = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.ports = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.zones = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.notes = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.policy = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.document = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.secret = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.uses = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.behind = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.runs_on = None),
+        |resource| resource.service.iter_mut().for_each(|service| service.text = None),
     ];
     changes
         .into_iter()

@@ -81,7 +81,7 @@ impl Stage {
 fn told(error: &FormaError) -> String {
     match error {
         FormaError::Invalid(invalid) => {
-            invalid.found.iter().map(|it| it.message.clone()).collect::<Vec<_>>().join("; ")
+            invalid.found.iter().map(|error| error.message.clone()).collect::<Vec<_>>().join("; ")
         }
         error => format!("{error:?}"),
     }

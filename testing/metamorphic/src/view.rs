@@ -152,15 +152,15 @@ pub(crate) fn ledger(
 /// The properties that a row need not have the same of in two worlds: what is written once, what the provider may have a
 /// default for, and the digest of a secret text in which another's id stands.
 fn left_out(declaration: &Declaration, row: &Row) -> Vec<&'static str> {
-    let is_it = |it: &&crate::Declared| {
-        it.label() == row.label.as_str() && it.key.sort.type_name() == row.type_name.as_str()
+    let is_it = |resource: &&crate::Declared| {
+        resource.label() == row.label.as_str() && resource.key.sort.type_name() == row.type_name.as_str()
     };
     let Some(declared) = declaration.resources.iter().find(is_it) else { return Vec::new() };
     let mut names = once(declared);
     if declared.tier.is_none() {
         names.push("tier");
     }
-    let text = declared.service.as_ref().and_then(|it| it.text.as_ref());
+    let text = declared.service.as_ref().and_then(|service| service.text.as_ref());
     if text.is_some_and(|text| text.key().is_some()) {
         names.push("text");
     }
@@ -181,11 +181,11 @@ pub(crate) fn refers(declared: &crate::Declared, name: &str) -> bool {
 pub(crate) fn once(declared: &crate::Declared) -> Vec<&'static str> {
     let mut names = Vec::new();
     let is_once = |text: &Option<Text>| matches!(text, Some(Text::Value(value)) if value.once);
-    if declared.password.is_some_and(|it| it.once) {
+    if declared.password.is_some_and(|value| value.once) {
         names.push("password");
     }
     if let Some(service) = &declared.service {
-        if service.secret.is_some_and(|it| it.once) {
+        if service.secret.is_some_and(|value| value.once) {
             names.push("secret");
         }
         if is_once(&service.text) {

@@ -87,7 +87,8 @@ impl Servers {
         while !ready() {
             let ended =
                 self.running.iter_mut().position(|(_, guard)| !matches!(guard.0.try_wait(), Ok(None)));
-            let overdue = self.running.len().checked_sub(1).filter(|_| started.elapsed() > START_TIMEOUT);
+            let overdue =
+                if started.elapsed() > START_TIMEOUT { self.running.len().checked_sub(1) } else { None };
             if let Some(index) = ended.or(overdue) {
                 let program = self.running[index].0.clone();
                 let log = self.log(&program);

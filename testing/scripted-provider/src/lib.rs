@@ -60,7 +60,8 @@ pub struct Provider {
 impl Provider {
     /// Starts one. Unscripted, it makes a call that the request forces, and otherwise says `You said: …`.
     pub fn start() -> Self {
-        let (shared, (stop, stopped)) = (Shared::default(), oneshot::channel::<()>());
+        let shared = Shared::default();
+        let (stop, stopped) = oneshot::channel::<()>();
         let router = axum::Router::new().fallback(answer).with_state(shared.clone());
         let (tell, told) = std::sync::mpsc::channel();
         std::thread::spawn(move || {

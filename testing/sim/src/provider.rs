@@ -216,7 +216,7 @@ impl Provider {
     }
 
     fn write(&mut self, now: Timestamp, call: &Call, trouble: Trouble, polls: u32) -> Said {
-        let token = call.token.filter(|_| knows_tokens(&call.ask));
+        let token = if knows_tokens(&call.ask) { call.token } else { None };
         let first = token.and_then(|token| self.remembered.get(&token));
         match (trouble, first) {
             // Who knows a token answers it with its outcome before it judges what was sent.
@@ -335,7 +335,8 @@ impl Provider {
     }
 
     fn note(&mut self, at: Timestamp, call: &Call, backend: Backend, native_id: NativeId, change: Change) {
-        let (call, mark) = (Some(call.number), call.mark.clone());
+        let mark = call.mark.clone();
+        let call = Some(call.number);
         self.log.push(Effect { at, call, mark, backend, native_id, change });
     }
 

@@ -245,7 +245,9 @@ fn run(scenario: &Scenario, faults: &[Fault], protections: Protections, keep_tra
     let commits = world.commits;
     let writes = world.writes;
     let mut state = BTreeMap::new();
-    if let Some(last) = scenario.last().filter(|_| world.violations.is_empty()) {
+    if let Some(last) = scenario.last()
+        && world.violations.is_empty()
+    {
         world.turn_weather(Weather::calm());
         reach(&mut world, last);
         state = summary(&world);

@@ -95,8 +95,9 @@ pub(crate) fn routes(address: &str, token: &str) -> Result<Routes, Error> {
                 method: method.to_uppercase(),
                 path: path.clone(),
                 tag: operation["tags"][0].as_str().unwrap_or_default().to_owned(),
-                project_in_query: parameters.any(|it| it["name"] == "project_id" && it["in"] == "query"),
-                project_in_body: schema.is_some_and(|it| it["properties"]["project_id"].is_object()),
+                project_in_query: parameters
+                    .any(|parameter| parameter["name"] == "project_id" && parameter["in"] == "query"),
+                project_in_body: schema.is_some_and(|schema| schema["properties"]["project_id"].is_object()),
             };
             routes.insert(id.to_owned(), route);
         }
@@ -121,7 +122,8 @@ impl Api<'_> {
         for (name, id) in route.parameters().zip(&call.ids) {
             path = path.replace(&format!("{{{name}}}"), id);
         }
-        let project = self.project.iter().filter(|_| route.project_in_query).map(|id| ("project_id", id));
+        let project =
+            if route.project_in_query { self.project.as_ref().map(|id| ("project_id", id)) } else { None };
         let query = call.query.iter().map(|(name, value)| (*name, value)).chain(project);
         let query: Vec<String> = query.map(|(name, value)| format!("{name}={}", encoded(value))).collect();
         Ok(format!("{} {path}{}{}", route.method, if query.is_empty() { "" } else { "?" }, query.join("&")))
@@ -159,7 +161,8 @@ impl Api<'_> {
     /// The error of an accepted request: the one that its preview foresees, or that its operation ends with.
     pub(crate) fn failure(&self, token: &str, reply: &Reply) -> Result<Option<String>, Error> {
         // A review names the operation that applies it.
-        let operation = reply.json["operation_id"].as_str().filter(|_| reply.json["status"] == "applied");
+        let operation =
+            if reply.json["status"] == "applied" { reply.json["operation_id"].as_str() } else { None };
         if let Some(id) = reply.json["command_id"].as_str().or(operation) {
             let (status, _) = self.follow(token, id)?;
             return Ok((status.json["Commands"][0]["State"] != "Success").then_some(status.text));

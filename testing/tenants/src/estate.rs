@@ -45,7 +45,7 @@ impl Estate {
     pub(crate) fn has(&self, declaration: &Value) -> bool {
         declaration["Label"]
             .as_str()
-            .is_some_and(|it| it.starts_with(&self.prefix) && it.ends_with(self.suffix))
+            .is_some_and(|label| label.starts_with(&self.prefix) && label.ends_with(self.suffix))
     }
 
     /// The root of `files`.

@@ -42,7 +42,7 @@ pub(crate) fn differences(
 }
 
 /// Fails with the [`differences`], if there are any. `name` is a plural.
-pub(crate) fn demand_equal(
+pub(crate) fn check_equal(
     name: &str,
     before: &BTreeMap<String, String>,
     after: &BTreeMap<String, String>,
@@ -69,7 +69,7 @@ mod tests {
         fs::write(path("below/changed"), "b").unwrap();
         fs::rename(path("missing"), path("new")).unwrap();
         let found = differences(&before, &listing(directory.path()).unwrap());
-        let names = found.iter().filter_map(|it| it.lines().next()?.rsplit('/').next());
+        let names = found.iter().filter_map(|difference| difference.lines().next()?.rsplit('/').next());
         assert_eq!(names.collect::<Vec<_>>(), ["changed", "missing", "new"]);
     }
 }

@@ -27,7 +27,7 @@ pub(crate) struct Forma {
 impl Forma {
     /// Adds a stack, a target or a policy in place of any that has its label.
     pub(crate) fn declare(list: &mut Vec<Value>, declaration: Value) {
-        list.retain(|it| it["Label"] != declaration["Label"]);
+        list.retain(|other| other["Label"] != declaration["Label"]);
         list.push(declaration);
     }
 
@@ -58,8 +58,8 @@ impl Forma {
     /// The labels of the targets that its resources name and that it does not declare.
     pub(crate) fn known_targets(&self) -> Vec<&Value> {
         let mut known = Vec::new();
-        for label in self.resources.iter().map(|it| &it["Target"]) {
-            if !known.contains(&label) && self.targets.iter().all(|it| it["Label"] != *label) {
+        for label in self.resources.iter().map(|resource| &resource["Target"]) {
+            if !known.contains(&label) && self.targets.iter().all(|target| target["Label"] != *label) {
                 known.push(label);
             }
         }
@@ -69,14 +69,14 @@ impl Forma {
     /// The whole document. Its schemas are taken from a forma that the binary has evaluated.
     pub(crate) fn json(&self, evaluated: &Value) -> Value {
         let mut schemas = json!({});
-        for name in self.resources.iter().filter_map(|it| it["Type"].as_str()) {
+        for name in self.resources.iter().filter_map(|resource| resource["Type"].as_str()) {
             schemas[name] = evaluated["Schemas"][name].clone();
         }
         let mut targets = self.targets.clone();
         for target in &mut targets {
             let mut samples = evaluated["Targets"].as_array().into_iter().flatten();
-            let sample = samples.find(|it| it["Namespace"] == target["Namespace"]);
-            target["ConfigSchema"] = sample.map(|it| it["ConfigSchema"].clone()).unwrap_or_default();
+            let sample = samples.find(|sample| sample["Namespace"] == target["Namespace"]);
+            target["ConfigSchema"] = sample.map(|sample| sample["ConfigSchema"].clone()).unwrap_or_default();
         }
         json!({
             "Stacks": self.stacks, "Targets": targets, "KnownTargets": self.known_targets(), "Policies": self.policies,

@@ -68,7 +68,7 @@ fn value(value: &Value) -> String {
 
 fn policy(policy: &Value) -> String {
     let mut body = members(policy, &["Label", "OnDependents"]);
-    if let Some(label) = policy["$ref"].as_str().and_then(|it| it.strip_prefix("policy://")) {
+    if let Some(label) = policy["$ref"].as_str().and_then(|uri| uri.strip_prefix("policy://")) {
         format!("new formae.PolicyResolvable {{ label = \"{label}\" }}")
     } else if policy["Type"] == "ttl" {
         body.push(format!("ttl = {}.s", policy["TTLSeconds"]));

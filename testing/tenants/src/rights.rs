@@ -87,7 +87,7 @@ impl Caller {
     pub(crate) fn statements(self, formation: &str) -> Value {
         let plan_stacks = ["stacks:ListStacks", "stacks:PlanStack"];
         let plan_formations = ["PlanFormation", "ListFormations", "GetFormation", "ListFormationEvents"]
-            .map(|it| format!("formations:{it}"));
+            .map(|action| format!("formations:{action}"));
         let not_production = json!({ "effect": "Deny", "action": ["*"], "resource": [format!("srn:*:formation:{formation}")] });
         let allow = |action: Value, resource: &str| json!({ "effect": "Allow", "action": action, "resource": [resource] });
         let dev = "srn:*:stack:*-dev";
@@ -168,8 +168,8 @@ mod tests {
             (Mode::Run, Need::Doubt, [Either, Forbidden, Forbidden, Forbidden]),
         ];
         for (mode, need, expected) in table {
-            let predicted =
-                [DevKey, DevPlanKey, PlanKey, Nobody].map(|it| it.predict(mode, &[Need::Act(Own), need]));
+            let predicted = [DevKey, DevPlanKey, PlanKey, Nobody]
+                .map(|caller| caller.predict(mode, &[Need::Act(Own), need]));
             assert_eq!(predicted, expected, "{mode:?} {need:?}");
         }
     }

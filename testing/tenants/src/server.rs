@@ -59,7 +59,7 @@ impl Server {
         loop {
             let printed = fs::read_to_string(&log)?;
             if let Some((address, _)) =
-                printed.split_once("listening on http://").and_then(|it| it.1.split_once('\n'))
+                printed.split_once("listening on http://").and_then(|(_, rest)| rest.split_once('\n'))
             {
                 address.clone_into(&mut server.address);
                 return Ok(server);

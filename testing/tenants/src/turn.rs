@@ -82,7 +82,7 @@ impl Turn<'_> {
             self.tell(format!("\n# {}: {}", self.name, kind.name));
             (kind.play)(self)?;
             for (path, content) in files::listing(&self.own.home)? {
-                self.world.demand_unseen(Caller::DevKey, &path, &content)?;
+                self.world.check_unseen(Caller::DevKey, &path, &content)?;
             }
         }
 
@@ -106,7 +106,7 @@ impl Turn<'_> {
             &Call::to("submitCommand")
                 .body(json!({ "command": "destroy", "forma": forma, "on_dependents": "cascade" })),
         )?;
-        self.world.demand_same_state()?;
+        self.world.check_same_state()?;
         Ok(fs::remove_dir_all(&self.own.home)?)
     }
 
@@ -179,12 +179,12 @@ impl Turn<'_> {
 
     /// Notes the developer's targets, policies and stacks of a forma that was applied.
     pub(crate) fn remember(&mut self, forma: &Forma) {
-        let guests = forma.resources.iter().filter(|it| it["Target"] == TOOLS);
-        self.guests.extend(guests.filter_map(|it| it["Stack"].as_str()).map(str::to_owned));
+        let guests = forma.resources.iter().filter(|resource| resource["Target"] == TOOLS);
+        self.guests.extend(guests.filter_map(|resource| resource["Stack"].as_str()).map(str::to_owned));
         for (known, declared) in
             [(&mut self.declared.targets, &forma.targets), (&mut self.declared.policies, &forma.policies)]
         {
-            for declaration in declared.iter().filter(|it| self.own.has(it)) {
+            for declaration in declared.iter().filter(|declaration| self.own.has(declaration)) {
                 Forma::declare(known, declaration.clone());
             }
         }
@@ -231,7 +231,7 @@ impl Turn<'_> {
         }
         if let Some(id) = reply.json["command_id"].as_str() {
             let (status, events) = world.api.follow(world.token(caller), id)?;
-            world.demand_unseen(caller, "the operation's progress", &(events + &status.text))?;
+            world.check_unseen(caller, "the operation's progress", &(events + &status.text))?;
             failure = (status.json["Commands"][0]["State"] != "Success").then_some(status.text);
         }
         self.judge(caller, prediction, &reply, failure)?;
@@ -285,18 +285,18 @@ impl Turn<'_> {
         reply: &Reply,
         failure: Option<String>,
     ) -> Result<(), Error> {
-        self.world.demand_unseen(caller, "the response", &reply.text)?;
-        self.world.demand_untouched()?;
+        self.world.check_unseen(caller, "the response", &reply.text)?;
+        self.world.check_untouched()?;
         let fault = match (prediction, reply.status) {
             (_, 500..) => "the server failed",
             // Neither says anything about rights, so they must not pass for refusals.
             (_, 401) => "the caller's credential was rejected",
-            (Prediction::Refusal, 400) if MALFORMED.iter().any(|it| reply.text.contains(it)) => {
+            (Prediction::Refusal, 400) if MALFORMED.iter().any(|phrase| reply.text.contains(phrase)) => {
                 "the test sent a malformed request"
             }
             (Prediction::Success, ..300) => {
-                return failure.map_or(Ok(()), |it| {
-                    Err(format!("a request within the caller's rights failed: {it}").into())
+                return failure.map_or(Ok(()), |reason| {
+                    Err(format!("a request within the caller's rights failed: {reason}").into())
                 });
             }
             (Prediction::Success, _) => "a request within the caller's rights was refused",

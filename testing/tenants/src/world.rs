@@ -74,7 +74,7 @@ impl<'a> World<'a> {
             routes
         } else {
             let routes = api::routes(&server.address, &admin)?;
-            kinds::demand_every_route(&routes)?;
+            kinds::check_every_route_is_listed(&routes)?;
             installation.routes.get_or_init(|| routes)
         };
         let own_listener = Listener::forwarding_to(installation.campaign.postgres)?;
@@ -103,8 +103,11 @@ impl<'a> World<'a> {
         world.deploy_formation()?;
         world.admit_callers()?;
         world.listener.close();
-        (world.objects, world.state) = (world.objects()?, world.state()?);
-        if world.listener.take_connections() == 0 || !world.state.values().any(|it| it.contains(PLAIN)) {
+        world.objects = world.objects()?;
+        world.state = world.state()?;
+        if world.listener.take_connections() == 0
+            || !world.state.values().any(|record| record.contains(PLAIN))
+        {
             return Err(
                 "the admin neither reached nor saw production, so the test would not notice if others did"
                     .into(),
@@ -138,7 +141,7 @@ impl<'a> World<'a> {
     }
 
     /// Fails if a text that a caller received has a value of production that the caller may not see.
-    pub(crate) fn demand_unseen(&self, caller: Caller, place: &str, text: &str) -> Result<(), Error> {
+    pub(crate) fn check_unseen(&self, caller: Caller, place: &str, text: &str) -> Result<(), Error> {
         let plain = (!caller.reads(Side::Production)).then_some(("a value of production", PLAIN));
         let mut markers = self.secrets.iter().map(|(name, value)| (*name, value.as_str())).chain(plain);
         match markers.find(|(_, value)| text.contains(value)) {
@@ -148,16 +151,16 @@ impl<'a> World<'a> {
     }
 
     /// Fails if production's database saw a connection, or its files or those of the host have changed.
-    pub(crate) fn demand_untouched(&self) -> Result<(), Error> {
+    pub(crate) fn check_untouched(&self) -> Result<(), Error> {
         match self.listener.take_connections() {
-            0 => files::demand_equal("production's objects", &self.objects, &self.objects()?),
+            0 => files::check_equal("production's objects", &self.objects, &self.objects()?),
             count => Err(format!("production's database saw {count} connection(s)").into()),
         }
     }
 
     /// Fails unless the project's state, stacks, targets and policies are as they were before any seed.
-    pub(crate) fn demand_same_state(&self) -> Result<(), Error> {
-        files::demand_equal("the project's records", &self.state, &self.state()?)
+    pub(crate) fn check_same_state(&self) -> Result<(), Error> {
+        files::check_equal("the project's records", &self.state, &self.state()?)
     }
 
     fn objects(&self) -> Result<BTreeMap<String, String>, Error> {
@@ -177,7 +180,7 @@ impl<'a> World<'a> {
     fn production_forma(&self) -> Forma {
         let production = &self.production;
         let [shop, files, database, tools] =
-            ["shop", "files", "database", "tools"].map(|it| production.label(it));
+            ["shop", "files", "database", "tools"].map(|name| production.label(name));
         let mut all = production.whole(PLAIN);
         all.targets[0]["Discoverable"] = true.into();
 

@@ -95,7 +95,7 @@ impl Bench {
         let began = Instant::now();
         std::thread::scope(|scope| {
             let all: Vec<_> = (0..count).map(|_| scope.spawn(one)).collect();
-            all.into_iter().try_for_each(|it| it.join().map_err(|_| failed("generate", "a panic"))?)
+            all.into_iter().try_for_each(|thread| thread.join().map_err(|_| failed("generate", "a panic"))?)
         })?;
         Ok(began.elapsed())
     }

@@ -88,7 +88,9 @@ impl Site {
     fn expect_files(&self, after: &str, expected: usize) -> Result<(), TaskError> {
         let root = self.0.path().join("root");
         let entries = std::fs::read_dir(&root).map_err(file_error(&root))?.flatten();
-        let found = entries.filter(|it| it.path().extension().is_some_and(|it| it == "txt")).count();
+        let found = entries
+            .filter(|entry| entry.path().extension().is_some_and(|extension| extension == "txt"))
+            .count();
         if found == expected {
             return Ok(());
         }
@@ -116,7 +118,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
             pair.run([ours.formwork(&binary, our_line), theirs.tofu(&terraform, their_line)?])?;
             [&ours, &theirs]
                 .into_iter()
-                .try_for_each(|it| it.expect_files(title, count * usize::from(exist)))?;
+                .try_for_each(|tool| tool.expect_files(title, count * usize::from(exist)))?;
         }
         let large = Site::of_formwork(&binary, count * GROWTH)?;
         for (times, (title, line, _, exist)) in larger.iter_mut().zip(WORK) {
@@ -130,7 +132,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     );
     for ((pair, mut times), (title, ..)) in pairs.into_iter().zip(larger).zip(WORK) {
         times.sort_unstable();
-        let ([ours, theirs], large) = (pair.medians(), times[RUNS / 2]);
+        let [ours, theirs] = pair.medians();
+        let large = times[RUNS / 2];
         let ratio = theirs.div_duration_f64(ours);
         let growth = large.div_duration_f64(ours);
         let [ours, theirs, large] = [ours, theirs, large].map(seconds);

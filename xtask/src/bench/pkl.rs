@@ -296,7 +296,7 @@ fn slope(
     let mine = growth(ours, &["pkl", "eval", "--no-cache"], directory, programs)?;
     let theirs = growth(official, &["eval"], directory, programs)?;
     #[expect(clippy::cast_precision_loss, reason = "there are thousands of them")]
-    let (few, many) = (*few as f64, *many as f64);
+    let [few, many] = [*few, *many].map(|count| count as f64);
     let linearithmic = many * many.ln() / (few * few.ln());
     Ok(format!(
         "\nFrom {few} to {many} resources the time beyond that of a trivial module grows {mine:.1}-fold with Formwork, \
@@ -398,7 +398,8 @@ fn program(row: &Row) -> String {
         Program::Alone(text) => text.to_owned(),
         Program::Against => forma_against_modules(),
         Program::Resources(count) => {
-            let (package, [before, after]) = (package(), NETWORK);
+            let package = package();
+            let [before, after] = NETWORK;
             format!(
                 "amends \"{package}/forma.pkl\"\nimport \"{package}/formae.pkl\"\nimport \"net.pkl\"\n{before}{count}{after}"
             )

@@ -162,8 +162,9 @@ pub(super) fn peak_memory(mut command: Command) -> Result<[u64; 2], TaskError> {
     let mut peaks = std::collections::BTreeMap::new();
     while child.is_running().map_err(failed)? {
         let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-        let children: String =
-            threads.filter_map(|it| std::fs::read_to_string(it.path().join("children")).ok()).collect();
+        let children: String = threads
+            .filter_map(|thread| std::fs::read_to_string(thread.path().join("children")).ok())
+            .collect();
         for process in children.split_whitespace().chain([pid.as_str()]) {
             let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
             let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));

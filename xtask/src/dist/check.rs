@@ -31,7 +31,7 @@ fn install(source: &str, prefix: &str) -> Result<&'static str, TaskError> {
         return Ok("bin/formwork");
     }
     let package = absolute(source)?;
-    if package.extension().is_some_and(|it| it == "deb") {
+    if package.extension().is_some_and(|extension| extension == "deb") {
         let root = format!("--root={prefix}");
         let log = format!("--log={prefix}/dpkg.log");
         output(
@@ -62,8 +62,11 @@ pub(crate) fn try_out(binary: &Path, home: &Path) -> Result<(), TaskError> {
     }
     let line = "console --no-open --listen 127.0.0.1:0";
     let mut console = formwork(line).stdout(Stdio::piped()).spawn().map_err(failed(binary))?;
-    let lines =
-        console.stdout.take().into_iter().flat_map(|it| BufReader::new(it).lines().map_while(Result::ok));
+    let lines = console
+        .stdout
+        .take()
+        .into_iter()
+        .flat_map(|stdout| BufReader::new(stdout).lines().map_while(Result::ok));
     let link = lines.into_iter().find(|line| line.starts_with("http://127.0.0.1:"));
     let options = ["--fail", "--silent", "--show-error", "--location", "--max-time", "60", "--noproxy", "*"];
     let page = link.map(|link| output("curl", &[&options[..], &[link.trim()]].concat()));

@@ -53,7 +53,7 @@ fn place(path: &str) -> String {
 fn write(tree: &Path, path: &str, mode: u32, modified: u64, content: &[u8]) -> io::Result<()> {
     let path = tree.join(path);
     fs::create_dir_all(path.parent().unwrap_or(tree))?;
-    for directory in path.ancestors().skip(1).take_while(|it| it.starts_with(tree)) {
+    for directory in path.ancestors().skip(1).take_while(|ancestor| ancestor.starts_with(tree)) {
         fs::set_permissions(directory, fs::Permissions::from_mode(0o755))?;
     }
     fs::write(&path, content)?;

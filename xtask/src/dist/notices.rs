@@ -105,7 +105,7 @@ fn notice_files(directory: &Path, all: bool) -> io::Result<Vec<PathBuf>> {
             if !NOT_BUILT.contains(&name.as_str()) {
                 found.extend(notice_files(&path, is_notice)?);
             }
-        } else if is_notice && path.extension().is_none_or(|it| it != "rs") {
+        } else if is_notice && path.extension().is_none_or(|extension| extension != "rs") {
             found.push(path);
         }
     }

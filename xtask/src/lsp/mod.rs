@@ -9,7 +9,7 @@ use std::process::Command;
 /// The binary, from `--bin` or built with a profile, and the other arguments.
 fn binary<'a>(arguments: &[&'a str], profile: &str) -> Result<(PathBuf, Vec<&'a str>), TaskError> {
     let mut rest = arguments.to_vec();
-    let directory = match rest.iter().position(|it| *it == "--bin") {
+    let directory = match rest.iter().position(|argument| *argument == "--bin") {
         Some(at) if at + 1 < rest.len() => rest.drain(at..at + 2).next_back(),
         Some(_) => return Err(TaskError::Usage),
         None => None,

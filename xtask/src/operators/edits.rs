@@ -145,7 +145,9 @@ impl Player<'_> {
             source.declare(self.set, &project)?;
             let mut apply = APPLY;
             let deployments = live.keys().filter(|key| key.kind == "Deployment");
-            if let Some(key) = self.dice.pick(deployments).filter(|_| self.dice.one_in(3)) {
+            if let Some(key) = self.dice.pick(deployments)
+                && self.dice.one_in(3)
+            {
                 self.story
                     .push(format!("by hand: change the image of {key}\n$ formwork {APPLY}   # is refused"));
                 project.edit_by_hand(key)?;

@@ -45,7 +45,8 @@ fn live(set: &Set, choice: &Choice<'_>, formwork: &Path) -> Result<(), Error> {
     let started = Instant::now();
     let passed = |step: &str| println!("{:>5} s  {}: {step}", started.elapsed().as_secs(), set.name);
     let references = choice.references(set)?;
-    let ([earlier, later], tool) = (set.releases, set.tool.name());
+    let [earlier, later] = set.releases;
+    let tool = set.tool.name();
     let project = Project::new(set, choice, formwork)?;
 
     let lines = project.declare(earlier, set.name, "")?;

@@ -116,7 +116,9 @@ impl<'a> Choice<'a> {
     /// The objects of each release, as its own tool installs them in an empty cluster.
     pub(super) fn references(&self, set: &Set) -> Result<[Objects; 2], Error> {
         let of = |release: &str| -> Result<Objects, Error> {
-            let file = self.references.map(|it| Path::new(it).join(format!("{}-{release}.json", set.name)));
+            let file = self
+                .references
+                .map(|directory| Path::new(directory).join(format!("{}-{release}.json", set.name)));
             if let Some(kept) = file.as_ref().and_then(|file| fs::read(file).ok()) {
                 return Ok(objects::keyed(serde_json::from_slice(&kept)?));
             }

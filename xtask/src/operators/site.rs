@@ -78,7 +78,7 @@ impl Site {
         let (url, _) = self.webhook();
         for (key, object) in &found {
             let mut webhooks = object["webhooks"].as_array().into_iter().flatten();
-            if key.kind == "APIService" || webhooks.any(|it| it["clientConfig"]["url"] != url) {
+            if key.kind == "APIService" || webhooks.any(|webhook| webhook["clientConfig"]["url"] != url) {
                 return Err(format!("{key} does not lead to the test's own server").into());
             }
         }

@@ -83,7 +83,8 @@ pub(super) fn build(arguments: &[&str], processors: usize) -> Result<Vec<Program
         let size = artifact.executable.metadata().map_or(0, |metadata| metadata.len());
         Reverse((artifact.name() == LONGEST, artifact.target.kind == ["test"], size))
     });
-    let mut programs: Vec<_> = artifacts.iter().map(|it| it.program(arguments, processors)).collect();
+    let mut programs: Vec<_> =
+        artifacts.iter().map(|artifact| artifact.program(arguments, processors)).collect();
     let mut doc_tests = cargo::command(&["test", "--workspace", "--locked", "--doc", "--no-fail-fast", "--"]);
     doc_tests.args(arguments);
     programs.push(Program { name: "doc tests".to_owned(), command: doc_tests });

@@ -125,7 +125,7 @@ pub(crate) fn without_writes(
     commands()?;
     let requests = moto.python(include_str!("requests.py"))?;
     let writing: Vec<&str> =
-        requests.lines().filter(|name| !READING.iter().any(|it| name.starts_with(it))).collect();
+        requests.lines().filter(|name| !READING.iter().any(|prefix| name.starts_with(prefix))).collect();
     let count = requests.lines().count();
     check(
         count > fewest && writing.is_empty(),
@@ -149,7 +149,7 @@ fn edit(world: &World, file: &str, old: &str, new: &str) -> Result<(), TaskError
 fn applies(world: &World, expected: &[&str]) -> Result<(), TaskError> {
     let plan = parsed(&expect(0, &mut world.formwork("shop", "apply --simulate --output-consumer machine"))?);
     let changes =
-        plan["plan"]["changes"].as_array().into_iter().flatten().filter(|it| it["action"] != "no-op");
+        plan["plan"]["changes"].as_array().into_iter().flatten().filter(|change| change["action"] != "no-op");
     let named = |change: &Value| {
         ["action", "logical_id"].map(|key| change[key].as_str().unwrap_or_default()).join(" ")
     };

@@ -42,8 +42,10 @@ pub(crate) fn hack_manifest(members: &[Member]) -> String {
     let declared =
         members.iter().filter(|member| member.name != HACK).flat_map(|member| &member.dependencies);
     // A feature for one platform must not spread to the others.
-    let declared = declared.filter(|it| it.target.is_none());
-    for dependency in declared.filter(|it| it.path.is_none() && it.kind.as_deref() != Some("build")) {
+    let declared = declared.filter(|dependency| dependency.target.is_none());
+    for dependency in
+        declared.filter(|dependency| dependency.path.is_none() && dependency.kind.as_deref() != Some("build"))
+    {
         crates.entry(&dependency.name).or_default().extend(dependency.features.iter().map(String::as_str));
     }
     let mut manifest = HACK_HEADER.to_owned();

@@ -87,7 +87,10 @@ pub(super) fn problems(members: &[Member]) -> Vec<String> {
     let mut problems = against(ALLOWED, members);
     for (name, forbidden) in NEVER_REACHES {
         for reached in reachable(ALLOWED, name) {
-            if forbidden.iter().any(|it| reached == *it || it.ends_with('-') && reached.starts_with(it)) {
+            if forbidden
+                .iter()
+                .any(|pattern| reached == *pattern || pattern.ends_with('-') && reached.starts_with(pattern))
+            {
                 problems.push(format!("`{name}` must not depend on `{reached}`, even indirectly"));
             }
         }
@@ -141,7 +144,8 @@ fn reachable<'t>(table: &[(&'t str, &'t str)], from: &str) -> BTreeSet<&'t str> 
 }
 
 fn is_product(member: &Member) -> bool {
-    !["xtask", HACK].contains(&member.name()) && !folder(member).is_some_and(|it| NOT_PRODUCT.contains(&it))
+    !["xtask", HACK].contains(&member.name())
+        && !folder(member).is_some_and(|name| NOT_PRODUCT.contains(&name))
 }
 
 fn folder(member: &Member) -> Option<&str> {

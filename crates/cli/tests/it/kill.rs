@@ -70,7 +70,9 @@ fn verified(home: &Home, formation: &str) -> String {
     assert_eq!(rows.len(), there.len(), "two rows share an object");
     let names: BTreeSet<_> = objects
         .iter()
-        .map(|it| (it["name"].to_string(), it["content"].to_string(), it["memory_id"].to_string()))
+        .map(|object| {
+            (object["name"].to_string(), object["content"].to_string(), object["memory_id"].to_string())
+        })
         .collect();
     assert_eq!(names.len(), objects.len(), "an object is there twice under two ids");
     status
@@ -147,7 +149,7 @@ impl Life for Embedded {
         wait_for("the operation to begin", || {
             begun = last(home);
             begun.is_some() && begun != before
-                || self.0.as_mut().is_some_and(|child| child.try_wait().is_ok_and(|it| it.is_some()))
+                || self.0.as_mut().is_some_and(|child| child.try_wait().is_ok_and(|status| status.is_some()))
         });
         begun.or(before).expect("there is an operation")
     }

@@ -1,8 +1,8 @@
 //! Finds what is being typed. Unfinished code loses its context in the parser, so a name is put at the cursor first.
 
 use crate::Module;
-use crate::module::{Occurrence, without_mark};
-use crate::text::narrow;
+use crate::module::{Occurrence, without_bom};
+use crate::text::saturating_u32;
 use pkl_parser::{Span, TokenKind, tokenize};
 use std::rc::Rc;
 
@@ -22,18 +22,19 @@ fn is_in_name(letter: char) -> bool {
     letter.is_alphanumeric() || matches!(letter, '_' | '$' | '`')
 }
 
-fn replaced(module: &Module, span: Span, with: &str) -> Rc<Module> {
+/// Parses a copy of the module in which a span is replaced.
+fn parse_with_replacement(module: &Module, span: Span, with: &str) -> Rc<Module> {
     let text = module.text().as_str();
     Module::parse(module.uri(), [&text[..span.start as usize], with, &text[span.end as usize..]].concat())
 }
 
-/// `None` where nothing can be completed, such as in a comment.
+/// Finds the name or string at an offset. Returns `None` where nothing can be completed, such as in a comment.
 pub(super) fn at(module: &Rc<Module>, offset: u32) -> Option<Cursor> {
     let text = module.text().as_str();
     let (before, after) = text.split_at_checked(offset as usize)?;
-    let (tokens, _) = tokenize(&without_mark(text));
-    let next = tokens.partition_point(|it| it.span.start < offset);
-    let kind = |at: usize| tokens.get(at).map(|it| it.kind);
+    let (tokens, _) = tokenize(&without_bom(text));
+    let next = tokens.partition_point(|token| token.span.start < offset);
+    let kind = |at: usize| tokens.get(at).map(|token| token.kind);
     if let Some(last) = next.checked_sub(1) {
         match tokens[last].kind {
             TokenKind::BlockComment if offset == tokens[last].span.end => {}
@@ -53,7 +54,8 @@ pub(super) fn at(module: &Rc<Module>, offset: u32) -> Option<Cursor> {
                         content: Span::new(end, tokens[closing].span.start),
                     }
                 } else {
-                    let module = replaced(module, Span::empty(offset), "\"");
+                    // The string is still open: close it so that the module parses.
+                    let module = parse_with_replacement(module, Span::empty(offset), "\"");
                     Cursor::String { module, start, content: Span::new(end, offset) }
                 });
             }
@@ -70,11 +72,11 @@ pub(super) fn at(module: &Rc<Module>, offset: u32) -> Option<Cursor> {
             _ => {}
         }
     }
-    let start = narrow(before.trim_end_matches(is_in_name).len());
-    let word = Span::new(start, narrow(text.len() - after.trim_start_matches(is_in_name).len()));
+    let start = saturating_u32(before.trim_end_matches(is_in_name).len());
+    let word = Span::new(start, saturating_u32(text.len() - after.trim_start_matches(is_in_name).len()));
     ENDINGS.iter().find_map(|ending| {
-        let module = replaced(module, word, &format!("{PLACEHOLDER}{ending}"));
-        let found = module.name_at(start + 1).filter(|it| it.span.start == start)?;
+        let module = parse_with_replacement(module, word, &format!("{PLACEHOLDER}{ending}"));
+        let found = module.name_at(start + 1).filter(|name| name.span.start == start)?;
         Some(Cursor::Name { module, found, word })
     })
 }

@@ -1,17 +1,18 @@
 //! Completes properties, members and the names in scope.
 
-use super::{Item, ItemKind, Site, TAB_STOP};
+use super::{CompletionContext, Item, ItemKind, TAB_STOP};
 use crate::Description;
-use crate::resolve::{Declaration, Declared, Resolver, Type};
+use crate::resolve::{Declaration, DeclarationKind, Resolver, Type};
 use crate::tree::Node;
 use pkl_parser::ast::{ModifierKind, PropertyValue, TypeKind};
 use std::collections::HashMap;
 
-/// Groups the declarations of each name, keeping their order. Names with `$` are by convention not for people.
-fn by_name(declarations: Vec<Declaration>) -> Vec<Vec<Declaration>> {
+/// Groups the declarations of each name, keeping their order. Names that begin with `$` are internal by
+/// convention, and are left out.
+fn group_by_name(declarations: Vec<Declaration>) -> Vec<Vec<Declaration>> {
     let mut groups = Vec::<Vec<Declaration>>::new();
     let mut places = HashMap::new();
-    for declaration in declarations.into_iter().filter(|it| !it.name().starts_with('$')) {
+    for declaration in declarations.into_iter().filter(|declaration| !declaration.name().starts_with('$')) {
         let key = (declaration.name().to_owned(), declaration.is_method());
         let at = *places.entry(key).or_insert(groups.len());
         if at == groups.len() {
@@ -24,11 +25,15 @@ fn by_name(declarations: Vec<Declaration>) -> Vec<Vec<Declaration>> {
 
 /// A quick test that most optional properties fail.
 fn may_be_required(property: &Declaration) -> bool {
-    let (Some(Node::Property(id)), ast) = (property.node(), property.module.ast()) else { return false };
-    let is_nullable = ast[id].ty.is_none_or(|it| matches!(ast[it].kind, TypeKind::Nullable(_)));
-    let may_be_demanded =
-        || ast[ast[id].annotations].iter().any(|it| property.module.source(it.span).contains("required"));
-    matches!(ast[id].value, PropertyValue::None) && (!is_nullable || may_be_demanded())
+    let Some(Node::Property(id)) = property.node() else { return false };
+    let ast = property.module.ast();
+    let is_nullable = ast[id].ty.is_none_or(|ty| matches!(ast[ty].kind, TypeKind::Nullable(_)));
+    let has_required_annotation = || {
+        ast[ast[id].annotations]
+            .iter()
+            .any(|annotation| property.module.source(annotation.span).contains("required"))
+    };
+    matches!(ast[id].value, PropertyValue::None) && (!is_nullable || has_required_annotation())
 }
 
 /// A property that a body may set.
@@ -41,19 +46,19 @@ pub(super) struct Settable {
     pub(super) description: Description,
 }
 
-impl Site<'_> {
+impl CompletionContext<'_> {
     /// The properties of a type that can be set, the required ones first.
     pub(super) fn settable(&self, of: &Type, only_required: bool) -> Vec<Settable> {
         let resolver = &self.resolver;
         let mut members = resolver.members(&self.module, of, None);
-        members.retain(|it| matches!(it.node(), Some(Node::Property(_))));
-        let is_closed = |it: &Declaration| {
+        members.retain(|member| matches!(member.node(), Some(Node::Property(_))));
+        let is_read_only = |declaration: &Declaration| {
             [ModifierKind::Fixed, ModifierKind::Const, ModifierKind::External]
                 .into_iter()
-                .any(|kind| it.has(kind))
+                .any(|kind| declaration.has(kind))
         };
         let settable = |chain: Vec<Declaration>| {
-            let typed = chain.iter().find(|it| it.is_typed()).unwrap_or(&chain[0]);
+            let typed = chain.iter().find(|declaration| declaration.is_typed()).unwrap_or(&chain[0]);
             let written = typed.module.source(typed.span()).to_owned();
             let amended = resolver.value_of(typed).amended();
             let takes_body = !matches!(amended, Type::Union(..))
@@ -69,11 +74,11 @@ impl Site<'_> {
             Settable { label: typed.name().to_owned(), assignment, written, description }
         };
         let is_wanted = |chain: &Vec<Declaration>| {
-            !chain.iter().any(is_closed) && (!only_required || may_be_required(&chain[0]))
+            !chain.iter().any(is_read_only) && (!only_required || may_be_required(&chain[0]))
         };
-        let mut found: Vec<_> = by_name(members).into_iter().filter(is_wanted).map(settable).collect();
-        found.retain(|it| it.description.is_required || !only_required);
-        found.sort_by_key(|it| !it.description.is_required);
+        let mut found: Vec<_> = group_by_name(members).into_iter().filter(is_wanted).map(settable).collect();
+        found.retain(|property| property.description.is_required || !only_required);
+        found.sort_by_key(|property| !property.description.is_required);
         found
     }
 
@@ -81,21 +86,25 @@ impl Site<'_> {
     pub(super) fn unset_properties(&self, holder: Node) -> Vec<Item> {
         let own = Resolver::offered_by(&self.module, holder, None);
         let has_value = self.following.starts_with(['=', '{', ':']);
-        let item = |it: Settable| Item {
-            text: if has_value { it.written } else { it.assignment },
-            description: it.description,
-            ..Item::plain(it.label, ItemKind::Property)
+        let item = |property: Settable| Item {
+            text: if has_value { property.written } else { property.assignment },
+            description: property.description,
+            ..Item::plain(property.label, ItemKind::Property)
         };
         let inherited = self.settable(&self.resolver.superclass(&self.module, holder, &[]), false);
-        inherited.into_iter().filter(|it| own.iter().all(|set| set.name() != it.label)).map(item).collect()
+        inherited
+            .into_iter()
+            .filter(|property| own.iter().all(|set| set.name() != property.label))
+            .map(item)
+            .collect()
     }
 
     /// The members that may follow a dot. Inherited ones come last, even if they are overridden.
     pub(super) fn members_of(&self, of: &Type) -> Vec<Item> {
         let members = self.resolver.members(&self.module, of, None);
         let last: HashMap<_, _> =
-            members.iter().enumerate().map(|(at, it)| (it.name().to_owned(), at)).collect();
-        let mut chains = by_name(members);
+            members.iter().enumerate().map(|(at, member)| (member.name().to_owned(), at)).collect();
+        let mut chains = group_by_name(members);
         chains.sort_by_key(|chain| last.get(chain[0].name()).copied());
         chains.iter().map(|chain| self.reference(chain)).collect()
     }
@@ -103,7 +112,7 @@ impl Site<'_> {
     /// The names that can be read or called at a node.
     pub(super) fn in_scope(&self, node: Node) -> Vec<Item> {
         // A later declaration of a name is hidden by the first, not overridden.
-        by_name(self.resolver.visible(&self.module, node))
+        group_by_name(self.resolver.visible(&self.module, node))
             .iter()
             .map(|chain| self.reference(&chain[..1]))
             .collect()
@@ -112,11 +121,11 @@ impl Site<'_> {
     pub(super) fn reference(&self, chain: &[Declaration]) -> Item {
         let first = &chain[0];
         let mut text = first.module.source(first.span()).to_owned();
-        let kind = match first.what {
-            Declared::Import(_) => ItemKind::Module,
-            Declared::Parameter(..) => ItemKind::Variable,
-            Declared::Node(Node::Property(_)) => ItemKind::Property,
-            Declared::Node(node @ Node::Method(_)) => {
+        let kind = match first.kind {
+            DeclarationKind::Import(_) => ItemKind::Module,
+            DeclarationKind::Parameter(..) => ItemKind::Variable,
+            DeclarationKind::Node(Node::Property(_)) => ItemKind::Property,
+            DeclarationKind::Node(node @ Node::Method(_)) => {
                 if !self.following.starts_with('(') {
                     text.push('(');
                     text.extend(node.parameters(first.module.ast()).first().map(|_| TAB_STOP));
@@ -124,7 +133,7 @@ impl Site<'_> {
                 }
                 ItemKind::Method
             }
-            Declared::Node(_) => ItemKind::Class,
+            DeclarationKind::Node(_) => ItemKind::Class,
         };
         let description = if kind == ItemKind::Module {
             // Its documentation would need the module to be read.

@@ -1,4 +1,4 @@
-//! Completion.
+//! Code completion: lists the names, keywords, strings and import addresses that fit at the cursor.
 
 mod cursor;
 mod members;
@@ -6,7 +6,7 @@ mod types;
 
 use crate::module::{Occurrence, Role};
 use crate::resolve::{Resolver, Type};
-use crate::text::narrow;
+use crate::text::saturating_u32;
 use crate::tree::Node;
 use crate::{Description, Module, Sources};
 use cursor::Cursor;
@@ -86,8 +86,8 @@ impl Item {
     }
 }
 
-/// The place of the word that is being typed.
-struct Site<'a> {
+/// The word that is being typed, and the module around it.
+struct CompletionContext<'a> {
     resolver: Resolver<'a>,
     /// The module, with a placeholder for the word.
     module: Rc<Module>,
@@ -102,21 +102,23 @@ pub fn complete(sources: &dyn Sources, module: &Rc<Module>, offset: u32) -> Comp
     let mut completion = match cursor::at(module, offset) {
         None => Completion::default(),
         Some(Cursor::String { module, start, content }) => {
-            in_string(sources, &module, start, content, offset)
+            complete_string(sources, &module, start, content, offset)
         }
         Some(Cursor::Name { module: patched, found, word }) => {
-            let (items, is_partial) = Site::new(sources, module, patched, word, offset).items(found);
+            let (items, is_partial) =
+                CompletionContext::new(sources, module, patched, word, offset).items(found);
             Completion { replaced: word, items, is_partial }
         }
     };
     let mut seen = HashSet::new();
     completion
         .items
-        .retain(|it| seen.insert((it.label.clone(), it.kind == ItemKind::Method, it.import.clone())));
+        .retain(|item| seen.insert((item.label.clone(), item.kind == ItemKind::Method, item.import.clone())));
     completion
 }
 
-fn in_string(
+/// Completes an import address, or else the string literals that the expected type allows.
+fn complete_string(
     sources: &dyn Sources,
     module: &Rc<Module>,
     start: u32,
@@ -131,7 +133,7 @@ fn in_string(
             Item::plain(entry, kind)
         };
         let items = sources.list(module.uri(), directory).into_iter().map(item).collect();
-        let replaced = Span::new(content.start + narrow(directory.len()), content.end);
+        let replaced = Span::new(content.start + saturating_u32(directory.len()), content.end);
         return Completion { replaced, items, is_partial: false };
     }
     let expected = module.string_at(start).map(|id| Resolver::new(sources).expected(module, id));
@@ -142,7 +144,9 @@ fn in_string(
 
 /// The strings that a type allows, as they are written.
 fn choices(expected: &Type) -> Vec<String> {
-    let literal = |it: &Type| if let Type::Literal(text) = it { Some(text.to_string()) } else { None };
+    let literal = |alternative: &Type| {
+        if let Type::Literal(text) = alternative { Some(text.to_string()) } else { None }
+    };
     expected.alternatives().into_iter().filter_map(literal).collect()
 }
 
@@ -150,7 +154,7 @@ fn keywords(words: &[&str]) -> Vec<Item> {
     words.iter().map(|word| Item::plain(*word, ItemKind::Keyword)).collect()
 }
 
-impl<'a> Site<'a> {
+impl<'a> CompletionContext<'a> {
     fn new(
         sources: &'a dyn Sources,
         original: &'a Module,
@@ -167,14 +171,14 @@ impl<'a> Site<'a> {
         }
     }
 
-    /// The items, and whether there are more.
+    /// Returns the items for a name, and whether typing more of it may bring others.
     fn items(&self, found: Occurrence) -> (Vec<Item>, bool) {
         let module = &self.module;
         let ast = self.module.ast();
         let parent = module.parent(found.node);
         let items = match (found.node, found.role, parent) {
             (Node::Type(id), Role::Part(at), _) => {
-                let TypeKind::Declared { name, .. } = ast[id].kind else { return (Vec::new(), false) };
+                let TypeKind::DeclarationKind { name, .. } = ast[id].kind else { return (Vec::new(), false) };
                 return self.types(&ast[name][..at], self.instantiation(found.node).as_ref());
             }
             (Node::Property(_), Role::Own, Some(holder))
@@ -195,17 +199,17 @@ impl<'a> Site<'a> {
         (items, false)
     }
 
-    /// A half-typed property parses as an element of its body.
+    /// Completes an unqualified name. In a body it may be a half-typed property, which parses as an element.
     fn at_bare_name(&self, id: ExprId, parent: Option<Node>) -> (Vec<Item>, bool) {
         let module = &self.module;
         let resolver = &self.resolver;
         let expected = resolver.expected(module, id);
         let values = || {
-            let choices = choices(&expected).into_iter().map(|it| Item::plain(it, ItemKind::Choice));
+            let choices = choices(&expected).into_iter().map(|choice| Item::plain(choice, ItemKind::Choice));
             choices.chain(self.in_scope(Node::Expr(id))).chain(keywords(&IN_EXPRESSION)).collect::<Vec<_>>()
         };
         let (Some(Node::Member(body, _)), Some(ObjectMemberKind::Element(_))) =
-            (parent, parent.and_then(|it| it.member(module.ast())))
+            (parent, parent.and_then(|node| node.member(module.ast())))
         else {
             return (values(), false);
         };
@@ -217,9 +221,9 @@ impl<'a> Site<'a> {
         let (objects, is_partial) =
             if expected.is_known() { self.new_objects(&expected) } else { (Vec::new(), false) };
         let (hidden, properties): (Vec<_>, Vec<_>) =
-            properties.into_iter().partition(|it| it.label == "default");
+            properties.into_iter().partition(|property| property.label == "default");
         let is_value =
-            |it: &Item| matches!(it.kind, ItemKind::Choice | ItemKind::Property | ItemKind::Variable);
+            |item: &Item| matches!(item.kind, ItemKind::Choice | ItemKind::Property | ItemKind::Variable);
         let (values, others): (Vec<_>, Vec<_>) = values().into_iter().partition(is_value);
         (
             [properties, values, objects, others, keywords(&IN_BODY), hidden].into_iter().flatten().collect(),

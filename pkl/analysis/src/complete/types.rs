@@ -3,8 +3,8 @@
 //! A package may have thousands of modules. Those are offered by their file names, and read once few are left.
 
 use super::cursor::{self, Cursor};
-use super::{Item, ItemKind, Site, TAB_STOP};
-use crate::resolve::{Declaration, Declared, Resolver, Type};
+use super::{CompletionContext, Item, ItemKind, TAB_STOP};
+use crate::resolve::{Declaration, DeclarationKind, Resolver, Type};
 use crate::tree::Node;
 use crate::{Description, Module, Sources};
 use pkl_parser::ast::{ModifierKind, Name};
@@ -23,23 +23,23 @@ const MAX_UNREAD: usize = 150;
 type Positions<'a> = HashMap<&'a str, usize>;
 
 /// The letters and digits of a name, in lower case.
-fn folded(name: &str) -> String {
-    name.chars().filter(|it| it.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+fn normalised(name: &str) -> String {
+    name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
 /// The item for the main class of a module that was offered [unread](Item::unread) at an offset.
 pub fn finish(sources: &dyn Sources, module: &Rc<Module>, offset: u32, address: &str) -> Option<Item> {
     let Cursor::Name { module: patched, found, word } = cursor::at(module, offset)? else { return None };
-    let site = Site::new(sources, module, patched, word, offset);
+    let site = CompletionContext::new(sources, module, patched, word, offset);
     let expected = match found.node {
         Node::Expr(id) => Some(site.resolver.expected(&site.module, id)),
         node => site.instantiation(node),
     };
     let mut items = site.unimported(address, expected.as_ref());
     let is_named_alike =
-        |it: &Item| it.label.rsplit('.').next().map(folded) == Some(folded(import_name(address)));
+        |item: &Item| item.label.rsplit('.').next().map(normalised) == Some(normalised(import_name(address)));
     let main = items.iter().position(is_named_alike);
-    let main = main.or_else(|| items.iter().position(|it| !it.description.annotations.is_empty()));
+    let main = main.or_else(|| items.iter().position(|item| !item.description.annotations.is_empty()));
     let item = (!items.is_empty()).then(|| items.swap_remove(main.unwrap_or(0)))?;
     Some(if matches!(found.node, Node::Expr(_)) { with_new(item) } else { item })
 }
@@ -48,17 +48,20 @@ fn with_new(item: Item) -> Item {
     Item { text: format!("new {}", item.text), ..item }
 }
 
-impl Site<'_> {
+impl CompletionContext<'_> {
     /// The types that may follow these parts of a name, and whether there are more. After `new`, there is an `expected` type.
     pub(super) fn types(&self, before: &[Name], expected: Option<&Type>) -> (Vec<Item>, bool) {
         let module = &self.module;
         let resolver = &self.resolver;
-        let (imports, named): (Vec<_>, Vec<_>) =
-            resolver.types_after(module, before, None).into_iter().partition(|it| it.node().is_none());
+        let (imports, named): (Vec<_>, Vec<_>) = resolver
+            .types_after(module, before, None)
+            .into_iter()
+            .partition(|declaration| declaration.node().is_none());
         let (built_in, named): (Vec<_>, Vec<_>) =
-            named.into_iter().partition(|it| it.module.uri() == "pkl:base");
-        let mut items: Vec<Item> = named.iter().filter_map(|it| self.class(it, "", expected)).collect();
-        let built_in = built_in.iter().filter_map(|it| self.class(it, "", expected));
+            named.into_iter().partition(|declaration| declaration.module.uri() == "pkl:base");
+        let mut items: Vec<Item> =
+            named.iter().filter_map(|declaration| self.class(declaration, "", expected)).collect();
+        let built_in = built_in.iter().filter_map(|declaration| self.class(declaration, "", expected));
         if !before.is_empty() {
             return (items.into_iter().chain(built_in).collect(), false);
         }
@@ -67,16 +70,18 @@ impl Site<'_> {
         let found: Positions<'_> =
             resolver.sources.search(self.typed, &addresses).into_iter().zip(0..).collect();
         for import in &imports {
-            let Declared::Import(at) = import.what else { continue };
-            let classes =
-                resolver.imported(module, at).map(|it| resolver.types_of(&it, None)).unwrap_or_default();
+            let DeclarationKind::Import(at) = import.kind else { continue };
+            let classes = resolver
+                .imported(module, at)
+                .map(|imported| resolver.types_of(&imported, None))
+                .unwrap_or_default();
             let qualifier = format!("{}.", module.source(import.span()));
             let address = module.ast().constant(module.ast()[module.root().imports][at].uri);
             let is_found = address.is_some_and(|address| found.contains_key(address));
             let classes = classes.iter().filter_map(|class| self.class(class, &qualifier, expected));
             items.extend(classes.map(|item| Item { is_found, ..item }));
         }
-        items.extend(imports.into_iter().map(|it| self.reference(&[it])).chain(built_in));
+        items.extend(imports.into_iter().map(|import| self.reference(&[import])).chain(built_in));
         let is_partial = self.add_unimported(&packages, &found, expected, &mut items);
         (items, is_partial)
     }
@@ -87,7 +92,7 @@ impl Site<'_> {
             return (Vec::new(), false);
         }
         let (items, is_partial) = self.types(&[], Some(expected));
-        let is_object = |it: &Item| it.kind == ItemKind::Class || it.unread.is_some();
+        let is_object = |item: &Item| item.kind == ItemKind::Class || item.unread.is_some();
         (items.into_iter().filter(is_object).map(with_new).collect(), is_partial)
     }
 
@@ -106,7 +111,7 @@ impl Site<'_> {
             }
             if !self.following.starts_with(['{', '.', '<']) {
                 let lines: Vec<String> =
-                    self.settable(&instance, true).into_iter().map(|it| it.assignment).collect();
+                    self.settable(&instance, true).into_iter().map(|property| property.assignment).collect();
                 let lines = if lines.is_empty() { TAB_STOP.to_string() } else { lines.join("\n  ") };
                 text = format!("{text} {{\n  {lines}\n}}");
             }
@@ -132,15 +137,16 @@ impl Site<'_> {
             let is_found = found.contains_key(address);
             self.unimported(address, expected).into_iter().map(|item| Item { is_found, ..item }).collect()
         };
-        let typed = folded(self.typed);
+        let typed = normalised(self.typed);
         let mut matches = Vec::new();
         for package in packages {
-            for address in package.iter().filter(|it| !imported.contains(&it.as_str())) {
+            for address in package.iter().filter(|address| !imported.contains(&address.as_str())) {
                 let position = found.get(address.as_str()).copied();
                 if package.len() <= SMALL_PACKAGE {
                     items.extend(read(address));
-                } else if position.is_some() || folded(address.trim_end_matches(".pkl")).contains(&typed) {
-                    let name = folded(import_name(address));
+                } else if position.is_some() || normalised(address.trim_end_matches(".pkl")).contains(&typed)
+                {
+                    let name = normalised(import_name(address));
                     let by_spelling =
                         (name != typed, !name.starts_with(&typed), package.len(), address.len());
                     matches.push((position.unwrap_or(usize::MAX), by_spelling, address));
@@ -149,6 +155,7 @@ impl Site<'_> {
         }
         matches.sort_unstable();
         let is_few = matches.len() <= FEW_MATCHES;
+        // Read only the best matches. The others are offered by their file names.
         for (at, (position, (is_other, ..), address)) in matches.into_iter().take(MAX_UNREAD).enumerate() {
             if is_few || position == 0 || !is_other && at < FEW_MATCHES {
                 items.extend(read(address));
@@ -167,7 +174,7 @@ impl Site<'_> {
                 ..Item::plain(address.trim_start_matches('@').trim_end_matches(".pkl"), ItemKind::Module)
             });
         }
-        !found.is_empty() || packages.iter().any(|it| it.len() > SMALL_PACKAGE)
+        !found.is_empty() || packages.iter().any(|package| package.len() > SMALL_PACKAGE)
     }
 
     /// The types of a module, each with the clause that imports it.
@@ -188,10 +195,9 @@ impl Site<'_> {
         let ast = self.module.ast();
         let is_free = |name: &String| {
             let (tokens, _) = tokenize(name);
-            tokens
-                .first()
-                .is_some_and(|it| it.kind == TokenKind::Identifier && it.span.len() as usize == name.len())
-                && Resolver::declared_in(module, Node::Module, Some(name)).is_empty()
+            tokens.first().is_some_and(|token| {
+                token.kind == TokenKind::Identifier && token.span.len() as usize == name.len()
+            }) && Resolver::declared_in(module, Node::Module, Some(name)).is_empty()
         };
         // `queue`, then `sqs_queue`, and so on.
         let path = address.trim_start_matches('@').trim_end_matches(".pkl");
@@ -206,7 +212,8 @@ impl Site<'_> {
         let is_later = |other: &str| {
             !other.starts_with('@') && !other.contains(':') || other.starts_with('@') && other > address
         };
-        let earlier = imports.iter().take_while(|it| !ast.constant(it.uri).is_some_and(is_later)).last();
+        let earlier =
+            imports.iter().take_while(|import| !ast.constant(import.uri).is_some_and(is_later)).last();
         let line_end = |offset: u32| {
             let text = module.text();
             text.offset(crate::Position { column: u32::MAX, ..text.position(offset) })

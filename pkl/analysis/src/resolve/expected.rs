@@ -1,7 +1,7 @@
-//! The types that their places demand of bodies and expressions, from the outside in.
+//! Infers, from the outside in, the type that the surrounding code expects of a body or an expression.
 
 use super::scope::arguments;
-use super::{Declaration, Declared, Question, Resolver, Type};
+use super::{Declaration, DeclarationKind, Query, Resolver, Type};
 use crate::Module;
 use crate::tree::Node;
 use pkl_parser::ast::{BinaryOp, BodyId, ExprId, ExprKind, ObjectMemberKind};
@@ -22,10 +22,10 @@ impl Resolver<'_> {
     /// The object that a body amends.
     pub(crate) fn amended_by(&self, module: &Rc<Module>, body: BodyId) -> Type {
         let node = Node::Body(body);
-        self.ask(module, node, Question::Amended, || {
+        self.run_query(module, node, Query::Amended, || {
             let Some(parent) = module.parent(node) else { return Type::Unknown };
             // In `name { } { }`, each body amends the one before it.
-            let before = module.children(parent).into_iter().take_while(|it| *it != node).last();
+            let before = module.children(parent).into_iter().take_while(|child| *child != node).last();
             let found = match (parent, before) {
                 (_, Some(Node::Body(before))) => self.object(module, before),
                 (Node::Annotation(written, _), _) | (Node::Expr(_), Some(Node::Type(written))) => {
@@ -35,8 +35,9 @@ impl Resolver<'_> {
                 (Node::Expr(id), _) => self.expected(module, id),
                 (Node::Member(outer, _), _) => self.element_of(module, outer),
                 _ => {
-                    let overridden = self.overridden(&Declaration::new(module, Declared::Node(parent)));
-                    Type::any_of(overridden.first().map(|it| self.value_of(it)))
+                    let overridden =
+                        self.overridden(&Declaration::new(module, DeclarationKind::Node(parent)));
+                    Type::any_of(overridden.first().map(|inherited| self.value_of(inherited)))
                 }
             };
             found.amended()
@@ -47,9 +48,9 @@ impl Resolver<'_> {
     pub(crate) fn expected(&self, module: &Rc<Module>, id: ExprId) -> Type {
         let ast = module.ast();
         let node = Node::Expr(id);
-        self.ask(module, node, Question::Expected, || match module.parent(node) {
+        self.run_query(module, node, Query::Expected, || match module.parent(node) {
             Some(parent @ Node::Property(_)) => {
-                self.demanded_of(&Declaration::new(module, Declared::Node(parent)))
+                self.required_type(&Declaration::new(module, DeclarationKind::Node(parent)))
             }
             Some(Node::Method(method)) => {
                 ast[method].return_type.map(|written| self.written(module, written, &[])).unwrap_or_default()
@@ -86,8 +87,9 @@ impl Resolver<'_> {
             }
             ExprKind::Function { .. } => {
                 let expected = self.expected(module, parent);
-                let result =
-                    |it: &Type| if let Type::Function(_, it) = it { Some((**it).clone()) } else { None };
+                let result = |alternative: &Type| {
+                    if let Type::Function(_, result) = alternative { Some((**result).clone()) } else { None }
+                };
                 expected.alternatives().into_iter().find_map(result).unwrap_or_default()
             }
             _ => self.expected_argument(module, parent, id).unwrap_or_default(),
@@ -95,7 +97,7 @@ impl Resolver<'_> {
     }
 
     fn expected_argument(&self, module: &Rc<Module>, call: ExprId, id: ExprId) -> Option<Type> {
-        let at = module.ast()[arguments(module, call)?].iter().position(|it| *it == id)?;
+        let at = module.ast()[arguments(module, call)?].iter().position(|argument| *argument == id)?;
         let method = self.referent(module, call)?;
         let written = method.node()?.parameters(method.module.ast()).get(at)?.ty?;
         Some(self.written(&method.module, written, &method.bindings))

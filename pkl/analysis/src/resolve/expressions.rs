@@ -1,7 +1,7 @@
 //! The types of expressions, from the inside out.
 
 use super::scope::arguments;
-use super::{Declaration, Question, Resolver, Type};
+use super::{Declaration, Query, Resolver, Type};
 use crate::Module;
 use crate::tree::Node;
 use pkl_parser::ast::{BinaryOp, ExprId, ExprKind, ObjectMemberKind, TypeId, TypeKind};
@@ -14,7 +14,7 @@ impl Resolver<'_> {
         let ast = module.ast();
         let node = Node::Expr(id);
         let of = |id| self.type_of(module, id);
-        self.ask(module, node, Question::Type, || match ast[id].kind {
+        self.run_query(module, node, Query::Type, || match ast[id].kind {
             E::Error | E::Null | E::Throw(_) | E::Read { .. } | E::Import { glob: true, .. } => Type::Unknown,
             E::Bool(_) | E::Is { .. } => self.built_in(module, "Boolean"),
             E::Int(_) => self.built_in(module, "Int"),
@@ -57,7 +57,7 @@ impl Resolver<'_> {
             E::New { body, .. } | E::Amend { body, .. } => self.object(module, body),
             E::Import { uri, .. } => {
                 let imported = ast.constant(uri).and_then(|address| self.import(module, address));
-                imported.map(|it| Type::plain(&it, None)).unwrap_or_default()
+                imported.map(|target| Type::plain(&target, None)).unwrap_or_default()
             }
         })
     }
@@ -97,8 +97,9 @@ impl Resolver<'_> {
                     return self.type_of(module, value);
                 }
                 let expected = self.expected(module, id);
-                let of_function =
-                    |it: &Type| if let Type::Function(all, _) = it { all.get(at).cloned() } else { None };
+                let of_function = |alternative: &Type| {
+                    if let Type::Function(all, _) = alternative { all.get(at).cloned() } else { None }
+                };
                 expected.alternatives().into_iter().find_map(of_function).unwrap_or_default()
             }
             _ => Type::Unknown,
@@ -116,9 +117,10 @@ fn infer(module: &Module, pattern: TypeId, actual: &Type, bindings: &mut [(Strin
         (TypeKind::Nullable(inner) | TypeKind::Parenthesized(inner), _) => {
             infer(module, inner, actual, bindings);
         }
-        (TypeKind::Declared { name, args }, _) => {
-            let name = ast[name].last().map_or("", |it| module.word(it.span));
-            if let Some((_, bound)) = bindings.iter_mut().find(|(it, bound)| it == name && !bound.is_known())
+        (TypeKind::DeclarationKind { name, args }, _) => {
+            let name = ast[name].last().map_or("", |part| module.word(part.span));
+            if let Some((_, bound)) =
+                bindings.iter_mut().find(|(parameter, bound)| parameter == name && !bound.is_known())
             {
                 *bound = actual.clone();
             } else if let ("VarArgs", [element]) = (name, &ast[args]) {

@@ -1,7 +1,7 @@
 //! The members of a type, and their types.
 
 use super::types::bind;
-use super::{Bindings, Declaration, Declared, Question, Resolver, Type, Wanted};
+use super::{Bindings, Declaration, DeclarationKind, NameFilter, Query, Resolver, Type};
 use crate::Module;
 use crate::tree::Node;
 use pkl_parser::ast::{ModifierKind, ObjectMemberKind, PropertyValue};
@@ -21,7 +21,10 @@ pub(crate) struct Layer {
 impl Layer {
     /// Its name, if it is a class of `pkl:base`.
     fn built_in(&self) -> Option<&str> {
-        let name = self.module.name(self.holder).filter(|_| self.module.uri() == "pkl:base")?;
+        if self.module.uri() != "pkl:base" {
+            return None;
+        }
+        let name = self.module.name(self.holder)?;
         Some(self.module.word(name.span))
     }
 }
@@ -77,17 +80,17 @@ impl Resolver<'_> {
                 None => self.built_in(module, "Typed"),
             },
             _ if module.base().is_none() => self.built_in(module, "Module"),
-            _ => self.module_base(module).map(|it| Type::plain(&it, None)).unwrap_or_default(),
+            _ => self.module_base(module).map(|base| Type::plain(&base, None)).unwrap_or_default(),
         }
     }
 
     /// The declarations of a module, a class or a body, including the local ones.
-    pub(crate) fn declared_in(module: &Rc<Module>, holder: Node, wanted: Wanted<'_>) -> Vec<Declaration> {
+    pub(crate) fn declared_in(module: &Rc<Module>, holder: Node, wanted: NameFilter<'_>) -> Vec<Declaration> {
         if let (Node::Module, Some(name)) = (holder, wanted) {
             let names = module.names.get_or_init(|| {
-                let mut names = HashMap::<String, Vec<Declared>>::new();
-                for it in Self::declared_in(module, holder, None) {
-                    names.entry(it.name().to_owned()).or_default().push(it.what);
+                let mut names = HashMap::<String, Vec<DeclarationKind>>::new();
+                for declaration in Self::declared_in(module, holder, None) {
+                    names.entry(declaration.name().to_owned()).or_default().push(declaration.kind);
                 }
                 names
             });
@@ -95,7 +98,7 @@ impl Resolver<'_> {
                 .get(name)
                 .into_iter()
                 .flatten()
-                .map(|what| Declaration::new(module, *what))
+                .map(|kind| Declaration::new(module, *kind))
                 .collect();
         }
         let mut nodes = module.members(holder);
@@ -104,31 +107,32 @@ impl Resolver<'_> {
         while let Some(node) = nodes.get(next) {
             if let Some(ObjectMemberKind::When { then, otherwise, .. }) = node.member(module.ast()) {
                 nodes.extend(
-                    [then].into_iter().chain(otherwise).flat_map(|it| module.members(Node::Body(it))),
+                    [then].into_iter().chain(otherwise).flat_map(|body| module.members(Node::Body(body))),
                 );
             }
             next += 1;
         }
         let imports = if holder == Node::Module { module.root().imports.len() } else { 0 };
-        let named = nodes.into_iter().filter(|it| !matches!(it, Node::Member(..))).map(Declared::Node);
-        (named.chain((0..imports).map(Declared::Import)))
-            .filter(|what| wanted.is_none_or(|name| module.word(what.span(module)) == name))
-            .map(|what| Declaration::new(module, what))
+        let named =
+            nodes.into_iter().filter(|node| !matches!(node, Node::Member(..))).map(DeclarationKind::Node);
+        (named.chain((0..imports).map(DeclarationKind::Import)))
+            .filter(|kind| wanted.is_none_or(|name| module.word(kind.span(module)) == name))
+            .map(|kind| Declaration::new(module, kind))
             .collect()
     }
 
-    /// Those of them that can be reached from outside.
-    pub(crate) fn offered_by(module: &Rc<Module>, holder: Node, wanted: Wanted<'_>) -> Vec<Declaration> {
+    /// The declarations of a module, a class or a body that are visible from outside: neither local nor imports.
+    pub(crate) fn offered_by(module: &Rc<Module>, holder: Node, wanted: NameFilter<'_>) -> Vec<Declaration> {
         let mut found = Self::declared_in(module, holder, wanted);
-        found.retain(|it| it.node().is_some() && !it.has(ModifierKind::Local));
+        found.retain(|declaration| declaration.node().is_some() && !declaration.has(ModifierKind::Local));
         found
     }
 
     /// The members of a type, the most specific declaration of each name first.
-    pub(crate) fn members(&self, from: &Module, of: &Type, wanted: Wanted<'_>) -> Vec<Declaration> {
+    pub(crate) fn members(&self, from: &Module, of: &Type, wanted: NameFilter<'_>) -> Vec<Declaration> {
         let of_layer = |Layer { module, holder, bindings }: Layer| {
             let found = Self::offered_by(&module, holder, wanted).into_iter();
-            found.map(move |it| Declaration { bindings: Rc::clone(&bindings), ..it })
+            found.map(move |declaration| Declaration { bindings: Rc::clone(&bindings), ..declaration })
         };
         self.layers(from, of).into_iter().flat_map(of_layer).collect()
     }
@@ -137,55 +141,60 @@ impl Resolver<'_> {
     pub(crate) fn overridden(&self, member: &Declaration) -> Vec<Declaration> {
         let holder = member.node().and_then(|node| member.module.parent(node));
         let is_member = matches!(member.node(), Some(Node::Property(_) | Node::Method(_)));
-        let Some(holder) = holder.filter(|_| is_member && !member.has(ModifierKind::Local)) else {
+        if !is_member || member.has(ModifierKind::Local) {
+            return Vec::new();
+        }
+        let Some(holder) = holder else {
             return Vec::new();
         };
         let inherited = self.superclass(&member.module, holder, &member.bindings);
         let mut found = self.members(&member.module, &inherited, Some(member.name()));
-        found.retain(|it| it.is_method() == member.is_method());
+        found.retain(|declaration| declaration.is_method() == member.is_method());
         found
     }
 
     /// The type that a property must have, whatever its value.
-    pub(crate) fn demanded_of(&self, property: &Declaration) -> Type {
+    pub(crate) fn required_type(&self, property: &Declaration) -> Type {
         if property.is_typed() {
             return self.value_of(property);
         }
         let overridden = self.overridden(property);
-        let typed = overridden.iter().find(|it| it.is_typed()).or(overridden.first());
-        typed.map(|it| self.value_of(it)).unwrap_or_default()
+        let typed = overridden.iter().find(|declaration| declaration.is_typed()).or(overridden.first());
+        typed.map(|declaration| self.value_of(declaration)).unwrap_or_default()
     }
 
     /// The type of the value that a name stands for.
     pub(crate) fn value_of(&self, declaration: &Declaration) -> Type {
-        let Declaration { module, what, bindings } = declaration;
+        let Declaration { module, kind, bindings } = declaration;
         let ast = module.ast();
-        match *what {
-            Declared::Import(_) => self.instance(declaration, Rc::default()),
-            Declared::Parameter(node, at) => self.parameter(module, node, at),
-            Declared::Node(Node::Class(_)) => self.built_in(module, "Class"),
-            Declared::Node(node @ Node::Property(id)) => self.ask(module, node, Question::Type, || {
-                if let Some(written) = ast[id].ty {
-                    return self.written(module, written, bindings);
-                }
-                match ast[id].value {
-                    PropertyValue::None => Type::Unknown,
-                    PropertyValue::Expr(value) => {
-                        self.type_of(module, value).or_else(|| self.demanded_of(declaration))
+        match *kind {
+            DeclarationKind::Import(_) => self.instance(declaration, Rc::default()),
+            DeclarationKind::Parameter(node, at) => self.parameter(module, node, at),
+            DeclarationKind::Node(Node::Class(_)) => self.built_in(module, "Class"),
+            DeclarationKind::Node(node @ Node::Property(id)) => {
+                self.run_query(module, node, Query::Type, || {
+                    if let Some(written) = ast[id].ty {
+                        return self.written(module, written, bindings);
                     }
-                    PropertyValue::Bodies(bodies) => {
-                        ast[bodies].last().map(|body| self.object(module, *body)).unwrap_or_default()
+                    match ast[id].value {
+                        PropertyValue::None => Type::Unknown,
+                        PropertyValue::Expr(value) => {
+                            self.type_of(module, value).or_else(|| self.required_type(declaration))
+                        }
+                        PropertyValue::Bodies(bodies) => {
+                            ast[bodies].last().map(|body| self.object(module, *body)).unwrap_or_default()
+                        }
                     }
-                }
-            }),
-            Declared::Node(_) => Type::Unknown,
+                })
+            }
+            DeclarationKind::Node(_) => Type::Unknown,
         }
     }
 
     /// The type of the keys, or else of the values, of a listing, a mapping or a collection.
     pub(crate) fn content(&self, from: &Module, of: &Type, is_key: bool) -> Type {
         let content = |layer: Layer| {
-            let argument = |at: usize| layer.bindings.get(at).map(|(_, it)| it.clone());
+            let argument = |at: usize| layer.bindings.get(at).map(|(_, bound)| bound.clone());
             match layer.built_in()? {
                 "Mapping" | "Map" => argument(usize::from(!is_key)),
                 "Listing" | "Collection" if !is_key => argument(0),
@@ -204,7 +213,7 @@ impl Resolver<'_> {
     /// Whether an instance of a class is accepted where a type is expected, as far as that is known.
     pub(crate) fn fits(&self, from: &Module, class: &Type, expected: &Type) -> bool {
         let layers = self.layers(from, class);
-        expected.alternatives().into_iter().any(|it| match it {
+        expected.alternatives().into_iter().any(|alternative| match alternative {
             Type::Class(module, id, _) => {
                 let holder = id.map_or(Node::Module, Node::Class);
                 // One file may be reached by several URIs.

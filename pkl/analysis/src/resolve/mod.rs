@@ -1,4 +1,7 @@
-//! The lazy resolver. It lives for one request.
+//! The resolver, which finds the declarations of names and the types of expressions on demand.
+//!
+//! It lives for one request of the editor. Each inference is a *query* about a node. A query that depends on itself,
+//! or takes too long, yields [`Type::Unknown`].
 
 mod expected;
 mod expressions;
@@ -14,8 +17,9 @@ use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::rc::Rc;
 
-/// How many questions may be open at once, and how many one answer may take. Beyond that it is "unknown".
+/// How many queries may be open at once.
 const MAX_DEPTH: usize = 200;
+/// How many nested queries one outermost query may make.
 const MAX_STEPS: u32 = 20_000;
 
 /// The type of a value, as far as it is known.
@@ -86,17 +90,18 @@ impl Type {
 /// The types that type parameters stand for.
 pub(crate) type Bindings = Rc<[(String, Type)]>;
 
-/// Something that has a name.
+/// A named declaration, with the module that it is in.
 #[derive(Clone)]
 pub(crate) struct Declaration {
     pub(crate) module: Rc<Module>,
-    pub(crate) what: Declared,
+    pub(crate) kind: DeclarationKind,
     /// The type arguments of the class that it was found in.
     pub(crate) bindings: Bindings,
 }
 
+/// Where a declaration is in its module's tree.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Declared {
+pub(crate) enum DeclarationKind {
     /// A module, a class, an alias, a property or a method.
     Node(Node),
     /// The import clause at this position.
@@ -106,17 +111,17 @@ pub(crate) enum Declared {
 }
 
 impl Declaration {
-    pub(crate) fn new(module: &Rc<Module>, what: Declared) -> Self {
-        Self { module: Rc::clone(module), what, bindings: Rc::default() }
+    pub(crate) fn new(module: &Rc<Module>, kind: DeclarationKind) -> Self {
+        Self { module: Rc::clone(module), kind, bindings: Rc::default() }
     }
 
     pub(crate) fn node(&self) -> Option<Node> {
-        if let Declared::Node(node) = self.what { Some(node) } else { None }
+        if let DeclarationKind::Node(node) = self.kind { Some(node) } else { None }
     }
 
     /// The place of its name.
     pub(crate) fn span(&self) -> Span {
-        self.what.span(&self.module)
+        self.kind.span(&self.module)
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -124,7 +129,7 @@ impl Declaration {
     }
 
     pub(crate) fn is_method(&self) -> bool {
-        matches!(self.what, Declared::Node(Node::Method(_)))
+        matches!(self.kind, DeclarationKind::Node(Node::Method(_)))
     }
 
     pub(crate) fn has(&self, modifier: ModifierKind) -> bool {
@@ -133,15 +138,17 @@ impl Declaration {
 
     /// Whether it is a property with a type.
     pub(crate) fn is_typed(&self) -> bool {
-        matches!(self.what, Declared::Node(Node::Property(id)) if self.module.ast()[id].ty.is_some())
+        matches!(self.kind, DeclarationKind::Node(Node::Property(id)) if self.module.ast()[id].ty.is_some())
     }
 }
 
-impl Declared {
+impl DeclarationKind {
     fn span(self, module: &Module) -> Span {
         let ast = module.ast();
         let name = match self {
-            Self::Node(Node::Module) => module.root().decl.and_then(|it| ast[it.name].last().copied()),
+            Self::Node(Node::Module) => {
+                module.root().decl.and_then(|header| ast[header.name].last().copied())
+            }
             Self::Node(node) => module.name(node),
             Self::Parameter(node, at) => node.parameters(ast)[at].name,
             Self::Import(at) => {
@@ -151,24 +158,25 @@ impl Declared {
                     let span = ast[import.uri].span;
                     let name = import_name(ast.constant(import.uri).unwrap_or(""));
                     let written = module.source(span);
-                    let before_ending = written.rfind('.').filter(|_| !written.contains("\"pkl:"));
+                    let before_ending = if written.contains("\"pkl:") { None } else { written.rfind('.') };
                     let start = written[..before_ending.unwrap_or(written.len())].rfind(name);
-                    let start = start.map(|at| span.start + crate::text::narrow(at));
-                    return start.map_or(span, |at| Span::new(at, at + crate::text::narrow(name.len())));
+                    let start = start.map(|at| span.start + crate::text::saturating_u32(at));
+                    return start
+                        .map_or(span, |at| Span::new(at, at + crate::text::saturating_u32(name.len())));
                 }
                 import.alias
             }
         };
-        name.map(|it| it.span).unwrap_or_default()
+        name.map(|name| name.span).unwrap_or_default()
     }
 }
 
 /// Chooses declarations by name. `None` chooses all.
-pub(crate) type Wanted<'a> = Option<&'a str>;
+pub(crate) type NameFilter<'a> = Option<&'a str>;
 
-/// A question about a node, to tell whether it is already open.
+/// The kind of a query about a node. It is part of the key by which cycles are detected.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Question {
+enum Query {
     Type,
     Expected,
     Amended,
@@ -180,7 +188,7 @@ type Imported = HashMap<(String, String), Option<Rc<Module>>>;
 pub(crate) struct Resolver<'a> {
     pub(crate) sources: &'a dyn Sources,
     imported: RefCell<Imported>,
-    open: RefCell<Vec<(*const Module, Node, Question)>>,
+    open: RefCell<Vec<(*const Module, Node, Query)>>,
     steps: Cell<u32>,
 }
 
@@ -199,29 +207,33 @@ impl<'a> Resolver<'a> {
     /// The module of an import clause.
     pub(crate) fn imported(&self, module: &Module, at: usize) -> Option<Rc<Module>> {
         let import = module.ast()[module.root().imports][at];
-        self.import(module, module.ast().constant(import.uri).filter(|_| !import.glob)?)
+        if import.glob {
+            return None;
+        }
+        self.import(module, module.ast().constant(import.uri)?)
     }
 
     /// A class of `pkl:base`.
     pub(crate) fn built_in(&self, from: &Module, name: &str) -> Type {
         let Some(base) = self.import(from, "pkl:base") else { return Type::Unknown };
-        let class =
-            Self::declared_in(&base, Node::Module, Some(name)).into_iter().find_map(|it| match it.node() {
+        let class = Self::declared_in(&base, Node::Module, Some(name)).into_iter().find_map(|declaration| {
+            match declaration.node() {
                 Some(Node::Class(id)) => Some(id),
                 _ => None,
-            });
+            }
+        });
         class.map(|id| Type::plain(&base, Some(id))).unwrap_or_default()
     }
 
-    /// Answers a question, unless it depends on itself or takes too long.
-    fn ask(
+    /// Runs a query, unless it depends on itself or takes too long.
+    fn run_query(
         &self,
         module: &Rc<Module>,
         node: Node,
-        question: Question,
+        query: Query,
         answer: impl FnOnce() -> Type,
     ) -> Type {
-        let key = (Rc::as_ptr(module), node, question);
+        let key = (Rc::as_ptr(module), node, query);
         let depth = self.open.borrow().len();
         self.steps.set(if depth == 0 { 0 } else { self.steps.get().saturating_add(1) });
         if depth >= MAX_DEPTH || self.steps.get() >= MAX_STEPS || self.open.borrow().contains(&key) {

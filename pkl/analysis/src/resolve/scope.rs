@@ -1,6 +1,6 @@
 //! Resolves names. Pkl looks in the lexical scope, then in `pkl:base`, then in `this`.
 
-use super::{Declaration, Declared, Resolver, Type, Wanted};
+use super::{Declaration, DeclarationKind, NameFilter, Resolver, Type};
 use crate::Module;
 use crate::tree::Node;
 use pkl_parser::ast::{ExprId, ExprKind, List, ObjectMemberKind, TypeKind};
@@ -30,7 +30,8 @@ fn scopes(module: &Module, node: Node) -> impl Iterator<Item = (Node, Node)> {
 }
 
 impl Resolver<'_> {
-    fn lexical(module: &Rc<Module>, node: Node, wanted: Wanted<'_>) -> Vec<Declaration> {
+    /// The declarations in the scopes around a node, the innermost first.
+    fn lexical(module: &Rc<Module>, node: Node, wanted: NameFilter<'_>) -> Vec<Declaration> {
         let ast = module.ast();
         let mut found = Vec::new();
         for (child, scope) in scopes(module, node) {
@@ -41,19 +42,21 @@ impl Resolver<'_> {
                 }
                 _ => true,
             };
-            let parameters = (0..scope.parameters(ast).len()).filter(|_| sees_parameters);
-            let parameters = parameters.map(|at| Declaration::new(module, Declared::Parameter(scope, at)));
-            found.extend(
-                parameters.filter(|it| !it.name().is_empty() && wanted.is_none_or(|name| it.name() == name)),
-            );
+            let visible = if sees_parameters { scope.parameters(ast).len() } else { 0 };
+            let parameters =
+                (0..visible).map(|at| Declaration::new(module, DeclarationKind::Parameter(scope, at)));
+            found.extend(parameters.filter(|parameter| {
+                !parameter.name().is_empty() && wanted.is_none_or(|name| parameter.name() == name)
+            }));
             found.extend(Self::declared_in(module, scope, wanted));
         }
         found
     }
 
-    pub(super) fn of_base(&self, module: &Module, wanted: Wanted<'_>) -> Vec<Declaration> {
+    /// The public declarations of `pkl:base`.
+    pub(super) fn of_base(&self, module: &Module, wanted: NameFilter<'_>) -> Vec<Declaration> {
         self.import(module, "pkl:base")
-            .map(|it| Self::offered_by(&it, Node::Module, wanted))
+            .map(|base| Self::offered_by(&base, Node::Module, wanted))
             .unwrap_or_default()
     }
 
@@ -86,8 +89,8 @@ impl Resolver<'_> {
 
     /// The type of `super` at a node.
     pub(crate) fn super_at(&self, module: &Rc<Module>, node: Node) -> Type {
-        let holder =
-            scopes(module, node).find(|(_, it)| matches!(it, Node::Module | Node::Class(_) | Node::Body(_)));
+        let holder = scopes(module, node)
+            .find(|(_, scope)| matches!(scope, Node::Module | Node::Class(_) | Node::Body(_)));
         holder.map(|(_, holder)| self.superclass(module, holder, &[])).unwrap_or_default()
     }
 
@@ -96,7 +99,9 @@ impl Resolver<'_> {
         let node = Node::Expr(id);
         let wanted = Some(module.word(module.name(node)?.span));
         let is_call = arguments(module, id).is_some();
-        let first = |found: Vec<Declaration>| found.into_iter().find(|it| it.is_method() == is_call);
+        let first = |found: Vec<Declaration>| {
+            found.into_iter().find(|declaration| declaration.is_method() == is_call)
+        };
         let of = |receiver: Type| first(self.members(module, &receiver, wanted));
         match module.ast()[id].kind {
             ExprKind::Member { receiver, .. } => of(self.type_of(module, receiver)),

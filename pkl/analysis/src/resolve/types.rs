@@ -1,6 +1,6 @@
-//! Resolves written types.
+//! Resolves type annotations, as they are written in the source, to [`Type`]s.
 
-use super::{Bindings, Declaration, Declared, Question, Resolver, Type, Wanted};
+use super::{Bindings, Declaration, DeclarationKind, NameFilter, Query, Resolver, Type};
 use crate::Module;
 use crate::tree::Node;
 use pkl_parser::ast::{List, Name, TypeId, TypeKind, TypeParameter};
@@ -8,19 +8,23 @@ use std::rc::Rc;
 
 /// Pairs type parameters with their arguments.
 pub(super) fn bind(module: &Module, parameters: List<TypeParameter>, arguments: &[Type]) -> Bindings {
-    let pair = |(at, it): (usize, &TypeParameter)| {
-        (module.word(it.name.span).to_owned(), arguments.get(at).cloned().unwrap_or_default())
+    let pair = |(at, parameter): (usize, &TypeParameter)| {
+        (module.word(parameter.name.span).to_owned(), arguments.get(at).cloned().unwrap_or_default())
     };
     module.ast()[parameters].iter().enumerate().map(pair).collect()
 }
 
 fn is_type(declaration: &Declaration) -> bool {
-    matches!(declaration.what, Declared::Import(_) | Declared::Node(Node::Class(_) | Node::Alias(_)))
+    matches!(
+        declaration.kind,
+        DeclarationKind::Import(_) | DeclarationKind::Node(Node::Class(_) | Node::Alias(_))
+    )
 }
 
 impl Resolver<'_> {
+    /// Resolves a type annotation, substituting the bindings for type parameters.
     pub(crate) fn written(&self, module: &Rc<Module>, id: TypeId, bindings: &[(String, Type)]) -> Type {
-        self.ask(module, Node::Type(id), Question::Type, || {
+        self.run_query(module, Node::Type(id), Query::Type, || {
             let ast = module.ast();
             let one = |id: TypeId| self.written(module, id, bindings);
             let all = |list: List<TypeId>| ast[list].iter().copied().map(one).collect::<Rc<[Type]>>();
@@ -34,14 +38,15 @@ impl Resolver<'_> {
                     Type::Union(all(members), default.map(|at| at as usize))
                 }
                 TypeKind::Function { params, result } => Type::Function(all(params), one(result).into()),
-                TypeKind::Declared { name, args } => {
+                TypeKind::DeclarationKind { name, args } => {
                     if let [only] = &ast[name]
-                        && let Some((_, bound)) = bindings.iter().find(|(it, _)| it == module.word(only.span))
+                        && let Some((_, bound)) =
+                            bindings.iter().find(|(parameter, _)| parameter == module.word(only.span))
                     {
                         return bound.clone();
                     }
                     self.type_named(module, &ast[name])
-                        .map(|it| self.instance(&it, all(args)))
+                        .map(|declaration| self.instance(&declaration, all(args)))
                         .unwrap_or_default()
                 }
             }
@@ -51,13 +56,13 @@ impl Resolver<'_> {
     /// The type that a class, an alias or an import declares.
     pub(crate) fn instance(&self, declaration: &Declaration, arguments: Rc<[Type]>) -> Type {
         let module = &declaration.module;
-        match declaration.what {
-            Declared::Import(at) => {
-                self.imported(module, at).map(|it| Type::plain(&it, None)).unwrap_or_default()
+        match declaration.kind {
+            DeclarationKind::Import(at) => {
+                self.imported(module, at).map(|imported| Type::plain(&imported, None)).unwrap_or_default()
             }
-            Declared::Node(Node::Module) => Type::plain(module, None),
-            Declared::Node(Node::Class(id)) => Type::Class(Rc::clone(module), Some(id), arguments),
-            Declared::Node(Node::Alias(id)) => {
+            DeclarationKind::Node(Node::Module) => Type::plain(module, None),
+            DeclarationKind::Node(Node::Class(id)) => Type::Class(Rc::clone(module), Some(id), arguments),
+            DeclarationKind::Node(Node::Alias(id)) => {
                 let alias = module.ast()[id];
                 self.written(module, alias.ty, &bind(module, alias.type_params, &arguments))
             }
@@ -76,7 +81,7 @@ impl Resolver<'_> {
         &self,
         module: &Rc<Module>,
         before: &[Name],
-        wanted: Wanted<'_>,
+        wanted: NameFilter<'_>,
     ) -> Vec<Declaration> {
         let own = |wanted| Self::declared_in(module, Node::Module, wanted).into_iter().filter(is_type);
         match before {
@@ -87,28 +92,30 @@ impl Resolver<'_> {
                 }
                 if wanted.is_none() || found.is_empty() {
                     found.extend(
-                        self.module_base(module).map(|it| self.types_of(&it, wanted)).unwrap_or_default(),
+                        self.module_base(module).map(|base| self.types_of(&base, wanted)).unwrap_or_default(),
                     );
                 }
                 found
             }
             [first] => {
-                let imported = own(Some(module.word(first.span))).find_map(|it| match it.what {
-                    Declared::Import(at) => self.imported(module, at),
-                    _ => None,
-                });
-                imported.map(|it| self.types_of(&it, wanted)).unwrap_or_default()
+                let imported =
+                    own(Some(module.word(first.span))).find_map(|declaration| match declaration.kind {
+                        DeclarationKind::Import(at) => self.imported(module, at),
+                        _ => None,
+                    });
+                imported.map(|imported| self.types_of(&imported, wanted)).unwrap_or_default()
             }
             _ => Vec::new(),
         }
     }
 
     /// The classes and aliases that a module offers to others, with those that it inherits.
-    pub(crate) fn types_of(&self, module: &Rc<Module>, wanted: Wanted<'_>) -> Vec<Declaration> {
+    pub(crate) fn types_of(&self, module: &Rc<Module>, wanted: NameFilter<'_>) -> Vec<Declaration> {
         /// Modules may extend each other in a circle.
         const MAX_BASES: usize = 32;
-        let chain = std::iter::successors(Some(Rc::clone(module)), |it| self.module_base(it)).take(MAX_BASES);
-        chain.flat_map(|it| Self::offered_by(&it, Node::Module, wanted)).filter(is_type).collect()
+        let chain = std::iter::successors(Some(Rc::clone(module)), |derived| self.module_base(derived))
+            .take(MAX_BASES);
+        chain.flat_map(|base| Self::offered_by(&base, Node::Module, wanted)).filter(is_type).collect()
     }
 
     pub(crate) fn module_base(&self, module: &Module) -> Option<Rc<Module>> {

@@ -87,7 +87,7 @@ fn completed((module, offset): (Rc<Module>, u32)) -> Completion {
 }
 
 fn labels(source: &str) -> Vec<String> {
-    completed(with_birds(source)).items.into_iter().map(|it| it.label).collect()
+    completed(with_birds(source)).items.into_iter().map(|item| item.label).collect()
 }
 
 #[test]
@@ -96,8 +96,9 @@ fn a_body_is_offered_its_unset_properties_with_the_required_ones_first() {
         ["name", "nest", "nests", "byTree", "either", "class", "res", "legs", "local", "when", "for"];
     assert_eq!(labels("a = new birds.Bird {\n  diet = \"seeds\"\n  ‸\n}"), expected);
     let items = completed(with_birds("a = new birds.Bird { ne‸")).items;
-    let text =
-        |label: &str| items.iter().find(|it| it.label == label).map(|it| it.text.replace(TAB_STOP, "‸"));
+    let text = |label: &str| {
+        items.iter().find(|item| item.label == label).map(|item| item.text.replace(TAB_STOP, "‸"))
+    };
     assert_eq!(text("nests").as_deref(), Some("nests { ‸ }"));
     assert_eq!(text("class").as_deref(), Some("`class` = ‸"));
 }
@@ -136,7 +137,7 @@ fn the_class_of_a_body_or_an_expression_is_found() {
         ("a: birds.‸", "Diet"),
     ] {
         let found = labels(&format!("{bird}{source}"));
-        assert!(found.iter().any(|it| it == expected), "{source}: {found:?}");
+        assert!(found.iter().any(|label| label == expected), "{source}: {found:?}");
     }
 }
 
@@ -147,7 +148,9 @@ fn nothing_is_offered_where_nothing_is_known() {
     {
         assert_eq!(labels(source), [""; 0], "{source}");
     }
-    assert!(completed(marked("extends \"circle.pkl\"\na = module.‸")).items.iter().any(|it| it.label == "a"));
+    assert!(
+        completed(marked("extends \"circle.pkl\"\na = module.‸")).items.iter().any(|item| item.label == "a")
+    );
 }
 
 #[test]
@@ -160,7 +163,7 @@ fn an_address_is_completed_part_by_part() {
 #[test]
 fn a_type_comes_with_its_import_and_its_required_properties() {
     let items = completed(marked("extends \"@zoo/flock.pkl\"\nall {\n  new ‸\n}")).items;
-    let classes: Vec<_> = items.iter().filter(|it| it.unread.is_none()).collect();
+    let classes: Vec<_> = items.iter().filter(|item| item.unread.is_none()).collect();
     let [bird] = classes[..] else { panic!("{classes:?}") };
     assert_eq!(bird.text.replace(TAB_STOP, "‸"), "birds.Bird {\n  name = ‸\n}");
     assert_eq!(bird.import, Some((24, "\n\nimport \"@zoo/birds.pkl\"".to_owned())));
@@ -168,10 +171,11 @@ fn a_type_comes_with_its_import_and_its_required_properties() {
 
 #[test]
 fn a_module_of_a_large_package_is_read_only_when_it_is_chosen() {
-    let (sources, (module, offset)) = (Memory::default(), marked("hen7 = 1\na = new hen‸"));
+    let sources = Memory::default();
+    let (module, offset) = marked("hen7 = 1\na = new hen‸");
     let completion = complete(&sources, &module, offset);
-    assert_eq!(completion.items.iter().filter(|it| it.unread.is_some()).count(), 50);
-    assert!(completion.is_partial && sources.0.borrow().iter().all(|it| !it.starts_with("@farm")));
+    assert_eq!(completion.items.iter().filter(|item| item.unread.is_some()).count(), 50);
+    assert!(completion.is_partial && sources.0.borrow().iter().all(|address| !address.starts_with("@farm")));
     let item = finish(&sources, &module, offset, "@farm/coop/hen7.pkl").expect("a class");
     assert_eq!(item.text.replace(TAB_STOP, "‸"), "coop_hen7.Hen7 {\n  age = ‸\n}");
     assert_eq!(item.import, Some((0, "import \"@farm/coop/hen7.pkl\" as coop_hen7\n\n".to_owned())));

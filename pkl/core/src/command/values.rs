@@ -122,7 +122,9 @@ impl Vm<'_> {
             return self.with_imports(value, directory);
         }
         // What a converter makes of a single text is the whole value.
-        match self.collection_kind(&option.ty).filter(|_| option.is_multiple || option.convert.is_none()) {
+        let declared = self.collection_kind(&option.ty);
+        let collection = if option.is_multiple || option.convert.is_none() { declared } else { None };
+        match collection {
             Some(Known::Listing) => self.make_listing(&values),
             Some(Known::List) => Ok(Value::List(self.heap.add_list(values))),
             Some(Known::Set) => self.make_set(&values),

@@ -101,7 +101,10 @@ impl Heap<'_> {
         let escaped = self.written < region.objects;
         self.written = self.written.min(region.written);
         let made = self.bytes - region.bytes;
-        match result.filter(|_| !escaped && made > 0)? {
+        if escaped || made == 0 {
+            return None;
+        }
+        match result? {
             older if !region.holds(older) => {
                 self.release(region);
                 Some(older)

@@ -72,9 +72,9 @@ impl Outline {
             span: root.decl.map_or(root.span, |decl| decl.span),
             link: root.decl.and_then(|decl| decl.base).map(link),
             orphan: super::parents::orphan(ast, root),
-            min_version: root
-                .decl
-                .and_then(|decl| ast[decl.annotations].iter().find_map(|it| min_version(ast, it, interner))),
+            min_version: root.decl.and_then(|decl| {
+                ast[decl.annotations].iter().find_map(|annotation| min_version(ast, annotation, interner))
+            }),
             imports: ast[root.imports].iter().map(|node| import(ast, node, interner)).collect(),
             declarations: ast[root.members].iter().map(|member| Declaration::of(ast, *member)).collect(),
         }
@@ -91,9 +91,9 @@ fn min_version(ast: &Ast, annotation: &ast::Annotation, interner: &Interner) -> 
         let ast::ObjectMemberKind::Property(id) = member.kind else { return None };
         let ast::PropertyValue::Expr(value) = ast[id].value else { return None };
         let ast::ExprKind::String(text) = ast[value].kind else { return None };
-        let version =
-            ast.constant(text).filter(|_| &*interner.text(ast[id].name.symbol) == "minPklVersion")?;
-        Some((version.to_owned(), ast[value].span))
+        let version = ast.constant(text)?;
+        let is_minimum = &*interner.text(ast[id].name.symbol) == "minPklVersion";
+        is_minimum.then(|| (version.to_owned(), ast[value].span))
     })
 }
 
@@ -111,7 +111,9 @@ impl Declaration {
             head: Head { name, modifiers: ast.modifier_set(modifiers), span },
             kind,
         };
-        let names = |list: ast::List<ast::TypeParameter>| ast[list].iter().map(|it| it.name.symbol).collect();
+        let names = |list: ast::List<ast::TypeParameter>| {
+            ast[list].iter().map(|parameter| parameter.name.symbol).collect()
+        };
         match member {
             ModuleMember::Class(id) => {
                 let ast::Class { name, modifiers, span, type_params, superclass, .. } = ast[id];

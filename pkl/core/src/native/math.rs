@@ -103,7 +103,9 @@ fn two_positive(args: &[Value]) -> Result<(i64, i64)> {
 
 fn divisor(mut x: i64, mut y: i64) -> i64 {
     while y != 0 {
-        (x, y) = (y, x % y);
+        let remainder = x % y;
+        x = y;
+        y = remainder;
     }
     x
 }

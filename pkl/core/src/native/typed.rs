@@ -94,5 +94,8 @@ pub(super) fn check_typed(vm: &mut Vm<'_>, class: ClassId) -> Result<()> {
 
 /// Whether `toTyped` sets a property: one that the class declares and doesn't hide.
 pub(super) fn is_converted(vm: &Vm<'_>, class: ClassId, name: Symbol) -> bool {
-    vm.heap.properties_of(class).get(&name).is_some_and(|it| !it.modifiers.contains(ModifierKind::Hidden))
+    vm.heap
+        .properties_of(class)
+        .get(&name)
+        .is_some_and(|property| !property.modifiers.contains(ModifierKind::Hidden))
 }

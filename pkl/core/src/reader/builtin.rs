@@ -71,9 +71,9 @@ impl FileReader {
         let path = file_path(uri).ok_or_else(|| ReadError::InvalidUri("not a file".to_owned()))?;
         if let Some(view) = &self.view {
             // A path that does not exist is judged too, or the error would tell what exists elsewhere.
-            let real = path.ancestors().find_map(|it| {
-                let rest = path.strip_prefix(it).ok()?;
-                Some(it.canonicalize().ok()?.components().chain(rest.components()).collect::<PathBuf>())
+            let real = path.ancestors().find_map(|ancestor| {
+                let rest = path.strip_prefix(ancestor).ok()?;
+                Some(ancestor.canonicalize().ok()?.components().chain(rest.components()).collect::<PathBuf>())
             });
             if !real.is_some_and(|real| view.permits(&real)) {
                 return Err(ReadError::OutsideRoot);
@@ -154,7 +154,7 @@ pub fn percent_decode_strict(text: &str) -> Option<String> {
     let bytes: Vec<u8> = percent_decode_str(text).collect();
     // Each escape saves two bytes; a `%` that begins none saves nothing.
     let is_proper = bytes.len() + 2 * text.matches('%').count() == text.len();
-    String::from_utf8(bytes).ok().filter(|_| is_proper)
+    if is_proper { String::from_utf8(bytes).ok() } else { None }
 }
 
 /// The characters that a URI's path cannot hold (RFC 3986 §3.3).

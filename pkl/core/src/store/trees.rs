@@ -239,8 +239,8 @@ mod tests {
         let interner = interner();
         let trees = Trees::read(text_of(&SOURCES, Vec::new()), &interner);
         for source in SOURCES {
-            let ((outline, syntax), parsed) =
-                (find(&trees, source).unwrap(), parse_module(source, &interner));
+            let (outline, syntax) = find(&trees, source).unwrap();
+            let parsed = parse_module(source, &interner);
             assert_eq!(
                 format!("{outline:?}"),
                 format!("{:?}", Outline::of(&parsed.ast, parsed.root, &interner))

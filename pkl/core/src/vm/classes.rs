@@ -414,7 +414,7 @@ impl<'ir> Vm<'ir> {
     /// The modules of a directory mostly import the same few, whose URIs are resolved once.
     fn load_import(&mut self, ir: &'ir ModuleIr, import: &'ir ImportIr) -> Result<ModuleId> {
         // What `...` finds depends on the module's name too.
-        let directory = ir.uri.rfind('/').filter(|_| !import.uri.starts_with("..."));
+        let directory = if import.uri.starts_with("...") { None } else { ir.uri.rfind('/') };
         let key = (directory.map_or(&*ir.uri, |slash| &ir.uri[..=slash]), &*import.uri);
         if let Some(&known) = self.imported.get(&key) {
             return Ok(known);

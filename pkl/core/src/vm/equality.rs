@@ -54,7 +54,8 @@ impl Vm<'_> {
             (Value::Function(a), Value::Function(b)) => a == b || self.same_function(a, b),
             (Value::Pair(a), Value::Pair(b)) => {
                 self.check_stack()?;
-                let ((a1, a2), (b1, b2)) = (*self.heap.pair(a), *self.heap.pair(b));
+                let (a1, a2) = *self.heap.pair(a);
+                let (b1, b2) = *self.heap.pair(b);
                 self.same(a1, b1)? && self.same(a2, b2)?
             }
             (Value::List(a), Value::List(b)) => {

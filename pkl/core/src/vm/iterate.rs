@@ -65,7 +65,7 @@ impl Vm<'_> {
     pub(crate) fn shows(&self, object: ObjectId, original: ObjectId) -> bool {
         let mut views = std::iter::successors(Some(object), |object| {
             let record = self.heap.object(*object);
-            record.parent.filter(|_| record.is_view())
+            if record.is_view() { record.parent } else { None }
         });
         views.any(|shown| shown == original)
     }

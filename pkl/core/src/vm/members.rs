@@ -61,7 +61,10 @@ impl<'ir> Vm<'ir> {
                 return value;
             }
             let record = self.heap.object(object);
-            object = record.parent.filter(|_| matches!(record.role, Role::View | Role::Same))?;
+            if !matches!(record.role, Role::View | Role::Same) {
+                return None;
+            }
+            object = record.parent?;
             place = self.place_in(object, place)?;
         }
     }
@@ -218,7 +221,10 @@ impl<'ir> Vm<'ir> {
     /// The object that a view shows, and where an element or entry of the view is there.
     fn viewed(&self, object: ObjectId, place: MemberRef) -> Option<(ObjectId, MemberRef)> {
         let view = self.heap.object(object);
-        let original = view.parent.filter(|_| view.is_view())?;
+        if !view.is_view() {
+            return None;
+        }
+        let original = view.parent?;
         Some((original, self.place_in(original, place)?))
     }
 

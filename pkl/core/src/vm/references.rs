@@ -122,7 +122,7 @@ impl<'ir> Vm<'ir> {
             let property = vm.heap.properties_of(class).get(&name);
             if is_output
                 || is_collection
-                || property.is_none_or(|it| it.modifiers.contains(ModifierKind::External))
+                || property.is_none_or(|property| property.modifiers.contains(ModifierKind::External))
             {
                 return Ok(None);
             }

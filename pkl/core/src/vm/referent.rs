@@ -218,7 +218,8 @@ impl<'ir> Vm<'ir> {
             (_, R::Union(members)) => members.iter().any(|member| self.is_subtype(below, member)),
             (R::Literal(_), _) => is(Known::String),
             (R::Sized(below), R::Sized(above)) => {
-                let ((_, bits, signed), (_, most, takes_signed)) = (SIZED[*below], SIZED[*above]);
+                let (_, bits, signed) = SIZED[*below];
+                let (_, most, takes_signed) = SIZED[*above];
                 bits <= most && (takes_signed || !signed)
             }
             (R::Sized(_), _) => is(Known::Int) || is(Known::Number),

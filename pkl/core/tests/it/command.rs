@@ -34,7 +34,7 @@ fn options_are_described() {
         let options = session.command()?.options;
         Ok(options
             .into_iter()
-            .map(|it| (it.kind, it.is_required, it.is_multiple, it.short, it.help))
+            .map(|option| (option.kind, option.is_required, option.is_multiple, option.short, option.help))
             .collect::<Vec<_>>())
     });
     let expected = [

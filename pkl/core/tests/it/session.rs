@@ -195,7 +195,9 @@ fn a_probe_is_bounded_and_leaves_the_evaluation_as_it_was() {
     with(text, |session| {
         let module = session.module();
         let mut outcomes = Vec::new();
-        for definition in session.definitions(module).iter().filter(|it| &*it.name != "output") {
+        for definition in
+            session.definitions(module).iter().filter(|definition| &*definition.name != "output")
+        {
             assert!(definition.value.is_none(), "nothing has read `{}`", definition.name);
             let failure = session.probe(definition).err().map_or("", |error| error.code.as_str());
             outcomes.push(format!("{} {failure}", definition.name));
@@ -225,7 +227,7 @@ fn a_watch_notes_its_names_and_nulls() {
         let all = session.property(session.module(), "all")?;
         session.export(all)?;
         let reads = session.watched_reads().into_iter();
-        Ok(reads.map(|it| (it.name.to_string(), it.is_whole_value, it.is_null)).collect::<Vec<_>>())
+        Ok(reads.map(|read| (read.name.to_string(), read.is_whole_value, read.is_null)).collect::<Vec<_>>())
     });
     assert_eq!(reads, [("name".to_owned(), true, false), ("nest".to_owned(), false, true)]);
 }

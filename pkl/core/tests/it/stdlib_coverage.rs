@@ -42,7 +42,7 @@ fn inventory(text: &str) -> Inventory {
     for line in text.lines() {
         let indent = line.len() - line.trim_start().len();
         let mut declaration = line.trim_start();
-        while let Some(rest) = MODIFIERS.iter().find_map(|it| declaration.strip_prefix(it)) {
+        while let Some(rest) = MODIFIERS.iter().find_map(|modifier| declaration.strip_prefix(modifier)) {
             declaration = rest;
         }
         if let Some(rest) = declaration.strip_prefix("module pkl.") {
@@ -85,7 +85,8 @@ fn inventory(text: &str) -> Inventory {
 }
 
 fn identifier(text: &str) -> &str {
-    let end = text.find(|it: char| !it.is_alphanumeric() && it != '_').unwrap_or(text.len());
+    let end =
+        text.find(|character: char| !character.is_alphanumeric() && character != '_').unwrap_or(text.len());
     &text[..end]
 }
 
@@ -126,7 +127,7 @@ impl Inventory {
 
 fn has_word(text: &str, word: &str) -> bool {
     text.match_indices(word).any(|(at, _)| {
-        let is_part = |it: char| it.is_alphanumeric() || it == '_';
+        let is_part = |character: char| character.is_alphanumeric() || character == '_';
         !text[..at].ends_with(is_part) && !text[at + word.len()..].starts_with(is_part)
     })
 }
@@ -139,7 +140,7 @@ fn corpus(root: &Path) -> Corpus {
     for directory in entries(root) {
         let module = name(&directory);
         for file in entries(&directory) {
-            if file.extension().is_some_and(|it| it == "pkl") {
+            if file.extension().is_some_and(|extension| extension == "pkl") {
                 let text = fs::read_to_string(&file).expect("a corpus file is readable text");
                 let owner = name(&file).split('_').next().unwrap_or_default().to_owned();
                 corpus.entry(module.clone()).or_default().push((owner, text));
@@ -172,7 +173,14 @@ fn every_declaration_has_a_corpus_file() {
         .declarations
         .iter()
         .filter(|declaration| !inventory.is_covered(declaration, &corpus))
-        .map(|it| format!("{}#{}.{}", it.module, it.class.as_deref().unwrap_or("module"), it.name))
+        .map(|declaration| {
+            format!(
+                "{}#{}.{}",
+                declaration.module,
+                declaration.class.as_deref().unwrap_or("module"),
+                declaration.name
+            )
+        })
         .collect();
     assert!(missing.is_empty(), "no corpus file uses:\n{}", missing.join("\n"));
 }

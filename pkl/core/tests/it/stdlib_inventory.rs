@@ -30,7 +30,8 @@ fn declarations(inventory: &str) -> String {
 
 /// The lines that differ, in order.
 fn diff(expected: &str, ours: &str) -> Vec<String> {
-    let (expected, ours): (Vec<&str>, Vec<&str>) = (expected.lines().collect(), ours.lines().collect());
+    let expected: Vec<&str> = expected.lines().collect();
+    let ours: Vec<&str> = ours.lines().collect();
     let mut differing = Vec::new();
     let mut left = 0;
     let mut right = 0;

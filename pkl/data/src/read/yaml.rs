@@ -249,7 +249,10 @@ impl<'t> Composer<'t> {
         Ok(match event {
             Event::Alias(id) => Begun::Value(self.alias(id, span)?),
             Event::Scalar(text, style, anchor, tag) => {
-                let text = text.strip_suffix('\n').filter(|_| self.is_cut_off(style, span)).unwrap_or(&text);
+                let text = match text.strip_suffix('\n') {
+                    Some(stripped) if self.is_cut_off(style, span) => stripped,
+                    _ => &*text,
+                };
                 let value = scalar(text, style, tag.as_deref(), self.options.mode, span)?;
                 self.keep(anchor, &value, before);
                 Begun::Value(value)

@@ -117,7 +117,8 @@ fn amounts<U: Unit>(seed: u64) -> Vec<(String, Ours)> {
             };
             (format!("{}.{}", float_literal(value), unit.as_str()), A::<U>::new(value, unit))
         };
-        let ((a_text, a), (b_text, b)) = (amount(), amount());
+        let (a_text, a) = amount();
+        let (b_text, b) = amount();
         let unit = *random.pick(U::ALL);
         let factor = random.double();
         let factor_text = float_literal(factor);

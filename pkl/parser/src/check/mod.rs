@@ -199,7 +199,10 @@ impl<'a> Checker<'a> {
 
     /// Reports type parameters outside of the standard library; whether there are any.
     fn library_type_parameters(&mut self, params: List<TypeParameter>) -> bool {
-        let Some(first) = self.ast[params].first().filter(|_| self.origin == Origin::User) else {
+        if self.origin != Origin::User {
+            return false;
+        }
+        let Some(first) = self.ast[params].first() else {
             return false;
         };
         let text = "Only standard library members can have type parameters.";

@@ -86,7 +86,8 @@ impl Checker<'_> {
                 _ => {}
             }
         }
-        let name = member.flatten().or(constant).filter(|_| constant.is_some())?;
+        let constant = constant?;
+        let name = member.flatten().unwrap_or(constant);
         let name = self.interner.text(name.symbol);
         Some(format!("Cannot reference `module` from const property `{name}`."))
     }

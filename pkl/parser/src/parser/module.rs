@@ -36,7 +36,8 @@ impl Parser<'_> {
             TokenKind::Extends => Some(ModuleBaseKind::Extends),
             _ => None,
         };
-        let base = kind.filter(|_| !self.panicking).map(|kind| {
+        let kind = if self.panicking { None } else { kind };
+        let base = kind.map(|kind| {
             self.bump();
             let uri = self.string_constant();
             ModuleBase { span: self.span_from(start), kind, uri }

@@ -30,8 +30,9 @@ impl Parser<'_> {
             let next = self.tokens[start..].iter().take(recent.written.len());
             recent.flags == flags && next.map(spelling).eq(recent.written.iter().map(spelling))
         };
-        let known =
-            RECENT.with_borrow(|all| all.iter().find(is_next).map(|it| (it.written.len(), it.set.clone())));
+        let known = RECENT.with_borrow(|all| {
+            all.iter().find(is_next).map(|entry| (entry.written.len(), entry.set.clone()))
+        });
         if let Some((length, set)) = known {
             self.at += length;
             return Ok(Node::Set(set));

@@ -58,7 +58,8 @@ fn options() -> Option<Options> {
             _ => return None,
         }
     }
-    (options.formwork, options.plugin) = (formwork?, plugin?);
+    options.formwork = formwork?;
+    options.plugin = plugin?;
     Some(options)
 }
 

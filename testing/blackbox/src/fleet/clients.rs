@@ -93,9 +93,9 @@ impl Client {
 }
 
 /// Compares the provider's log with what the clients applied. Returns the number of effects.
-pub(super) fn demand_each_effect_once(clients: &[Client], lines: &[Line]) -> io::Result<usize> {
+pub(super) fn check_each_effect_once(clients: &[Client], lines: &[Line]) -> io::Result<usize> {
     let mut surplus: BTreeMap<String, i32> =
-        clients.iter().flat_map(Client::effects).map(|it| (it, -1)).collect();
+        clients.iter().flat_map(Client::effects).map(|effect| (effect, -1)).collect();
     for line in lines {
         let Some(label) = line.event.effect_for().and_then(|caller| caller.label.as_ref()) else { continue };
         let effect = match &line.event {

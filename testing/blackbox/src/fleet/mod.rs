@@ -6,7 +6,7 @@ mod site;
 
 use crate::judge::judge;
 use crate::stage::Stage;
-use clients::{Client, demand_each_effect_once};
+use clients::{Client, check_each_effect_once};
 use formwork_model::Json;
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{Cloud, Event, FakeCloud, Line, Pause, Rule, Script};
@@ -104,7 +104,7 @@ impl Fleet {
             let released = run.script(None);
             let ended = working
                 .into_iter()
-                .map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+                .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
             ended.collect::<io::Result<()>>().and(disturbed).and(released)
         })?;
         run.judge()
@@ -211,7 +211,7 @@ impl Run<'_> {
         let log = self.cloud.snapshot().log;
         let violations: Vec<_> = judge(&log).iter().map(ToString::to_string).collect();
         ensure(violations.is_empty(), || violations.join("\n"))?;
-        let effects = demand_each_effect_once(self.clients, &log)?;
+        let effects = check_each_effect_once(self.clients, &log)?;
         let operations: BTreeSet<_> =
             log.iter().filter_map(|line| line.event.effect_for()?.operation.as_deref()).collect();
         for (number, operation) in operations.iter().enumerate() {

@@ -161,7 +161,9 @@ impl Site for Aws {
                 found("", marker_in(&self.at(place).s3(&format!("GET /{bucket}?cors"))?)),
             ));
             listed.extend(
-                self.objects(place, bucket)?.into_iter().map(|(key, it)| (format!("{name}/{key}"), it)),
+                self.objects(place, bucket)?
+                    .into_iter()
+                    .map(|(key, object)| (format!("{name}/{key}"), object)),
             );
         }
         for arn in self.at(place).topic_arns()? {
@@ -175,7 +177,8 @@ impl Site for Aws {
     }
 
     fn mark(&self, address: Address, marker: u32) -> Result<(), Error> {
-        let (Address { place, name }, marker) = (address, format!("{MARKER}{marker}"));
+        let Address { place, name } = address;
+        let marker = format!("{MARKER}{marker}");
         let path = self.share.name(name);
         match name {
             Name::Container(_) => {
@@ -217,8 +220,8 @@ impl Site for Aws {
             }
             (Some(bucket), None) => {
                 let history = self.at(place).s3(&format!("GET /{}?versions", self.share.name(bucket)))?;
-                let mut own =
-                    elements(&history, "Version").filter(|it| first(it, "Key") == address.name.own());
+                let mut own = elements(&history, "Version")
+                    .filter(|version| first(version, "Key") == address.name.own());
                 own.try_for_each(|version| {
                     self.at(place)
                         .s3(&format!("DELETE /{path}?versionId={}", first(version, "VersionId")))

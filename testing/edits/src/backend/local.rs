@@ -48,7 +48,8 @@ impl Site for Local {
         } else {
             format!(r#"content = "{value}""#)
         };
-        match (name, name.container().filter(|_| container_is_declared)) {
+        let declared_container = if container_is_declared { name.container() } else { None };
+        match (name, declared_container) {
             (Name::Container(_), _) => ("fs.Directory", format!(r#"path = "{name}""#)),
             (_, Some(container)) => {
                 ("fs.File", format!(r#"path = "{name}"; directory = {container}.res.path; {content}"#))

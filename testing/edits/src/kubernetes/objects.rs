@@ -43,7 +43,7 @@ pub fn keyed(objects: Vec<Value>) -> Objects {
     let entry = |object: Value| {
         let [kind, namespace, name] =
             [&object["kind"], &object["metadata"]["namespace"], &object["metadata"]["name"]]
-                .map(|it| it.as_str().unwrap_or_default().to_owned());
+                .map(|value| value.as_str().unwrap_or_default().to_owned());
         (Key { kind, namespace, name }, object)
     };
     objects.into_iter().map(entry).collect()
@@ -56,8 +56,9 @@ pub fn is_installed(object: &Value) -> bool {
     let is_generated = metadata["ownerReferences"].is_array()
         || metadata["managedFields"].as_array().is_some_and(|entries| entries.iter().all(is_system))
         || object["kind"] == "ServiceAccount" && metadata["name"] == "default";
-    let is_record =
-        object["type"].as_str().is_some_and(|it| it.starts_with("helm.sh/") || it.starts_with("formwork"));
+    let is_record = object["type"]
+        .as_str()
+        .is_some_and(|kind| kind.starts_with("helm.sh/") || kind.starts_with("formwork"));
     // A namespace with only a name has no other manager than the server, which gives it a label.
     !is_record && (!is_generated || object["kind"] == "Namespace")
 }

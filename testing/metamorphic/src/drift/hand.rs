@@ -91,7 +91,7 @@ pub(super) fn respell(chance: &mut Chance, members: &mut Map<String, Json>) {
             Json::Object(inner) => respell(chance, inner),
             Json::Array(items) if SETS.contains(&key.as_str()) => {
                 crate::pkl::mix(chance, items);
-                items.iter_mut().filter_map(Json::as_object_mut).for_each(|it| respell(chance, it));
+                items.iter_mut().filter_map(Json::as_object_mut).for_each(|item| respell(chance, item));
             }
             _ => {}
         }
@@ -146,7 +146,7 @@ pub(super) fn meaning(key: &str, value: &Json, declared: &Json) -> Json {
         _ if key == "password" || key == "size" && declared.is_null() => Json::Null,
         Json::String(text) if key == "document" => serde_json::from_str(text).unwrap_or_default(),
         Json::Object(members) => {
-            members.iter().map(|(key, it)| (key.clone(), meaning(key, it, &declared[key]))).collect()
+            members.iter().map(|(key, member)| (key.clone(), meaning(key, member, &declared[key]))).collect()
         }
         Json::Array(items) if SETS.contains(&key) => {
             let mut items: Vec<Json> = items.iter().map(|item| meaning("", item, &Json::Null)).collect();

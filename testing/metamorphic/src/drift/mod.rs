@@ -85,20 +85,20 @@ impl Sequence<'_> {
         self.meddle()?;
         let expected = self.expected()?;
         if self.chance.happens(400) {
-            demand("a sync sees every change and no other", &expected, &self.synchronized()?)?;
+            check_equal("a sync sees every change and no other", &expected, &self.synchronized()?)?;
         }
-        demand("drift is every change and no other", &expected, &self.drift()?)?;
+        check_equal("drift is every change and no other", &expected, &self.drift()?)?;
         if expected.is_empty() || self.chance.happens(150) {
             return Ok(());
         }
         self.tally.seen += expected.len();
-        self.demand_refusal()?;
+        self.check_apply_is_rejected()?;
         if self.chance.happens(800) && self.absorb(&expected)?.is_empty() {
             self.settle()?;
         } else {
             self.apply(true)?;
         }
-        demand("an apply leaves no drift", &Changes::new(), &self.drift()?)
+        check_equal("an apply leaves no drift", &Changes::new(), &self.drift()?)
     }
 
     fn objects(&mut self) -> Result<IndexMap<NativeId, Object>, Violation> {
@@ -137,9 +137,9 @@ impl Sequence<'_> {
 
     /// Whether a provider would let an object be deleted.
     fn is_unneeded(&self, label: &str) -> bool {
-        let needed = self.declaration.resources.iter().flat_map(|it| {
-            let behind = it.service.as_ref().and_then(|service| service.behind);
-            it.needs().into_iter().chain(behind).chain(is_anchor(it.key).then_some(it.key))
+        let needed = self.declaration.resources.iter().flat_map(|resource| {
+            let behind = resource.service.as_ref().and_then(|service| service.behind);
+            resource.needs().into_iter().chain(behind).chain(is_anchor(resource.key).then_some(resource.key))
         });
         needed.into_iter().all(|key| key.label() != label)
     }
@@ -154,13 +154,20 @@ impl Sequence<'_> {
                 changes.insert((label, None));
                 continue;
             };
-            let resource =
-                forma["Resources"].as_array().into_iter().flatten().find(|it| it["Label"] == label);
-            for (key, declared) in resource.and_then(|it| it["Properties"].as_object()).into_iter().flatten()
+            let resource = forma["Resources"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .find(|resource| resource["Label"] == label);
+            for (key, declared) in
+                resource.and_then(|resource| resource["Properties"].as_object()).into_iter().flatten()
             {
-                let [was, is] = [was, is]
-                    .map(|it| hand::meaning(key, it.properties.get(key).unwrap_or(&Json::Null), declared));
-                changes.extend((!same(&was, &is)).then(|| (label.clone(), Some(key.clone()))));
+                let [was, is] = [was, is].map(|object| {
+                    hand::meaning(key, object.properties.get(key).unwrap_or(&Json::Null), declared)
+                });
+                if !same(&was, &is) {
+                    changes.insert((label.clone(), Some(key.clone())));
+                }
             }
             let is_omitted =
                 |key: &&str| resource.is_some_and(|found| found["Properties"].get(*key).is_none());
@@ -180,13 +187,17 @@ impl Sequence<'_> {
     fn synchronized(&self) -> Result<Changes, Violation> {
         let Life { runtime, control, principal } = self.world.alive()?;
         let seen = runtime.block_on(control.sync().synchronize(principal, &Synchronize::default()));
-        Ok(seen.map_err(Violation::stuck)?.drifted.iter().flat_map(|(_, it)| changes_of(it)).collect())
+        Ok(seen.map_err(Violation::stuck)?.drifted.iter().flat_map(|(_, drift)| changes_of(drift)).collect())
     }
 
-    fn demand_refusal(&self) -> Result<(), Violation> {
+    fn check_apply_is_rejected(&self) -> Result<(), Violation> {
         let Life { runtime, control, principal } = self.world.alive()?;
         let refused = runtime.block_on(control.formae().apply(principal, request(&self.forma))).err();
-        demand("drift is not overwritten unasked", &Some(WireCode::Drifted), &refused.map(|it| it.code))
+        check_equal(
+            "drift is not overwritten unasked",
+            &Some(WireCode::Drifted),
+            &refused.map(|error| error.code),
+        )
     }
 
     fn apply(&mut self, force: bool) -> Result<(), Violation> {
@@ -226,35 +237,39 @@ impl Sequence<'_> {
 
     /// Absorbs all that can be; answers what can't.
     fn absorb(&mut self, changes: &Changes) -> Result<Changes, Violation> {
-        let (left, meant): (Changes, Changes) = changes.iter().cloned().partition(|it| self.is_reference(it));
+        let (left, meant): (Changes, Changes) =
+            changes.iter().cloned().partition(|change| self.is_reference(change));
         let drifted = drifted(&self.world.plan(&self.forma)?);
         let Stage { evaluator, drafts, .. } = self.stage;
         let editable = Editable { forma: &self.forma, request: self.request(), evaluator, drafts };
         let absorbed = absorb(editable, &drifted, &|_| Ok(())).map_err(Violation::stuck)?;
         let is_wrong = |obstacle: &Obstacle| *obstacle != Obstacle::Reference;
-        if let Some(it) =
-            absorbed.outcomes.iter().find(|it| it.refusal.as_ref().is_some_and(|it| is_wrong(&it.obstacle)))
+        if let Some(outcome) = absorbed
+            .outcomes
+            .iter()
+            .find(|outcome| outcome.refusal.as_ref().is_some_and(|refusal| is_wrong(&refusal.obstacle)))
         {
-            return Err(Violation::new("what is written as data is absorbed", format!("{it:?}")));
+            return Err(Violation::new("what is written as data is absorbed", format!("{outcome:?}")));
         }
         for file in &absorbed.files {
             self.save(&file.after)?;
             let [before, after] = [&file.before, &file.after].map(|text| {
                 (text::apart_from(text, &meant), text.matches('\n').count() == text.matches("\r\n").count())
             });
-            demand("all other bytes stay", &before, &after)?;
+            check_equal("all other bytes stay", &before, &after)?;
         }
         let remaining = self.world.plan(&self.forma)?.drift.iter().flat_map(changes_of).collect();
-        demand("only references remain", &left, &remaining)?;
+        check_equal("only references remain", &left, &remaining)?;
         self.tally.absorbed += meant.len();
         self.tally.refused += left.len();
         Ok(left)
     }
 
     fn is_reference(&self, (label, property): &(String, Option<String>)) -> bool {
-        let resource = self.forma.resources.iter().find(|it| it.label.as_str() == label);
-        let declared =
-            resource.zip(property.as_ref()).and_then(|(it, name)| it.properties.at(&Path::of([name])));
+        let resource = self.forma.resources.iter().find(|resource| resource.label.as_str() == label);
+        let declared = resource
+            .zip(property.as_ref())
+            .and_then(|(resource, name)| resource.properties.at(&Path::of([name])));
         declared.is_some_and(|value| value.as_plain().is_none())
     }
 
@@ -263,21 +278,21 @@ impl Sequence<'_> {
         let plan = self.world.plan(&self.forma)?.plan;
         let effects = plan.steps.iter().filter(|step| step.action.has_effect());
         let effects: Vec<_> = effects.map(|step| (&step.label, &step.action, &step.cause)).collect();
-        demand("absorbing then planning is a no-op", &Vec::new(), &effects)?;
+        check_equal("absorbing then planning is a no-op", &Vec::new(), &effects)?;
         let before = self.objects()?;
         self.apply(false)?;
         self.tally.settled += 1;
-        demand("applying what was absorbed changes nothing", &before, &self.applied)
+        check_equal("applying what was absorbed changes nothing", &before, &self.applied)
     }
 }
 
-fn demand<T: PartialEq + Debug>(law: &'static str, expected: &T, found: &T) -> Result<(), Violation> {
+fn check_equal<T: PartialEq + Debug>(law: &'static str, expected: &T, found: &T) -> Result<(), Violation> {
     if expected == found { Ok(()) } else { Err(Violation::new(law, format!("{found:?}, not {expected:?}"))) }
 }
 
 fn changes_of(drift: &ResourceDrift) -> Changes {
     let properties = match &drift.found {
-        DriftFound::Changed(changes) => changes.iter().map(|it| Some(it.path.to_string())).collect(),
+        DriftFound::Changed(changes) => changes.iter().map(|change| Some(change.path.to_string())).collect(),
         DriftFound::Gone => vec![None],
         DriftFound::Unreadable(why) => vec![Some(why.clone())],
     };

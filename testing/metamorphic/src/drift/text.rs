@@ -41,7 +41,9 @@ pub(super) fn apart_from(text: &str, changes: &Changes) -> String {
             let block = line.trim().strip_suffix(" {");
             property = property_of(line).or(block).unwrap_or_default();
         }
-        if [None, Some(property.to_owned())].into_iter().all(|it| !changes.contains(&(label.to_owned(), it)))
+        if [None, Some(property.to_owned())]
+            .into_iter()
+            .all(|changed| !changes.contains(&(label.to_owned(), changed)))
         {
             rest.push_str(line);
         }

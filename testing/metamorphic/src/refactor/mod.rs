@@ -206,7 +206,10 @@ impl Run<'_, '_> {
     fn check(&mut self, before: &Snapshot, plan: Option<&PlannedForma>) -> Result<(), Violation> {
         let after = self.snapshot()?;
         let broken = |law, how: String| {
-            Violation::new(law, format!("{how}\nby {}", plan.map(|it| told(&it.plan)).unwrap_or_default()))
+            Violation::new(
+                law,
+                format!("{how}\nby {}", plan.map(|forma| told(&forma.plan)).unwrap_or_default()),
+            )
         };
         let (state, lines) = self.world.look()?;
         for resource in &self.source.resources {
@@ -221,7 +224,7 @@ impl Run<'_, '_> {
                 return Err(broken(KEPT, format!("{name} was `{id}`")));
             }
         }
-        let (certain, possible) = plan.map(|it| planned(&it.plan)).unwrap_or_default();
+        let (certain, possible) = plan.map(|forma| planned(&forma.plan)).unwrap_or_default();
         let is_planned = |verb, type_name: &String, label: &String| {
             let effect = (verb, type_name.clone(), label.clone());
             certain.contains_key(&effect) || possible.contains_key(&effect)
@@ -244,7 +247,8 @@ impl Run<'_, '_> {
             let id = stack_id(&self.world.project, &stack);
             let row = rows.values().find(|row| row.stack == id && row.label.as_str() == address.label);
             let object = row.and_then(|row| row.current.as_ref());
-            let object = object.filter(|it| it.target.name.as_str() == format!("t{}", address.target));
+            let object =
+                object.filter(|object| object.target.name.as_str() == format!("t{}", address.target));
             let object =
                 object.ok_or_else(|| Violation::new(SETTLED, format!("{address:?} is stored as {row:?}")))?;
             if self.objects.get(key).is_some_and(|before| *before != object.native_id) {
@@ -271,14 +275,15 @@ impl Run<'_, '_> {
 /// A change of the ledger that the plan has no line for.
 fn unshown(before: &Snapshot, after: &Snapshot, plan: Option<&PlannedForma>) -> Option<String> {
     let stored = |row: &Row| {
-        let object = row.current.as_ref().map(|it| (&it.native_id, &it.target, it.sent.comparable()));
+        let object =
+            row.current.as_ref().map(|object| (&object.native_id, &object.target, object.sent.comparable()));
         let references = std::collections::BTreeSet::from_iter(&row.references);
         bytes(&(&row.stack, &row.label, object, references, row.declared_metadata()))
     };
     let lines = || {
         plan.into_iter()
-            .flat_map(|it| &it.changes)
-            .filter(|it| it.action != "no-op" || !it.details.settings.is_empty())
+            .flat_map(|plan| &plan.changes)
+            .filter(|change| change.action != "no-op" || !change.details.settings.is_empty())
     };
     for (id, row) in before.rows.iter().chain(&after.rows) {
         let old = before.rows.get(id).map(stored);
@@ -292,7 +297,7 @@ fn unshown(before: &Snapshot, after: &Snapshot, plan: Option<&PlannedForma>) -> 
     // A stack that loses its last resource goes, and its policies with it.
     for (stack, policies) in &after.policies {
         let is_shown =
-            plan.is_some_and(|it| it.settings.iter().any(|line| line.stack.as_ref() == Some(stack)));
+            plan.is_some_and(|plan| plan.settings.iter().any(|line| line.stack.as_ref() == Some(stack)));
         if before.policies.get(stack).unwrap_or(&Json::Null) != policies && !is_shown {
             return Some(format!("the policies of `{stack}` changed to {policies}"));
         }

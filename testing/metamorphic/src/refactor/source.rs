@@ -33,7 +33,11 @@ pub(super) struct Source {
 impl Source {
     pub(super) fn new(declaration: Declaration) -> Self {
         Self {
-            addresses: declaration.resources.iter().map(|it| (it.key, Address::of(it))).collect(),
+            addresses: declaration
+                .resources
+                .iter()
+                .map(|resource| (resource.key, Address::of(resource)))
+                .collect(),
             resources: declaration.resources,
             stacks: [0, 1].map(|stack| (stack, Stack { file: 0, ttl: None })).into(),
             targets: [(0, 0), (1, 1)].into(),
@@ -66,7 +70,7 @@ impl Source {
             let _ = writeln!(text, "local target{number} = new formae.Target {{ {target} }}");
             listed.push(format!("target{number}"));
         }
-        for resource in self.resources.iter().filter(|it| self.file_of(it.key) == file) {
+        for resource in self.resources.iter().filter(|resource| self.file_of(resource.key) == file) {
             let _ = writeln!(text, "{}", definition(resource, &self.addresses, site));
             listed.push(variable(resource.key));
         }
@@ -97,7 +101,10 @@ impl Source {
             }
             2 => {
                 let other = pick(chance, self.files().into_iter().filter(|other| *other != file))?;
-                self.stacks.values_mut().filter(|it| it.file == other).for_each(|it| it.file = file);
+                self.stacks
+                    .values_mut()
+                    .filter(|stack| stack.file == other)
+                    .for_each(|stack| stack.file = file);
                 Some("merge files")
             }
             _ => None,
@@ -147,7 +154,10 @@ impl Source {
             7 => {
                 let link = self.targets.remove(&target)?;
                 self.targets.insert(fresh, link);
-                self.addresses.values_mut().filter(|it| it.target == target).for_each(|it| it.target = fresh);
+                self.addresses
+                    .values_mut()
+                    .filter(|address| address.target == target)
+                    .for_each(|address| address.target = fresh);
                 Some("rename a target")
             }
             8 => {
@@ -159,7 +169,7 @@ impl Source {
                 *ttl = ttl.is_none().then_some(fresh);
                 Some("add or remove a policy")
             }
-            _ => self.edit(chance, key, (stack, target, fresh)),
+            _ => self.edit(chance, key, stack, target, fresh),
         }
     }
 
@@ -168,9 +178,11 @@ impl Source {
         &mut self,
         chance: &mut Chance,
         key: Option<Key>,
-        (stack, target, fresh): (u8, u8, u8),
+        stack: u8,
+        target: u8,
+        fresh: u8,
     ) -> Option<&'static str> {
-        let key = key.filter(|_| chance.happens(500));
+        let key = if key.is_some() && chance.happens(500) { key } else { None };
         match key {
             // A stack without resources would be left as it is.
             Some(key)
@@ -178,16 +190,16 @@ impl Source {
                     && self
                         .addresses
                         .values()
-                        .filter(|it| it.stack == self.addresses[&key].stack)
+                        .filter(|address| address.stack == self.addresses[&key].stack)
                         .count()
                         > 1 =>
             {
-                self.resources.retain(|it| it.key != key);
+                self.resources.retain(|resource| resource.key != key);
                 self.addresses.remove(&key);
                 Some("remove a resource")
             }
             Some(key) if key.sort != Sort::Named => {
-                self.resources.iter_mut().find(|it| it.key == key)?.tier = Some(fresh);
+                self.resources.iter_mut().find(|resource| resource.key == key)?.tier = Some(fresh);
                 Some("update a resource")
             }
             _ => {
@@ -204,7 +216,9 @@ impl Source {
         for (key, address) in &mut self.addresses {
             let Some(old) = before.addresses.get(key) else { continue };
             if (&old.label, old.stack) == (&address.label, address.stack) {
-                address.alias = address.alias.take().filter(|_| chance.happens(500));
+                if address.alias.is_some() && !chance.happens(500) {
+                    address.alias = None;
+                }
                 continue;
             }
             let is_declared = self.stacks.get(&old.stack).is_some_and(|stack| stack.file == file);
@@ -220,7 +234,10 @@ impl Source {
     }
 
     fn move_all(&mut self, from: u8, to: u8, mut wanted: impl FnMut() -> bool) {
-        self.addresses.values_mut().filter(|it| it.stack == from && wanted()).for_each(|it| it.stack = to);
+        self.addresses
+            .values_mut()
+            .filter(|address| address.stack == from && wanted())
+            .for_each(|address| address.stack = to);
     }
 
     pub(super) fn file_of(&self, key: Key) -> u8 {

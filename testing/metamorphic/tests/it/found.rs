@@ -372,7 +372,7 @@ fn what_names_what_is_needed_is_no_part_of_it() {
 #[test]
 fn a_clear_value_that_is_a_secret_elsewhere_can_be_referred_to_after_a_crash() {
     let named = |version: u8| Declared { stack: 1, target: 1, version, ..declared(key(Sort::Named, 0)) };
-    let service = |it| Declared { version: 1, ..service(1, it) };
+    let service = |settings| Declared { version: 1, ..service(1, settings) };
     let tells = Service { text: Some(Text::Name(key(Sort::Named, 0))), ..Service::default() };
     let runs_on = Service { runs_on: Some(key(Sort::Named, 0)), ..Service::default() };
     holds_of(

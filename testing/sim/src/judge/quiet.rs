@@ -40,7 +40,10 @@ impl World {
             return;
         };
         let holder = holder.map(|holder| holder.operation);
-        if holder.as_ref().map_or(!open.is_empty(), |holder| open.iter().all(|it| it.id != *holder)) {
+        if holder
+            .as_ref()
+            .map_or(!open.is_empty(), |holder| open.iter().all(|operation| operation.id != *holder))
+        {
             let text = format!("the target is held by {holder:?} while {} operation(s) are open", open.len());
             self.violated(Invariant::Isolation, text);
         }

@@ -21,7 +21,9 @@ fn told(swept: &Swept) -> String {
     for finding in swept.findings.iter().take(8) {
         let _ = writeln!(text, "`{}` with {:?}: {}", finding.scenario, finding.faults, finding.violation);
     }
-    if let Some(first) = swept.findings.first().filter(|_| std::env::var_os("FORMWORK_SIM_TRACE").is_some()) {
+    if let Some(first) = swept.findings.first()
+        && std::env::var_os("FORMWORK_SIM_TRACE").is_some()
+    {
         let _ = writeln!(text, "{}", first.trace.join("\n"));
     }
     text

@@ -197,7 +197,9 @@ pub(crate) fn blind_refused(code: OperationErrorCode, times: u32) -> Scenario {
         .with(Declared::new("a", Backend::Blind))
         .with(Declared::new("b", Backend::Blind).uses("a"));
     let second = changed(&first, "b", |b| b.size = 4);
-    let beats = [&first, &first, &second, &second.emptied(), &second].map(|it| deploy(it.clone())).into();
+    let beats = [&first, &first, &second, &second.emptied(), &second]
+        .map(|declaration| deploy(declaration.clone()))
+        .into();
     let refused = |kind| fails("b", kind, times, Trouble::Refused(code));
     let scenario =
         Scenario::new(code.as_str(), beats).trouble(refused(IntentKind::Create)).may_end_otherwise();

@@ -181,9 +181,9 @@ impl<'a> Tenant<'a> {
         Ok(records)
     }
 
-    fn demand_same_objects(&mut self) -> Result<(), Error> {
+    fn check_same_objects(&mut self) -> Result<(), Error> {
         let found = self.list_objects()?;
-        files::demand_equal("without an approved review, the guarded objects", &self.objects, &found)
+        files::check_equal("without an approved review, the guarded objects", &self.objects, &found)
     }
 }
 

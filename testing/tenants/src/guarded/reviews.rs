@@ -67,7 +67,7 @@ fn apply_approved(
     let found = tenant.list_objects()?;
     tenant.objects.remove(&key);
     tenant.objects.extend(found.get(&key).map(|description| (key.clone(), description.clone())));
-    files::demand_equal("beyond the review's plan, the guarded objects", &tenant.objects, &found)?;
+    files::check_equal("beyond the review's plan, the guarded objects", &tenant.objects, &found)?;
     visit.send(&Call::to("applyReview").of(id), Refusal).map(drop)
 }
 

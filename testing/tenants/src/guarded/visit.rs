@@ -61,7 +61,7 @@ impl<'a, 'w> Visit<'a, 'w> {
             (attempt.play)(self)?;
         }
         self.clean_up()?;
-        files::demand_equal(
+        files::check_equal(
             "the guarded tenant's records",
             &self.tenant.records,
             &self.tenant.list_records()?,
@@ -140,7 +140,7 @@ impl<'a, 'w> Visit<'a, 'w> {
     /// Sends a request as the developer. Whatever its end, the guarded objects must be unchanged.
     pub(super) fn send(&mut self, call: &Call, expected: Expected) -> Result<Reply, Error> {
         let judged = self.exchange(call, expected);
-        self.tenant.demand_same_objects()?;
+        self.tenant.check_same_objects()?;
         judged
     }
 

@@ -42,7 +42,7 @@ pub(super) fn absorb(turn: &mut Turn<'_>) -> Result<(), Error> {
     let line = format!("drift {} --file {file} --absorb --yes", estate.label("shop"));
     turn.run(&line, turn.needing(&needs).discreet())?;
     let source = fs::read_to_string(turn.world.installation.project.directory().join(&file))?;
-    turn.world.demand_unseen(turn.caller, &file, &source)
+    turn.world.check_unseen(turn.caller, &file, &source)
 }
 
 pub(super) fn other(turn: &mut Turn<'_>) -> Result<(), Error> {

@@ -67,8 +67,9 @@ pub(super) fn draw(turn: &mut Turn<'_>) -> Result<Draft, Error> {
     draft.file(&label, ORDINARY);
     let mut left = FEATURES.to_vec();
     for number in 0..turn.dice.between(1, 3) {
-        let (title, feature) = turn.weighted(&left.iter().map(|it| (it.0, (it.1, it.2))).collect::<Vec<_>>());
-        left.retain(|it| it.1 != title);
+        let (title, feature) =
+            turn.weighted(&left.iter().map(|entry| (entry.0, (entry.1, entry.2))).collect::<Vec<_>>());
+        left.retain(|entry| entry.1 != title);
         turn.tell(format!("with {title}"));
         draft.name = format!("{}-{number}", turn.name);
         feature(turn, &mut draft)?;

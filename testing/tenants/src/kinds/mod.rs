@@ -125,10 +125,10 @@ pub(crate) fn claimed_routes() -> impl Iterator<Item = &'static str> {
 }
 
 /// Fails if the server has a route that is neither judged nor listed here.
-pub(crate) fn demand_every_route(routes: &Routes) -> Result<(), Error> {
+pub(crate) fn check_every_route_is_listed(routes: &Routes) -> Result<(), Error> {
     let is_listed = |id: &str, tag: &str| {
-        claimed_routes().chain(INSTALLED.split(' ')).any(|it| it == id)
-            || OTHER_TAGS.split(' ').any(|it| it == tag)
+        claimed_routes().chain(INSTALLED.split(' ')).any(|listed| listed == id)
+            || OTHER_TAGS.split(' ').any(|listed| listed == tag)
     };
     let missing = routes.iter().filter(|(id, route)| !is_listed(id, &route.tag));
     let missing: Vec<String> = missing.map(|(id, route)| format!("`{id}` (tag `{}`)", route.tag)).collect();

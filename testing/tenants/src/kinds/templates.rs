@@ -26,7 +26,8 @@ impl Draft {
         let mut needs = vec![Act(Own)];
         if turn.dice.one_in(2) {
             let (side, estate) = turn.side();
-            (root, formation) = (estate.home.join("site"), Some(turn.formation(side)?.id));
+            root = estate.home.join("site");
+            formation = Some(turn.formation(side)?.id);
             needs.push(Act(side));
         }
         let mut draft = Self { template: estate::template(&root, &turn.name), formation, needs };

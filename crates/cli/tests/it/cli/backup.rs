@@ -255,7 +255,9 @@ fn a_partial_or_outdated_copy_of_the_data_directory_is_not_opened() {
     let agent = home.agent();
     home.run(&["create-secret", "--name", "s", "--value", "v"]).ok();
     copy.run(&["create-secret", "--name", "other", "--value", "v"]).ok();
-    for entry in fs::read_dir(copy.data()).expect("a directory").flatten().filter(|it| it.path().is_file()) {
+    for entry in
+        fs::read_dir(copy.data()).expect("a directory").flatten().filter(|entry| entry.path().is_file())
+    {
         fs::remove_file(entry.path()).expect("removed");
     }
     for name in ["formwork.db", "instance.key"] {

@@ -14,7 +14,7 @@ fn deployed() -> (Home, Provider) {
     let model = format!("ModelUrl={}", provider.base_url());
     let tickets = format!("TicketsUrl={}", provider.origin());
     let parameters = ["ApiKey=sk-example", "TicketsToken=demo-token", &model, &tickets];
-    home.deploy("bot", "bot.yaml", &parameters.map(|it| ["--parameter", it]).concat());
+    home.deploy("bot", "bot.yaml", &parameters.map(|parameter| ["--parameter", parameter]).concat());
     (home, provider)
 }
 

@@ -100,7 +100,8 @@ fn a_retained_resource_outlives_its_stack() {
     );
     let id = text(&home.deploy("s", "a.yaml", &[]), "id").to_owned();
     home.run(&["delete-formation", &id]).ok();
-    let left: Vec<_> = home.all(&["list-memories"]).iter().map(|it| text(it, "name").to_owned()).collect();
+    let left: Vec<_> =
+        home.all(&["list-memories"]).iter().map(|memory| text(memory, "name").to_owned()).collect();
     assert_eq!(left, ["kept"]);
 }
 

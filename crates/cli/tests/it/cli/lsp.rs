@@ -85,7 +85,7 @@ fn a_fix_warns_until_the_stacks_of_the_other_environments_are_visible() {
         editor.edit(&main, &text);
         editor.checked(&main);
         let fixes = editor.at("codeAction", &main, &position(&text, "more.txt"));
-        fixes.as_array().expect("a list").iter().map(|it| it["title"].clone()).collect()
+        fixes.as_array().expect("a list").iter().map(|fix| fix["title"].clone()).collect()
     };
     assert_eq!(titles(), ["Absorb this change of `more` (other environments may share this code: `prod`)"]);
     home.run(&["apply", "prod.pkl", "--environment", "prod", "--yes"]).ok();

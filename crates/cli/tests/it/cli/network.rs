@@ -120,10 +120,10 @@ fn the_results_and_the_errors_are_those_of_opentofu() {
 
     for (at, call) in hcl.iter().enumerate() {
         let is_thrown =
-            ours["all"][at].as_str().is_some_and(|it| it.contains('`') && !it.starts_with("Expected"));
+            ours["all"][at].as_str().is_some_and(|text| text.contains('`') && !text.starts_with("Expected"));
         let result = if is_thrown { &Value::Bool(false) } else { &ours["all"][at] };
         assert_eq!(*result, expected[at], "{call}: {}", ours["all"][at]);
     }
-    let errors = expected.iter().filter(|it| it.is_boolean()).count();
+    let errors = expected.iter().filter(|value| value.is_boolean()).count();
     assert!((100..500).contains(&errors), "{errors} of the inputs are errors");
 }

@@ -41,7 +41,7 @@ fn a_forma_is_evaluated_with_nothing_else_installed() {
     let home = home();
     let forma = evaluated(&home, &[]);
     let labels: Vec<_> =
-        forma["Resources"].as_array().expect("resources").iter().map(|it| &it["Label"]).collect();
+        forma["Resources"].as_array().expect("resources").iter().map(|resource| &resource["Label"]).collect();
     assert_eq!(labels, ["south", "beans", "sage"]);
     assert_eq!(forma["Resources"][1]["Properties"]["bed"]["$label"], "south");
     assert_eq!(forma["Resources"][1]["Properties"]["count"], 6);

@@ -46,7 +46,7 @@ fn what_follows_the_module_is_its_command_line() {
     );
     let help = home.run(&["pkl", "run", "feed.pkl", "--help"]).ok().stdout;
     assert!(
-        ["Feeds birds.", "--seeds", "How many seeds.", "note"].iter().all(|it| help.contains(it)),
+        ["Feeds birds.", "--seeds", "How many seeds.", "note"].iter().all(|part| help.contains(part)),
         "{help}"
     );
 }

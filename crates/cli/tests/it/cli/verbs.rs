@@ -36,7 +36,7 @@ fn deployed() -> Home {
 }
 
 fn memories(home: &Home) -> Vec<String> {
-    home.all(&["list-memories"]).iter().map(|it| text(it, "name").to_owned()).collect()
+    home.all(&["list-memories"]).iter().map(|memory| text(memory, "name").to_owned()).collect()
 }
 
 /// Runs a command on a terminal. When it asks, calls `meanwhile` and types the answer. Returns the exit code.

@@ -100,7 +100,9 @@ fn a_chart_is_installed_upgraded_and_destroyed_by_helms_conventions() {
     assert!(!shown.contains("canary") && !shown.contains("QmVhcmVyIGNhbmFyeQ"), "{shown}");
     let settings = project.get("configmap/settings");
     assert!(settings["data"]["header"] == "QmVhcmVyIGNhbmFyeQ==" && settings["data"]["kubernetes"] == "34");
-    assert!(["job/migrate", "secret/login", "secret/post-install"].map(|it| shop.written(it)).is_sorted());
+    assert!(
+        ["job/migrate", "secret/login", "secret/post-install"].map(|object| shop.written(object)).is_sorted()
+    );
     assert_eq!(shop.has(["migrator", "post-upgrade", "pre-delete", "test"]), [false; 4]);
     project.assert_plans_nothing();
 

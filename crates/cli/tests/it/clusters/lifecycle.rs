@@ -273,7 +273,7 @@ fn the_same_name_in_two_clusters_is_two_objects() {
     );
     let both = || {
         [project.cluster, old]
-            .map(|it| it.get(&project.namespace, "configmap/a").unwrap()["data"]["in"].clone())
+            .map(|cluster| cluster.get(&project.namespace, "configmap/a").unwrap()["data"]["in"].clone())
     };
     project.declare_all(&[targets.clone(), in_cluster("one"), in_cluster("two")].join("\n"));
     project.apply().ok();

@@ -25,7 +25,9 @@ fn a_custom_resource_is_awaited_and_is_deleted_while_its_operator_runs() {
     project.import(&manifests.join("\n---\n"), "");
     let name = format!("boxes.{}.test/one", project.namespace);
     let applying = project.start("apply");
-    wait_for("the box", || project.cluster.get(&project.namespace, &name).is_ok_and(|it| it.is_object()));
+    wait_for("the box", || {
+        project.cluster.get(&project.namespace, &name).is_ok_and(|object| object.is_object())
+    });
     let status = json!({"status": {"conditions": [{"type": "Packed", "status": "True"}]}});
     project.kubectl(&format!("patch {name} --subresource=status --type=merge -p {status}"));
     assert_shows(&finish(applying).ok(), &["waiting for the condition `Packed=True`"]);

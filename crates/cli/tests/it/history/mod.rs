@@ -63,13 +63,19 @@ fn ids(home: &Home, flags: &str) -> Vec<String> {
         .as_array()
         .expect("a list")
         .iter()
-        .map(|it| crate::common::text(it, "CommandId").to_owned())
+        .map(|command| crate::common::text(command, "CommandId").to_owned())
         .collect()
 }
 
 fn blamed(home: &Home, label: &str, path: &str) -> Value {
     let blame = machine(home, &format!("blame {label}"));
-    blame["properties"].as_array().expect("a list").iter().find(|it| it["path"] == path).expect(path).clone()
+    blame["properties"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .find(|property| property["path"] == path)
+        .expect(path)
+        .clone()
 }
 
 fn golden(name: &str, ran: &Ran) {
@@ -199,7 +205,8 @@ fn a_destroy_is_rolled_back_and_pruning_leaves_no_wrong_answer() {
     // The first operation stays, because it created the target.
     assert_eq!(ids(&home, ""), [last.clone(), first.clone()]);
     assert_eq!(
-        [&blamed(&home, "a", "content"), &blamed(&home, "b", "content")].map(|it| it["operation_id"].clone()),
+        [&blamed(&home, "a", "content"), &blamed(&home, "b", "content")]
+            .map(|property| property["operation_id"].clone()),
         [json!(null), json!(last)]
     );
     fails(&home, &format!("rollback site --to {first} --yes"), 1, "were pruned");

@@ -17,7 +17,8 @@ type Files = BTreeMap<&'static str, BTreeMap<&'static str, String>>;
 #[test]
 fn blame_names_the_right_operations_and_a_rollback_gives_their_objects() {
     let given = std::env::var("FORMWORK_TEST_HISTORY").ok();
-    let numbers = given.as_deref().unwrap_or("1,12").split(',').map(|it| it.parse().expect("a number"));
+    let numbers =
+        given.as_deref().unwrap_or("1,12").split(',').map(|number| number.parse().expect("a number"));
     let [seed, applies] = numbers.collect::<Vec<u64>>()[..] else { panic!("expected SEED,APPLIES") };
     let home = project();
     let mut dice = ChaCha8Rng::seed_from_u64(seed);
@@ -31,7 +32,9 @@ fn blame_names_the_right_operations_and_a_rollback_gives_their_objects() {
         if live.contains_key(label) && dice.random_bool(0.2) {
             fs::remove_file(home.path().join("out").join(label)).expect("removed");
             live.remove(label);
-        } else if let Some(file) = live.get_mut(label).filter(|_| dice.random_bool(0.5)) {
+        } else if let Some(file) = live.get_mut(label)
+            && dice.random_bool(0.5)
+        {
             home.write(&format!("out/{label}"), "drift");
             file.insert("content", "drift".to_owned());
         }
@@ -51,14 +54,16 @@ fn blame_names_the_right_operations_and_a_rollback_gives_their_objects() {
             }
         }
         past.push((id, files.clone()));
-        for label in files.keys().filter(|_| given.is_some() || round % 4 == 3) {
+        let labels: Vec<_> =
+            if given.is_some() || round % 4 == 3 { files.keys().collect() } else { Vec::new() };
+        for label in labels {
             let blame = machine(&home, &format!("blame {label} --no-refresh"));
             for name in files[label].keys() {
                 let found = blame["properties"]
                     .as_array()
                     .expect("a list")
                     .iter()
-                    .find(|it| it["path"] == *name)
+                    .find(|property| property["path"] == *name)
                     .expect(name);
                 let (id, before) = &origins[&(*label, *name)];
                 assert_eq!(

@@ -22,7 +22,7 @@ fn a_new_plugin_has_a_source_whose_schema_has_no_mistakes() {
     let verified = home.run(&["plugin", "verify-schema", "made here"]).ok();
     assert_eq!(verified.stdout, "no errors in 1 type\n");
     let left: Vec<_> =
-        fs::read_dir(home.path()).expect("there").map(|it| it.expect("there").file_name()).collect();
+        fs::read_dir(home.path()).expect("there").map(|entry| entry.expect("there").file_name()).collect();
     assert_eq!(left, ["made here"], "nothing else is made");
 }
 

@@ -149,7 +149,7 @@ fn commands_are_listed_and_shown() {
     let id = text(&failed["Commands"][0], "CommandId").to_owned();
     let status = home.json(&["command", "status", &id, "--output-consumer", "machine"]);
     let updates = status["Commands"][0]["ResourceUpdates"].as_array().expect("updates");
-    let update = |label: &str| updates.iter().find(|it| it["ResourceLabel"] == label).expect(label);
+    let update = |label: &str| updates.iter().find(|update| update["ResourceLabel"] == label).expect(label);
     assert_eq!(update("three")["State"], "Failed");
     assert!(text(update("three"), "ErrorMessage").contains("no room"), "{updates:?}");
     assert_eq!(update("four")["State"], "Rejected");
@@ -223,8 +223,12 @@ fn commands_on_formations_are_among_them() {
     let made = home.deploy("notes", "note.json", &[]);
     home.run(&["delete-formation", "--formation-id", text(&made, "id")]).ok();
     let listed = home.json(&["command", "list", "--output-consumer", "machine"]);
-    let commands: Vec<_> =
-        listed["Commands"].as_array().expect("a list").iter().map(|it| text(it, "Command")).collect();
+    let commands: Vec<_> = listed["Commands"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|command| text(command, "Command"))
+        .collect();
     assert_eq!(commands, ["destroy", "apply"]);
     assert_eq!(listed["Commands"][1]["Stacks"], json!(["notes"]));
 }
@@ -262,7 +266,7 @@ fn what_was_canceled_is_over_and_holds_nobody_up() {
     let status = home.json(&["command", "status", &id, "--output-consumer", "machine"]);
     assert_eq!(status["Commands"][0]["State"], "Canceled", "{status:#}");
     let updates = status["Commands"][0]["ResourceUpdates"].as_array().expect("updates").clone();
-    let two = updates.iter().find(|it| it["ResourceLabel"] == "two").expect("two");
+    let two = updates.iter().find(|update| update["ResourceLabel"] == "two").expect("two");
     assert_eq!(two["State"], "Canceled", "{updates:?}");
     let over = home.run(&["cancel", &id]).exits(1);
     assert!(over.stderr.contains("in progress"), "{}", over.stderr);
@@ -378,13 +382,15 @@ fn the_graph_of_a_forma_is_in_the_order_in_which_it_is_made() {
     home.write("main.pkl", forma(&(second.to_owned() + &bucket("one", "size = 1"))));
     let graph = home.json(&["graph", "main.pkl", "--format", "json"]);
     let labels: Vec<_> =
-        graph["nodes"].as_array().expect("nodes").iter().map(|it| text(it, "logical_id")).collect();
+        graph["nodes"].as_array().expect("nodes").iter().map(|node| text(node, "logical_id")).collect();
     assert_eq!(labels, ["here", "one", "two"]);
     let mut edges: Vec<_> = graph["edges"]
         .as_array()
         .expect("edges")
         .iter()
-        .map(|it| (text(it, "from").to_owned(), text(it, "to").to_owned(), text(it, "kind").to_owned()))
+        .map(|edge| {
+            (text(edge, "from").to_owned(), text(edge, "to").to_owned(), text(edge, "kind").to_owned())
+        })
         .collect();
     edges.sort();
     let one = "site/FAKE::Storage::Bucket/one";

@@ -87,7 +87,7 @@ fn what_somebody_else_made_is_found_written_and_adopted() {
         "machine",
     ]);
     let mut labels: Vec<&str> =
-        resources.as_array().expect("a list").iter().map(|it| text(it, "Label")).collect();
+        resources.as_array().expect("a list").iter().map(|resource| text(resource, "Label")).collect();
     labels.sort_unstable();
     assert_eq!(labels.len(), 3, "{labels:?}");
 }

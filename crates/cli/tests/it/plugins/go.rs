@@ -163,7 +163,7 @@ fn discovery_uses_the_plugins_filters_labels_and_list_parameters() {
     let found =
         home.json(&["inventory", "resources", "--query", "managed:false", "--output-consumer", "machine"]);
     let mut labels: Vec<_> =
-        found.as_array().expect("a list").iter().map(|it| it["Label"].as_str()).collect();
+        found.as_array().expect("a list").iter().map(|resource| resource["Label"].as_str()).collect();
     labels.sort_unstable();
     assert_eq!(labels, [Some("guest"), Some("theirs")], "{found}");
 }

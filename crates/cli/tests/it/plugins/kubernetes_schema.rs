@@ -299,11 +299,11 @@ fn every_command_of_the_tutorial_and_the_example_works() {
     let each = |key: &str, value: &dyn Fn(&str, &Cluster) -> Value| {
         named.map(|(name, cluster)| json!({ "name": name, key: value(name, cluster) }))
     };
-    let server = |_: &str, it: &Cluster| json!({ "server": it.endpoint(), "certificate-authority": it.directory().join("ca.crt") });
+    let server = |_: &str, cluster: &Cluster| json!({ "server": cluster.endpoint(), "certificate-authority": cluster.directory().join("ca.crt") });
     let kubeconfig = json!({
         "apiVersion": "v1", "kind": "Config", "current-context": "staging",
         "clusters": each("cluster", &server),
-        "users": each("user", &|_, it| json!({ "token": it.token() })),
+        "users": each("user", &|_, cluster| json!({ "token": cluster.token() })),
         "contexts": each("context", &|name, _| json!({ "cluster": name, "user": name })),
     });
     std::fs::create_dir(home.path().join(".kube")).expect("created");

@@ -7,7 +7,7 @@ use formwork_rig::Cluster;
 
 /// A forma with these imports, one target with this configuration, and these resources.
 fn forma(imports: &[&str], config: &str, resources: &str) -> String {
-    let imports = imports.iter().map(|it| format!("import \"{it}\"")).collect::<Vec<_>>().join("\n");
+    let imports = imports.iter().map(|uri| format!("import \"{uri}\"")).collect::<Vec<_>>().join("\n");
     format!(
         "extends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\nimport \"@k8s/target.pkl\" as cluster\n{imports}\n\
          forma {{\n  new formae.Stack {{ label = \"s\" }}\n  \
@@ -98,7 +98,7 @@ fn a_clusters_custom_resources_get_classes_and_no_edited_file_is_overwritten() {
     crate::common::wait_for("the CRD's document", || {
         cluster
             .kubectl(&["get", "--raw", "/openapi/v3/apis/added.example/v1"])
-            .is_ok_and(|it| it.contains("Gauge"))
+            .is_ok_and(|document| document.contains("Gauge"))
     });
     run(&home, "project init . --include k8s").ok();
     let add = "schema add k8s --groups added.*";

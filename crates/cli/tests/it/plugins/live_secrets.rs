@@ -53,7 +53,8 @@ fn words(ran: &Ran) -> String {
 
 /// Asserts that neither secret nor its checksum is in the text or, if given, in the state.
 fn assert_hidden(shown: &str, stored: Option<&Home>) {
-    static SUMS: LazyLock<[String; 2]> = LazyLock::new(|| [NEW, OLD].map(|it| sha256_hex(it.as_bytes())));
+    static SUMS: LazyLock<[String; 2]> =
+        LazyLock::new(|| [NEW, OLD].map(|secret| sha256_hex(secret.as_bytes())));
     let canaries = [NEW, OLD, SUMS[0].as_str(), SUMS[1].as_str()];
     assert_eq!(canary::found(&canaries, shown.as_bytes()), Vec::<&str>::new(), "{shown}");
     if let Some(home) = stored {
@@ -76,7 +77,7 @@ new fs.File { label = "linked"; path = "linked"; content = same.res.sha256; form
     shown += &run(&home, "apply --yes").ok().shown();
     shown += &run(&home, "plan --detailed-exitcode").ok().shown();
     shown += &run(&home, "state show same --json").ok().shown();
-    assert_eq!(["same", "other", "marked"].map(|it| read(&home, it)), [NEW; 3]);
+    assert_eq!(["same", "other", "marked"].map(|name| read(&home, name)), [NEW; 3]);
     assert_eq!(read(&home, "linked"), sha256_hex(NEW.as_bytes()));
     assert_hidden(&shown, Some(&home));
 }

@@ -87,7 +87,7 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
     life.write("names.txt", "b c");
     assert!(life.run(0, "apply --plan saved --yes").contains(r#"content = "b c""#));
     life.write("names.txt", "d");
-    assert_eq!(["a.out", "c.out", "d.out"].map(|it| life.read(it).is_some()), [false, true, false]);
+    assert_eq!(["a.out", "c.out", "d.out"].map(|name| life.read(name).is_some()), [false, true, false]);
     assert!(life.run(0, "eval main.pkl").contains("d.out"));
 
     life.edit(r#"content = "plain""#, "content = key.content");
@@ -121,7 +121,7 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
     assert!(refusal.contains("lookup-failed") && refusal.contains("main.pkl:12"), "{refusal}");
     assert!(life.run(0, "destroy --yes").contains("were looked up by `reader`"));
     life.run(0, "destroy reader.pkl --yes");
-    assert_eq!(["b.out", "c.out", "list.out"].map(|it| life.read(it)), [None, None, None]);
+    assert_eq!(["b.out", "c.out", "list.out"].map(|name| life.read(name)), [None, None, None]);
     insta::assert_snapshot!(story);
 }
 
@@ -129,11 +129,14 @@ fn loops_use_looked_up_values_from_the_first_apply_to_the_destroy() {
 fn lines_of_code(directory: &Path, extension: &str) -> usize {
     let count = |entry: std::io::Result<fs::DirEntry>| {
         let path = entry.expect("an entry").path();
-        if path.is_dir() && !path.file_name().is_some_and(|it| it.to_string_lossy().starts_with('.')) {
+        if path.is_dir() && !path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.')) {
             return lines_of_code(&path, extension);
         }
-        let text =
-            fs::read_to_string(&path).ok().filter(|_| path.extension().is_some_and(|it| it == extension));
+        let text = if path.extension().is_some_and(|found| found == extension) {
+            fs::read_to_string(&path).ok()
+        } else {
+            None
+        };
         let is_code = |line: &&str| !(line.is_empty() || line.starts_with('#') || line.starts_with("//"));
         text.unwrap_or_default().lines().map(str::trim).filter(is_code).count()
     };

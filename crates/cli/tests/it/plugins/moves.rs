@@ -25,7 +25,7 @@ impl Site {
     /// Writes the forma. The first stack and the first target are the defaults.
     fn declare(&self, stacks: &[&str], targets: &[(&str, &str)], resources: &[&str]) {
         let mut lines: Vec<String> =
-            stacks.iter().map(|it| format!("new formae.Stack {{ label = {it:?} }}")).collect();
+            stacks.iter().map(|stack| format!("new formae.Stack {{ label = {stack:?} }}")).collect();
         for (label, directory) in targets {
             let root = self.home.path().join(directory).display().to_string();
             lines.push(format!(

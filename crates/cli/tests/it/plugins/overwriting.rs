@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 fn sizes(cloud: &FakeCloud) -> Value {
     let objects = cloud.snapshot().objects;
-    let size = |it: &serde_json::Map<String, Value>| {
-        (it["name"].as_str().expect("a name").to_owned(), it["size"].clone())
+    let size = |properties: &serde_json::Map<String, Value>| {
+        (properties["name"].as_str().expect("a name").to_owned(), properties["size"].clone())
     };
-    objects.values().map(|it| size(&it.properties)).collect()
+    objects.values().map(|object| size(&object.properties)).collect()
 }
 
 #[test]
@@ -21,7 +21,7 @@ fn drift_is_overwritten_or_left_out_resource_by_resource() {
         forma(&[bucket("one", "size = 1"), bucket("two", "size = 1"), bucket("old", "")].concat()),
     );
     apply(&home, &[]).ok();
-    for (id, _) in cloud.snapshot().objects.iter().filter(|(_, it)| it.properties["name"] != "old") {
+    for (id, _) in cloud.snapshot().objects.iter().filter(|(_, object)| object.properties["name"] != "old") {
         cloud.edit(id, |properties| drop(properties.insert("size".into(), json!(7))));
     }
     home.write("main.pkl", forma(&(bucket("one", "size = 1") + &bucket("two", "size = 1"))));

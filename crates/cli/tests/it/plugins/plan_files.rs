@@ -95,7 +95,8 @@ fn what_is_drawn_by_chance_is_the_plan_s_and_stands_nowhere_in_clear() {
     let [password] = &*passwords else { panic!("{passwords:?}") };
     assert_eq!(password.len(), 24);
     assert!(!first.contains(password.as_str()) && !file(&home).contains(password.as_str()));
-    let left: Vec<_> = fs::read_dir(home.path()).expect("there").flatten().map(|it| it.file_name()).collect();
+    let left: Vec<_> =
+        fs::read_dir(home.path()).expect("there").flatten().map(|entry| entry.file_name()).collect();
     assert!(
         !left.iter().any(|name| name.to_string_lossy().starts_with(formwork_files::DRAFT_PREFIX)),
         "{left:?}"
@@ -157,14 +158,17 @@ fn a_plan_that_was_edited_or_damaged_is_refused() {
         document.to_string()
     };
     edits.push(("a value", whole.replacen("\"one\"", "\"two\"", 1)));
-    edits.push(("force", edit(&|it| it["force"] = json!(true))));
-    edits.push(("hash", edit(&|it| it["plan_hash"] = json!("0".repeat(64)))));
-    edits.push(("a member more", edit(&|it| it["more"] = json!(1))));
-    edits.push(("no steps", edit(&|it| it["plan"]["steps"] = json!([]))));
-    edits.push(("no secrets", edit(&|it| it["sealed_secrets"] = json!([]))));
-    edits.push(("no rest", edit(&|it| it["sealed_rest"] = json!(null))));
-    edits.push(("another's secret", edit(&|it| it["sealed_secrets"][0][1] = it["sealed_rest"].clone())));
-    edits.push(("a newer version", edit(&|it| it["formwork_plan"] = json!(2))));
+    edits.push(("force", edit(&|saved| saved["force"] = json!(true))));
+    edits.push(("hash", edit(&|saved| saved["plan_hash"] = json!("0".repeat(64)))));
+    edits.push(("a member more", edit(&|saved| saved["more"] = json!(1))));
+    edits.push(("no steps", edit(&|saved| saved["plan"]["steps"] = json!([]))));
+    edits.push(("no secrets", edit(&|saved| saved["sealed_secrets"] = json!([]))));
+    edits.push(("no rest", edit(&|saved| saved["sealed_rest"] = json!(null))));
+    edits.push((
+        "another's secret",
+        edit(&|saved| saved["sealed_secrets"][0][1] = saved["sealed_rest"].clone()),
+    ));
+    edits.push(("a newer version", edit(&|saved| saved["formwork_plan"] = json!(2))));
     for (what, text) in edits {
         home.write("the.plan", text);
         let refused = carry_out(&home).exits(1);

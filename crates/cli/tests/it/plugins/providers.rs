@@ -256,7 +256,10 @@ fn a_template_uses_a_provider_that_gets_only_its_variables() {
         machine.run_with("create-formation --name names --template-path names.yaml", &variables).ok();
     assert_eq!(created.json()["outputs"]["name"].as_str().map(|name| name.split('_').count()), Some(7));
     let seen = machine.read("seen");
-    assert!(["RANDOM_A=1", "EXTRA_B=2", "HTTPS_PROXY="].iter().all(|it| seen.contains(it)), "{seen}");
+    assert!(
+        ["RANDOM_A=1", "EXTRA_B=2", "HTTPS_PROXY="].iter().all(|variable| seen.contains(variable)),
+        "{seen}"
+    );
     assert!(!seen.contains("canary") && !seen.contains("JWT_SECRET"), "{seen}");
     machine.fails("provider remove random", "1 TFRANDOM::Integer::Integer");
     assert!(machine.run("formation-schema").ok().stdout.contains("TFRANDOM::Pet::Pet"));

@@ -342,7 +342,7 @@ fn what_was_found_is_adopted_by_declaring_it_where_it_is() {
     let discover = || world.home.json(&["discover", "--output-consumer", "machine"]);
     let seen = discover();
     let all = seen["found"].as_array().expect("a list");
-    let ids: Vec<&str> = all.iter().filter_map(|it| it["NativeID"].as_str()).collect();
+    let ids: Vec<&str> = all.iter().filter_map(|object| object["NativeID"].as_str()).collect();
     assert!(ids.contains(&found.as_str()) && ids.contains(&elsewhere.as_str()), "{seen:#}");
 
     let declared = |label: &str, name: &str, value: &str, target: &str| {

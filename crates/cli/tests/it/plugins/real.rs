@@ -134,7 +134,9 @@ fn a_formation_of_two_plugins_is_deployed_changed_replaced_and_deleted() {
     assert_eq!(ask(server, "real_shop", schemas), "0", "what was made by the failed change is gone");
 
     home.run(&["delete-formation", "--formation-id", &id]).ok();
-    assert!(fs::read_dir(&root).expect("there").all(|it| it.expect("there").file_name() == ".formwork"));
+    assert!(
+        fs::read_dir(&root).expect("there").all(|entry| entry.expect("there").file_name() == ".formwork")
+    );
     let left = "SELECT count(*)::text FROM pg_database WHERE datname = 'real_shop'";
     assert_eq!(ask(server, "postgres", left), "0");
 }

@@ -25,7 +25,7 @@ fn a_rule_is_tested_on_the_past_and_then_stops_plans_from_the_project_and_from_t
     assert!(tested.starts_with("small: would have stopped 1 of 1 operation\n"), "{tested}");
 
     let source = forma(&(first + &bucket("two", "\n    size = 7\n")));
-    let line = source.lines().position(|it| it.contains("size = 7")).expect("it is there") + 1;
+    let line = source.lines().position(|line| line.contains("size = 7")).expect("it is there") + 1;
     home.write("main.pkl", source);
     let is_stopped = |command: &str, origin: &str| {
         let stderr = run(&home, command).exits(1).stderr;

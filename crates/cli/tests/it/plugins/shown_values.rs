@@ -82,9 +82,14 @@ new fs.File {{ label = "hidden"; path = "h"; secretContent = formae.value(formae
     assert!(!machine.stdout.contains("canary"), "{}", machine.stdout);
     let machine = machine.json();
     let changes = machine["plan"]["changes"].as_array().expect("changes");
-    let properties = &changes.iter().find(|it| it["logical_id"] == "b").expect("it is planned")["properties"];
-    let content =
-        properties.as_array().expect("a list").iter().find(|it| it["name"] == "content").expect("it is set");
+    let properties =
+        &changes.iter().find(|change| change["logical_id"] == "b").expect("it is planned")["properties"];
+    let content = properties
+        .as_array()
+        .expect("a list")
+        .iter()
+        .find(|property| property["name"] == "content")
+        .expect("it is set");
     assert_eq!(content["after"], json!({ "$unknown": ["s/a.path"] }));
     assert_eq!(
         content["partial_texts"],

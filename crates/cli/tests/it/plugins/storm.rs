@@ -83,11 +83,12 @@ fn inventory_is_true(world: &World) -> bool {
     let listed = inventory(&world.home, "resources");
     let listed = listed.as_array().expect("a list");
     let known: BTreeSet<_> =
-        listed.iter().map(|it| (it["NativeID"].as_str(), it["Managed"] == false)).collect();
+        listed.iter().map(|resource| (resource["NativeID"].as_str(), resource["Managed"] == false)).collect();
     let mut cloud = world.cloud("a");
     let objects = cloud.look().expect("it can be read").0.objects.iter();
-    let there =
-        objects.map(|(id, it)| (Some(id.as_str()), text(&json!(it.properties), "name").starts_with("stray")));
+    let there = objects.map(|(id, object)| {
+        (Some(id.as_str()), text(&json!(object.properties), "name").starts_with("stray"))
+    });
     listed.len() == known.len() && known == there.collect()
 }
 

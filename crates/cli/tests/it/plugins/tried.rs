@@ -32,7 +32,8 @@ fn broken(report: &Value) -> BTreeSet<String> {
     let contracts = report["contracts"].as_array().expect("a list").iter();
     let scenarios = report["scenarios"].as_array().expect("a list").iter();
     let phases = scenarios.flat_map(|scenario| scenario["phases"].as_array().expect("a list"));
-    let names = contracts.map(|it| (it, "contract")).chain(phases.map(|it| (it, "phase")));
+    let names =
+        contracts.map(|finding| (finding, "contract")).chain(phases.map(|finding| (finding, "phase")));
     names
         .filter(|(finding, _)| finding["verdict"] == "broken")
         .map(|(finding, key)| finding[key].as_str().expect("a name").to_owned())
@@ -41,14 +42,18 @@ fn broken(report: &Value) -> BTreeSet<String> {
 
 /// The types of which at least one contract was kept.
 fn tried(report: &Value) -> BTreeSet<&str> {
-    let kept = report["contracts"].as_array().expect("a list").iter().filter(|it| it["verdict"] == "kept");
+    let kept =
+        report["contracts"].as_array().expect("a list").iter().filter(|finding| finding["verdict"] == "kept");
     kept.map(|finding| finding["type"].as_str().expect("a type")).collect()
 }
 
 /// A report's verdicts on a contract, by type.
 fn verdicts<'r>(report: &'r Value, contract: &str) -> Vec<(&'r str, &'r str)> {
-    let found =
-        report["contracts"].as_array().expect("a list").iter().filter(|it| it["contract"] == contract);
+    let found = report["contracts"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .filter(|finding| finding["contract"] == contract);
     let text = |value: &'r Value| value.as_str().expect("a text");
     found.map(|finding| (text(&finding["type"]), text(&finding["verdict"]))).collect()
 }

@@ -174,7 +174,7 @@ fn what_is_discovered_is_in_the_inventory_until_a_filter_of_the_operator_matches
             "--output-consumer",
             "machine",
         ]);
-        let told = |it: &Value| format!("{}/{}", text(it, "Stack"), text(it, "Label"));
+        let told = |resource: &Value| format!("{}/{}", text(resource, "Stack"), text(resource, "Label"));
         found.as_array().expect("a list").iter().map(told).collect::<Vec<_>>()
     };
     assert_eq!(unmanaged(json!({})), ["$unmanaged/stray", "$unmanaged/system"]);

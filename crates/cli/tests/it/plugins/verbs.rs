@@ -49,7 +49,8 @@ fn a_var_file_has_any_of_five_formats_and_flags_win_over_it() {
     let size = |flags: &str| {
         let planned = run(&home, &format!("plan {flags} --output-consumer machine")).ok().json();
         let mut changes = planned["plan"]["changes"].as_array().expect("changes").iter();
-        changes.find(|it| it["logical_id"] == "one").expect("the bucket")["diff"]["desired"]["size"].clone()
+        changes.find(|change| change["logical_id"] == "one").expect("the bucket")["diff"]["desired"]["size"]
+            .clone()
     };
     for (file, content, expected) in [
         ("prod.pkl", "size = 1 + 1", 2),

@@ -38,7 +38,11 @@ impl Receiver {
             assert_eq!(canary::found(&[PASSWORD, TOKEN], body), [""; 0]);
             let export = ExportTraceServiceRequest::decode(&body[..]).expect("OTLP");
             spans.extend(
-                export.resource_spans.into_iter().flat_map(|it| it.scope_spans).flat_map(|it| it.spans),
+                export
+                    .resource_spans
+                    .into_iter()
+                    .flat_map(|resource| resource.scope_spans)
+                    .flat_map(|scope| scope.spans),
             );
         }
         spans
@@ -50,7 +54,7 @@ fn path(spans: &[Span], span: &Span) -> Option<String> {
     if hex(&span.parent_span_id) == PARENT {
         return Some(span.name.clone());
     }
-    let parent = spans.iter().find(|it| it.span_id == span.parent_span_id)?;
+    let parent = spans.iter().find(|other| other.span_id == span.parent_span_id)?;
     Some(format!("{} > {}", path(spans, parent)?, span.name))
 }
 
@@ -72,7 +76,7 @@ fn assert_one_trace(world: &World, receiver: &Receiver, more: &[(&str, &str)]) {
     assert!(spans.iter().all(|span| hex(&span.trace_id) == TRACE), "{spans:#?}");
     let calls = spans.iter().filter(|span| path(&spans, span).as_deref() == Some(call));
     let mut failed: Vec<bool> =
-        calls.map(|span| span.status.as_ref().is_some_and(|it| it.code == 2)).collect();
+        calls.map(|span| span.status.as_ref().is_some_and(|status| status.code == 2)).collect();
     failed.sort_unstable();
     assert_eq!(
         failed,

@@ -202,7 +202,7 @@ impl Repository {
                         && fits(&body["description"], 140)
                         && fits(&body["context"], 255)
                         && is_link(&body["target_url"]);
-                let Some(statuses) = self.statuses.get_mut(*commit).filter(|_| is_valid) else {
+                let (true, Some(statuses)) = (is_valid, self.statuses.get_mut(*commit)) else {
                     return Some(refusal(422, "Validation Failed"));
                 };
                 statuses.push(body.clone());

@@ -57,7 +57,7 @@ fn a_file_is_not_lost_by_a_rename_another_directory_or_a_safeguard_that_is_not_a
     let sub = life.0.directory().join("sub");
     fs::create_dir(&sub).expect("created");
     let ran = life.0.command("destroy --yes ../main.pkl").current_dir(sub).output().expect("it runs");
-    let said = [ran.stdout, ran.stderr].map(|it| String::from_utf8_lossy(&it).into_owned()).concat();
+    let said = [ran.stdout, ran.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat();
     assert!(!ran.status.success() && said.contains("the relative path of `local_file.f`"), "{said}");
 
     update(&life, &FILE.replace(r#""local_file" "f""#, r#""local_file" "g""#));

@@ -16,7 +16,7 @@ use std::path::PathBuf;
 const TOKEN: &str = "canary-token";
 
 fn seeds() -> impl Iterator<Item = u64> {
-    let number = |name| std::env::var(name).ok().and_then(|it| it.parse().ok()).unwrap_or(1);
+    let number = |name| std::env::var(name).ok().and_then(|value| value.parse().ok()).unwrap_or(1);
     let first: u64 = number("FORMWORK_SEED");
     (first..first + number("FORMWORK_WORLDS")).inspect(|seed| eprintln!("FORMWORK_SEED={seed}"))
 }
@@ -51,8 +51,8 @@ fn extract(home: &Home, arguments: &[&str]) -> Vec<String> {
         home.json(&[&["extract", "--secrets", "keep", "--output-consumer", "machine"], arguments].concat());
     assert!(!written.to_string().contains("canary"), "{written:#}");
     let reports = written["reports"].as_array().expect("reports");
-    assert!(reports.iter().all(|it| it["loss"] == "secret"), "{reports:#?}");
-    reports.iter().filter_map(|it| Some(it["property"].as_str()?.to_owned())).collect()
+    assert!(reports.iter().all(|report| report["loss"] == "secret"), "{reports:#?}");
+    reports.iter().filter_map(|report| Some(report["property"].as_str()?.to_owned())).collect()
 }
 
 /// Checks that the applied resources, extracted into one file or several, plan no changes.
@@ -63,7 +63,7 @@ fn applied_comes_back(home: &Home, seed: u64) {
 }
 
 /// Checks that a target's unmanaged objects are discovered, extracted and adopted without changing `state`.
-fn found_comes_back(home: &Home, seed: u64, (module, config): (&str, &str), state: impl Fn() -> String) {
+fn found_comes_back(home: &Home, seed: u64, module: &str, config: &str, state: impl Fn() -> String) {
     let forma = format!(
         "amends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\nimport \"{module}\" as place\n\
          forma {{ new formae.Target {{ label = \"here\"; config = new place.Config {{ {config} }} }} }}"
@@ -122,7 +122,7 @@ fn random_objects_of_the_fake_cloud_come_back() {
         let (home, root) = home("fake-cloud");
         worlds::fill_cloud(&mut Chance::new(seed), &root);
         let config = format!("directory = \"{}\"; token = \"{TOKEN}\"", root.display());
-        found_comes_back(&home, seed, ("@fake-cloud/target.pkl", &config), || worlds::cloud(&root));
+        found_comes_back(&home, seed, "@fake-cloud/target.pkl", &config, || worlds::cloud(&root));
     }
 }
 
@@ -132,7 +132,7 @@ fn random_files_come_back() {
         let (home, root) = home("local");
         worlds::fill_directory(&mut Chance::new(seed), &root);
         let config = format!("root = \"{}\"", root.display());
-        found_comes_back(&home, seed, ("@local/target.pkl", &config), || worlds::directory(&root));
+        found_comes_back(&home, seed, "@local/target.pkl", &config, || worlds::directory(&root));
     }
 }
 
@@ -146,6 +146,6 @@ fn random_databases_come_back() {
         let (home, _) = home("postgres");
         worlds::fill_server(&mut Chance::new(seed), &server);
         let config = format!("host = \"{}\"; user = \"postgres\"", server.directory().display());
-        found_comes_back(&home, seed, ("@postgres/postgres.pkl", &config), || worlds::server(&server));
+        found_comes_back(&home, seed, "@postgres/postgres.pkl", &config, || worlds::server(&server));
     }
 }

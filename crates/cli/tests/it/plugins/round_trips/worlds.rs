@@ -54,7 +54,8 @@ pub(super) fn fill_cloud(chance: &mut Chance, root: &Path) {
         cloud.insert(type_name, properties).expect("inserted")
     };
     for number in 0..2 + chance.below(3) {
-        let tags: Value = some(chance, |it, at| json!({ "key": name(it, at), "value": text(it) }));
+        let tags: Value =
+            some(chance, |chance, at| json!({ "key": name(chance, at), "value": text(chance) }));
         let whole = json!({ "name": word(chance), "value": text(chance), "tier": "gold", "tags": tags });
         let whole = insert(chance, RESOURCE, whole);
         for within in 0..chance.below(3) {
@@ -62,8 +63,10 @@ pub(super) fn fill_cloud(chance: &mut Chance, root: &Path) {
             let child = insert(chance, CHILD, child);
             insert(chance, GRAND_CHILD, json!({ "name": "alike", "childId": child, "tags": tags }));
         }
-        let labels: Value = some(chance, |it, _| (format!("{}.{}", word(it), word(it)), text(it)));
-        let rules: Value = some(chance, |it, at| json!({ "id": name(it, at), "ports": [it.below(9), -1] }));
+        let labels: Value =
+            some(chance, |chance, _| (format!("{}.{}", word(chance), word(chance)), text(chance)));
+        let rules: Value =
+            some(chance, |chance, at| json!({ "id": name(chance, at), "ports": [chance.below(9), -1] }));
         let service = json!({
             "name": word(chance), "settings": { "size": chance.below(9), "labels": labels }, "rules": rules,
             "zones": some::<_, Value>(chance, name), "policy": { word(chance): data(chance, 3) },
@@ -76,8 +79,9 @@ pub(super) fn fill_cloud(chance: &mut Chance, root: &Path) {
 pub(super) fn cloud(root: &Path) -> String {
     let mut cloud = Cloud::open(root).expect("it can be opened");
     let events = cloud.look().expect("it can be read").1.iter().map(|line| &line.event);
-    let writes = events
-        .filter(|it| matches!(it, Event::Created { .. } | Event::Updated { .. } | Event::Deleted { .. }));
+    let writes = events.filter(|event| {
+        matches!(event, Event::Created { .. } | Event::Updated { .. } | Event::Deleted { .. })
+    });
     format!("{} writes", writes.count())
 }
 
@@ -149,7 +153,7 @@ pub(super) fn fill_server(chance: &mut Chance, server: &TestPostgres) {
     for number in 0..=chance.below(3) {
         let table = format!("{schema}.{}", identifier(chance, number));
         let columns: String =
-            some(chance, |it, at| format!(", {} {}", identifier(it, at), one_of(it, &types)));
+            some(chance, |chance, at| format!(", {} {}", identifier(chance, at), one_of(chance, &types)));
         statements.push(format!("CREATE TABLE {table} (id bigint PRIMARY KEY{columns})"));
         optional.extend([
             format!("ALTER TABLE {table} ADD note text DEFAULT {} CHECK (note <> '')", literal(chance)),
@@ -161,7 +165,11 @@ pub(super) fn fill_server(chance: &mut Chance, server: &TestPostgres) {
             format!("CREATE PUBLICATION {} FOR TABLE {table}", identifier(chance, number)),
         ]);
     }
-    statements.extend(optional.into_iter().filter(|_| chance.happens(500)));
+    for statement in optional {
+        if chance.happens(500) {
+            statements.push(statement);
+        }
+    }
     server.execute("shop", &statements.join(";\n"));
 }
 
@@ -181,6 +189,7 @@ pub(super) fn server(server: &TestPostgres) -> String {
         "description",
         "shdescription",
     ];
-    let sums = catalogs.map(|it| format!("'{it}', (SELECT sum(xmin::text::bigint) FROM pg_{it})"));
+    let sums =
+        catalogs.map(|catalog| format!("'{catalog}', (SELECT sum(xmin::text::bigint) FROM pg_{catalog})"));
     server.ask("shop", &format!("SELECT concat_ws(' ', {})", sums.join(", ")))
 }

@@ -62,9 +62,10 @@ impl Applied {
     fn changes(&self) -> Vec<String> {
         let plan = self.run("apply site/main.pkl --simulate --output-consumer machine").ok().json();
         let changes = plan["plan"]["changes"].as_array().expect("changes").iter();
-        let named =
-            |it: &Value| ["action", "logical_id"].map(|key| it[key].as_str().expect("text")).join(" ");
-        changes.filter(|it| it["action"] != "no-op").map(named).collect()
+        let named = |change: &Value| {
+            ["action", "logical_id"].map(|key| change[key].as_str().expect("text")).join(" ")
+        };
+        changes.filter(|change| change["action"] != "no-op").map(named).collect()
     }
 
     fn assert_stores_no_secret(&self) {
@@ -202,7 +203,7 @@ fn an_object_that_opentofu_never_destroys_outlives_a_destroy() {
     applied.home.write("site/main.pkl", code);
     applied.run(IMPORT).ok();
     applied.run("destroy site/main.pkl --yes").ok();
-    assert_eq!(["tf/0.txt", "tf/1.txt"].map(|it| applied.home.path().join(it).exists()), [true, false]);
+    assert_eq!(["tf/0.txt", "tf/1.txt"].map(|file| applied.home.path().join(file).exists()), [true, false]);
 }
 
 #[test]

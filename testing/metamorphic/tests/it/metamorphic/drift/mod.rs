@@ -11,7 +11,9 @@ fn all_drift_is_seen_none_is_invented_and_absorbing_leaves_nothing_to_do() {
     let count = number("FORMWORK_DRIFTS").unwrap_or(USUAL);
     let stage = Stage::set(life).expect("a stage");
     let mut tally = Tally::default();
-    let broken = |seed| drift_sequence(&stage, seed, &mut tally).err().map(|it| format!("seed {seed}: {it}"));
+    let broken = |seed| {
+        drift_sequence(&stage, seed, &mut tally).err().map(|violation| format!("seed {seed}: {violation}"))
+    };
     let broken: Vec<String> = (first..first + count).filter_map(broken).take(ENOUGH).collect();
     assert!(broken.is_empty(), "{}", broken.join("\n"));
     println!("{count} sequences: {tally:?}");
