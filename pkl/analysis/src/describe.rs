@@ -94,7 +94,7 @@ fn declaration_at(resolver: &Resolver<'_>, module: &Rc<Module>, offset: u32) -> 
     let declaration = match (node, role) {
         (_, Role::Parameter(at)) => Declaration::new(module, DeclarationKind::Parameter(node, at)),
         (Node::Type(id), Role::Part(at)) => {
-            let TypeKind::DeclarationKind { name, .. } = ast[id].kind else { return None };
+            let TypeKind::Declared { name, .. } = ast[id].kind else { return None };
             resolver.type_named(module, &ast[name][..=at])?
         }
         (Node::Expr(id), _) => resolver.referent(module, id)?,

@@ -210,7 +210,7 @@ impl Module {
         let within = |&node: &Node| {
             let parts = match node {
                 Node::Type(id) => match ast[id].kind {
-                    TypeKind::DeclarationKind { name, .. } => &ast[name],
+                    TypeKind::Declared { name, .. } => &ast[name],
                     _ => &[][..],
                 },
                 _ => &[][..],

@@ -176,9 +176,7 @@ fn expression_children(ast: &Ast, kind: ExprKind) -> Vec<Node> {
 fn type_children(ast: &Ast, kind: TypeKind) -> Vec<Node> {
     let all = |list: List<TypeId>| ast[list].iter().copied().map(Node::Type);
     match kind {
-        TypeKind::DeclarationKind { args: list, .. } | TypeKind::Union { members: list, .. } => {
-            all(list).collect()
-        }
+        TypeKind::Declared { args: list, .. } | TypeKind::Union { members: list, .. } => all(list).collect(),
         TypeKind::Nullable(inner) | TypeKind::Parenthesized(inner) => vec![Node::Type(inner)],
         TypeKind::Constrained { base, constraints } => {
             ast[constraints].iter().copied().map(Node::Expr).chain([Node::Type(base)]).collect()

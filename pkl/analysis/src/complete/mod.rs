@@ -178,7 +178,7 @@ impl<'a> CompletionContext<'a> {
         let parent = module.parent(found.node);
         let items = match (found.node, found.role, parent) {
             (Node::Type(id), Role::Part(at), _) => {
-                let TypeKind::DeclarationKind { name, .. } = ast[id].kind else { return (Vec::new(), false) };
+                let TypeKind::Declared { name, .. } = ast[id].kind else { return (Vec::new(), false) };
                 return self.types(&ast[name][..at], self.instantiation(found.node).as_ref());
             }
             (Node::Property(_), Role::Own, Some(holder))

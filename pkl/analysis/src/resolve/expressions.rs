@@ -117,7 +117,7 @@ fn infer(module: &Module, pattern: TypeId, actual: &Type, bindings: &mut [(Strin
         (TypeKind::Nullable(inner) | TypeKind::Parenthesized(inner), _) => {
             infer(module, inner, actual, bindings);
         }
-        (TypeKind::DeclarationKind { name, args }, _) => {
+        (TypeKind::Declared { name, args }, _) => {
             let name = ast[name].last().map_or("", |part| module.word(part.span));
             if let Some((_, bound)) =
                 bindings.iter_mut().find(|(parameter, bound)| parameter == name && !bound.is_known())

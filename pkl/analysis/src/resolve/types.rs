@@ -38,7 +38,7 @@ impl Resolver<'_> {
                     Type::Union(all(members), default.map(|at| at as usize))
                 }
                 TypeKind::Function { params, result } => Type::Function(all(params), one(result).into()),
-                TypeKind::DeclarationKind { name, args } => {
+                TypeKind::Declared { name, args } => {
                     if let [only] = &ast[name]
                         && let Some((_, bound)) =
                             bindings.iter().find(|(parameter, _)| parameter == module.word(only.span))
