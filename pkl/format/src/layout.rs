@@ -43,7 +43,7 @@ pub(crate) enum Piece<'s> {
     Dedent,
     /// From here on width doesn't count: inside of a string.
     WidthOff,
-    /// Ends what `WidthOff` began.
+    /// Makes width count again after `WidthOff`.
     WidthOn,
 }
 
@@ -93,7 +93,7 @@ fn groups_that_must_break(pieces: &[Piece<'_>]) -> Vec<bool> {
 struct Printer<'p, 's> {
     pieces: &'p [Piece<'s>],
     must_break: Vec<bool>,
-    /// Whether each open group is broken, innermost last. All there is counts as a broken group.
+    /// Whether each open group is broken, innermost last. The whole file counts as a broken group.
     groups: Vec<bool>,
     out: String,
     column: usize,

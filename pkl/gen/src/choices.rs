@@ -9,7 +9,7 @@ use std::ops::Range;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// Where choices come from; it records those that were made.
+/// A source of choices, which records those that it has made.
 #[derive(Debug)]
 pub struct Choices {
     source: Source,
@@ -59,7 +59,7 @@ impl Choices {
         self.spans.push(begin..self.made.len());
     }
 
-    /// A number below `count`, which is at least 1. What is simplest must be 0.
+    /// A number below `count`, which is at least 1. Callers must map 0 to the simplest option.
     pub fn below(&mut self, count: usize) -> usize {
         let count = u32::try_from(count).unwrap_or(u32::MAX).max(1);
         let choice = match &mut self.source {

@@ -1,7 +1,7 @@
-//! Random well-formed Pkl programs, and the comparison of what two evaluators make of them.
+//! Differential testing: generates random well-formed Pkl programs, and compares two evaluators' outputs for them.
 //!
-//! A [`program`] is made of [`Choices`]; a [`Subject`] gives [`Answer`]s to many at once. [`search`] looks
-//! for programs that two subjects answer differently and makes them as simple as it can.
+//! A [`program`] is made of [`Choices`]. An [`Implementation`] evaluates many at once, each to a [`ProgramOutput`].
+//! [`search`] looks for programs on which two implementations differ, and shrinks them.
 
 mod answer;
 mod choices;
@@ -15,11 +15,11 @@ mod shrink;
 #[cfg(test)]
 mod tests;
 
-pub use answer::{Answer, Subject, difference};
+pub use answer::{Implementation, ProgramOutput, difference};
 pub use choices::Choices;
 pub use generate::{Program, program};
 #[cfg(feature = "mutants")]
-pub use mutants::{Hunted, hunt};
+pub use mutants::{MutantResult, find_mutants};
 pub use ours::Ours;
-pub use search::{Finding, Found, Search, search};
+pub use search::{Finding, Search, SearchResult, search};
 pub use shrink::shrink;

@@ -4,8 +4,8 @@
 //! [--programs N]`, with the feature `mutants`: whether programs find deliberate bugs of the evaluator.
 
 use pkl_corpus::Oracle;
-use pkl_gen::{Answer, Subject};
 use pkl_gen::{Choices, Ours, Program, Search, program, search};
+use pkl_gen::{Implementation, ProgramOutput};
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
@@ -71,7 +71,7 @@ fn stats(options: &Search) -> ExitCode {
     for seeds in seeds.chunks(100) {
         let programs: Vec<Program> = seeds.iter().map(|seed| program(&mut Choices::random(*seed))).collect();
         for (seed, answer) in seeds.iter().zip(oracle.answers(&programs)) {
-            let Answer::Text(text) = answer else {
+            let ProgramOutput::Text(text) = answer else {
                 silent += 1;
                 continue;
             };
@@ -102,7 +102,7 @@ const MUTANTS: usize = 36;
 #[cfg(feature = "mutants")]
 fn mutants(options: &Search) -> ExitCode {
     let Some(oracle) = oracle() else { return ExitCode::FAILURE };
-    let hunted = pkl_gen::hunt(options.programs, &oracle, &Ours::quiet(), &|hunted| {
+    let hunted = pkl_gen::find_mutants(options.programs, &oracle, &Ours::quiet(), &|hunted| {
         println!("{:?}: seed {}", hunted.mutant, hunted.seed.unwrap_or_default());
     });
     let alive: Vec<_> = hunted.iter().filter(|hunted| hunted.seed.is_none()).collect();

@@ -1,6 +1,6 @@
-//! Whether the programs find deliberate bugs of the evaluator.
+//! Mutation testing: checks that generated programs detect *mutants*, which are deliberate bugs in the evaluator.
 
-use crate::answer::{Answer, Subject, difference};
+use crate::answer::{Implementation, ProgramOutput, difference};
 use crate::choices::Choices;
 use crate::generate::{Program, program};
 use pkl_core::mutants::{Mutant, activate};
@@ -10,25 +10,30 @@ const BATCH: u64 = 100;
 
 /// A deliberate bug, and the first seed whose program finds it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Hunted {
+pub struct MutantResult {
     /// The bug.
     pub mutant: Mutant,
     /// The seed; none if no program found it.
     pub seed: Option<u64>,
 }
 
-/// Looks for each bug with up to so many programs, from seed 0 on; each is told when it is found.
+/// Looks for each bug with at most `programs` programs, from seed 0 on, and reports each as soon as it is found.
 ///
 /// A program on which `ours` doesn't agree with `official` even without a bug shows nothing.
-pub fn hunt(programs: u64, official: &dyn Subject, ours: &dyn Subject, tell: &dyn Fn(Hunted)) -> Vec<Hunted> {
-    let mut hunted: Vec<Hunted> =
-        Mutant::ALL.iter().map(|mutant| Hunted { mutant: *mutant, seed: None }).collect();
+pub fn find_mutants(
+    programs: u64,
+    official: &dyn Implementation,
+    ours: &dyn Implementation,
+    report: &dyn Fn(MutantResult),
+) -> Vec<MutantResult> {
+    let mut hunted: Vec<MutantResult> =
+        Mutant::ALL.iter().map(|mutant| MutantResult { mutant: *mutant, seed: None }).collect();
     let mut first = 0;
     while first < programs && hunted.iter().any(|hunted| hunted.seed.is_none()) {
         let seeds: Vec<u64> = (first..(first + BATCH).min(programs)).collect();
         let batch: Vec<Program> = seeds.iter().map(|seed| program(&mut Choices::random(*seed))).collect();
         activate(None);
-        let wanted: Vec<Answer> = official.answers(&batch);
+        let wanted: Vec<ProgramOutput> = official.answers(&batch);
         let plain = ours.answers(&batch);
         let agreed: Vec<usize> =
             (0..batch.len()).filter(|index| difference(&wanted[*index], &plain[*index]).is_none()).collect();
@@ -39,7 +44,7 @@ pub fn hunt(programs: u64, official: &dyn Subject, ours: &dyn Subject, tell: &dy
                 difference(&wanted[index], answers.first()?).map(|_| seeds[index])
             });
             if hunted.seed.is_some() {
-                tell(*hunted);
+                report(*hunted);
             }
         }
         first += BATCH;

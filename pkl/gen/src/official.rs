@@ -1,6 +1,6 @@
-//! The official binary as a subject: many programs in one process.
+//! Evaluates generated programs with the official Pkl binary, many in one process.
 
-use crate::answer::{Answer, FAILED, Subject};
+use crate::answer::{FAILED, Implementation, ProgramOutput};
 use crate::generate::Program;
 use pkl_corpus::Oracle;
 use std::fmt::Write as _;
@@ -9,13 +9,13 @@ use std::path::Path;
 /// Begins each program's part of the output of a batch.
 const MARK: &str = "@@@@";
 
-impl Subject for Oracle {
-    fn answers(&self, programs: &[Program]) -> Vec<Answer> {
+impl Implementation for Oracle {
+    fn answers(&self, programs: &[Program]) -> Vec<ProgramOutput> {
         match batch(self, programs) {
             Ok(answers) => answers,
             // One of them ended the process: halve until it is alone.
             Err(reason) if programs.len() <= 1 => {
-                programs.iter().map(|_| Answer::NoVerdict(reason.clone())).collect()
+                programs.iter().map(|_| ProgramOutput::NoVerdict(reason.clone())).collect()
             }
             Err(_) => {
                 let (first, second) = programs.split_at(programs.len() / 2);
@@ -27,7 +27,7 @@ impl Subject for Oracle {
     }
 }
 
-fn batch(oracle: &Oracle, programs: &[Program]) -> Result<Vec<Answer>, String> {
+fn batch(oracle: &Oracle, programs: &[Program]) -> Result<Vec<ProgramOutput>, String> {
     let directory = tempfile::tempdir().map_err(|error| error.to_string())?;
     write(directory.path(), programs).map_err(|error| error.to_string())?;
     let ran = oracle.evaluate_file(&directory.path().join("batch.pkl")).map_err(|error| error.to_string())?;
@@ -39,7 +39,7 @@ fn batch(oracle: &Oracle, programs: &[Program]) -> Result<Vec<Answer>, String> {
     }
     // A line ends after the mark; the first part of the output may itself begin with an empty line.
     let text = |part: &str| part.strip_prefix('\n').unwrap_or(part).trim_end_matches('\n').to_owned();
-    Ok(parts.into_iter().map(|part| Answer::Text(text(part))).collect())
+    Ok(parts.into_iter().map(|part| ProgramOutput::Text(text(part))).collect())
 }
 
 /// Writes the programs, and a module that evaluates each of them and survives their errors.

@@ -1,6 +1,6 @@
-//! Our evaluator as a subject.
+//! Evaluates generated programs with this project's evaluator, catching its panics.
 
-use crate::answer::{Answer, FAILED, Subject};
+use crate::answer::{FAILED, Implementation, ProgramOutput};
 use crate::generate::Program;
 use pkl_core::host::{ModuleReader, ReadError};
 use pkl_core::{Evaluator, Limits, ModuleSource};
@@ -9,14 +9,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// No program of ours takes longer.
+/// The time limit for one program.
 const TIME: Duration = Duration::from_secs(10);
 /// Bytes that a program's values may take.
 const MEMORY: usize = 256 << 20;
 
 /// The scheme of a program's modules.
 const SCHEME: &str = "generated";
-/// After so many programs an evaluator is made anew, since it keeps every module that it parsed.
+/// The evaluator is replaced after this many programs, since it keeps every module that it has parsed.
 const PROGRAMS: u64 = 500;
 
 /// Our evaluator.
@@ -24,15 +24,15 @@ const PROGRAMS: u64 = 500;
 pub struct Ours;
 
 impl Ours {
-    /// Our evaluator; from now on panics are answers, and are not told by the process.
+    /// Our evaluator. This also silences the process's panic hook, since panics are reported as outputs.
     pub fn quiet() -> Self {
         std::panic::set_hook(Box::new(|_| {}));
         Self
     }
 }
 
-impl Subject for Ours {
-    fn answers(&self, programs: &[Program]) -> Vec<Answer> {
+impl Implementation for Ours {
+    fn answers(&self, programs: &[Program]) -> Vec<ProgramOutput> {
         thread_local! {
             static WORKER: RefCell<Worker> = RefCell::new(Worker::new());
         }
@@ -59,7 +59,7 @@ impl Worker {
         }
     }
 
-    fn answer(&mut self, program: &Program) -> Answer {
+    fn answer(&mut self, program: &Program) -> ProgramOutput {
         if self.programs == PROGRAMS {
             *self = Self::new();
         }
@@ -67,13 +67,13 @@ impl Worker {
         program.clone_into(&mut self.current.lock().unwrap_or_else(PoisonError::into_inner));
         let module = ModuleSource::Uri(format!("{SCHEME}:/{}/main.pkl", self.programs));
         match catch_unwind(AssertUnwindSafe(|| self.evaluator.output_text(&module))) {
-            Ok(Ok(text)) => Answer::Text(text),
-            Ok(Err(error)) => Answer::Text(format!("{FAILED}{}", error.message.replace('\n', " "))),
+            Ok(Ok(text)) => ProgramOutput::Text(text),
+            Ok(Err(error)) => ProgramOutput::Text(format!("{FAILED}{}", error.message.replace('\n', " "))),
             Err(panic) => {
                 *self = Self::new();
                 let text = panic.downcast_ref::<String>().cloned();
                 let text = text.or(panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-                Answer::NoVerdict(format!("panicked: {}", text.unwrap_or_default()))
+                ProgramOutput::NoVerdict(format!("panicked: {}", text.unwrap_or_default()))
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Looking for programs that two evaluators don't agree on.
 
-use crate::answer::{Answer, Subject, difference};
+use crate::answer::{Implementation, ProgramOutput, difference};
 use crate::choices::Choices;
 use crate::generate::{Program, program};
 use crate::shrink::shrink;
@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// How many programs one process of the official binary gets.
 const BATCH: u64 = 100;
 
-/// What to look through.
+/// The options of a search.
 #[derive(Debug, Clone)]
 pub struct Search {
     /// The first seed.
@@ -26,35 +26,35 @@ pub struct Search {
     pub known: Vec<String>,
 }
 
-/// A program that two subjects don't agree on.
+/// A program on which two evaluators disagree.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Finding {
     /// The seed that it was found with.
     pub seed: u64,
     /// The program, as simple as it got.
     pub program: Program,
-    /// What differs.
+    /// A description of the difference.
     pub difference: String,
 }
 
-/// What a search came to.
+/// The result of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
+pub struct SearchResult {
     /// The programs that are answered differently, sorted by seed.
     pub findings: Vec<Finding>,
     /// How many programs the official evaluator had no answer to.
     pub silent: u64,
 }
 
-/// Looks for programs that `ours` answers otherwise than `official`, on all cores.
+/// Looks, on all cores, for programs whose output differs between `ours` and `official`.
 ///
-/// Of those that differ by the same error message only one is kept. Each is told as soon as it is there.
+/// Of those that differ by the same error message only one is kept. Each is reported as soon as it is found.
 pub fn search(
     search: &Search,
-    official: &dyn Subject,
-    ours: &dyn Subject,
-    tell: &(dyn Fn(&Finding) + Sync),
-) -> Found {
+    official: &dyn Implementation,
+    ours: &dyn Implementation,
+    report: &(dyn Fn(&Finding) + Sync),
+) -> SearchResult {
     let next = AtomicU64::new(search.first);
     let silent = AtomicU64::new(0);
     let end = search.first + search.programs;
@@ -82,7 +82,7 @@ pub fn search(
                     {
                         if locked().len() < search.findings && is_new(&difference) {
                             let finding = examine(seed, search.shrinks, official, ours);
-                            finding.iter().for_each(tell);
+                            finding.iter().for_each(report);
                             locked().extend(finding);
                         }
                     }
@@ -91,19 +91,19 @@ pub fn search(
         }
     });
     let findings = found.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
-    Found { findings: findings.into_iter().collect(), silent: silent.into_inner() }
+    SearchResult { findings: findings.into_iter().collect(), silent: silent.into_inner() }
 }
 
 /// The seeds of a range whose programs are answered differently, with what differs; counts those without an answer.
 fn differing(
     seeds: std::ops::Range<u64>,
-    official: &dyn Subject,
-    ours: &dyn Subject,
+    official: &dyn Implementation,
+    ours: &dyn Implementation,
     silent: &AtomicU64,
 ) -> Vec<(u64, String)> {
     let programs: Vec<Program> = seeds.clone().map(|seed| program(&mut Choices::random(seed))).collect();
     let wanted = official.answers(&programs);
-    let without = wanted.iter().filter(|answer| matches!(answer, Answer::NoVerdict(_))).count();
+    let without = wanted.iter().filter(|answer| matches!(answer, ProgramOutput::NoVerdict(_))).count();
     silent.fetch_add(without as u64, Ordering::Relaxed);
     let answers = wanted.into_iter().zip(ours.answers(&programs));
     seeds
@@ -112,14 +112,19 @@ fn differing(
         .collect()
 }
 
-fn examine(seed: u64, shrinks: bool, official: &dyn Subject, ours: &dyn Subject) -> Option<Finding> {
-    let told = |program: &Program| {
+fn examine(
+    seed: u64,
+    shrinks: bool,
+    official: &dyn Implementation,
+    ours: &dyn Implementation,
+) -> Option<Finding> {
+    let compare = |program: &Program| {
         let programs = [program.clone()];
         difference(official.answers(&programs).first()?, ours.answers(&programs).first()?)
     };
     let mut choices = Choices::random(seed);
     let mut text = program(&mut choices);
-    let mut difference = told(&text)?;
+    let mut difference = compare(&text)?;
     if shrinks {
         // The same kind of difference: a value stays a value, an error stays an error.
         let kind = kind_of(&difference);
@@ -130,10 +135,10 @@ fn examine(seed: u64, shrinks: bool, official: &dyn Subject, ours: &dyn Subject)
         };
         let shrunk = shrink(choices.into_made(), spans, |candidate| {
             let text = program(&mut Choices::recorded(candidate.to_vec()));
-            told(&text).is_some_and(|difference| kind_of(&difference) == kind)
+            compare(&text).is_some_and(|difference| kind_of(&difference) == kind)
         });
         text = program(&mut Choices::recorded(shrunk));
-        difference = told(&text)?;
+        difference = compare(&text)?;
     }
     Some(Finding { seed, program: text, difference })
 }

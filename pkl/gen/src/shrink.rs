@@ -1,4 +1,4 @@
-//! Making a program that shows something as simple as can be.
+//! Shrinks a program that shows a bug, by simplifying the choices that it was generated from.
 
 use std::ops::Range;
 
@@ -33,7 +33,7 @@ struct Shrinking<F> {
 }
 
 impl<F: FnMut(&[u32]) -> bool> Shrinking<F> {
-    /// Takes a candidate over if it is simpler and still shows it.
+    /// Keeps a candidate as the best so far if it is simpler and still shows the bug.
     fn attempt(&mut self, candidate: Vec<u32>) -> bool {
         let simpler = (candidate.len(), &candidate) < (self.best.len(), &self.best);
         if !simpler || self.left == 0 {

@@ -16,10 +16,10 @@ pub const MOST_ENTRIES: usize = 100_000;
 /// How many bytes all files of an archive may have.
 pub const LARGEST_CONTENTS: u64 = 1 << 30;
 
-/// Why bytes are no archive of a package.
+/// Why an archive is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ArchiveError {
-    /// They aren't a zip file, or a damaged one.
+    /// It is not a zip file, or is damaged.
     #[error("The archive is damaged: {0}.")]
     Damaged(String),
     /// It has too many entries.
@@ -28,10 +28,10 @@ pub enum ArchiveError {
     /// Unpacked it is too large.
     #[error("The archive's files have more than {limit} bytes.")]
     TooLarge {
-        /// How many they may have.
+        /// The limit, in bytes.
         limit: u64,
     },
-    /// An entry would be written somewhere else.
+    /// An entry's path leads out of the package.
     #[error("The archive's entry `{0}` leads out of the package.")]
     Outside(String),
     /// An entry is neither a file nor a directory.
@@ -55,7 +55,7 @@ impl Archive {
     /// Opens an archive, whose directory must be sound.
     ///
     /// # Errors
-    /// It is none that is accepted.
+    /// The archive is damaged, too large, or has an unsafe entry.
     pub fn open(bytes: Arc<[u8]>) -> Result<Self, ArchiveError> {
         let damaged = |error: zip::result::ZipError| ArchiveError::Damaged(error.to_string());
         let mut zip = ZipArchive::new(Cursor::new(bytes)).map_err(damaged)?;
@@ -101,7 +101,7 @@ impl Archive {
         let entry = zip.by_index(position).map_err(|error| ArchiveError::Damaged(error.to_string()))?;
         let size = entry.size();
         let mut bytes = Vec::new();
-        // The directory says how long it is; whoever says something else there gets no more memory.
+        // Read at most one byte more than the declared size, so that a false size cannot exhaust memory.
         let read = entry.take(size + 1).read_to_end(&mut bytes);
         read.map_err(|error| ArchiveError::Damaged(error.to_string()))?;
         if bytes.len() as u64 != size {

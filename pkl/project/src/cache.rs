@@ -1,8 +1,7 @@
 //! Packages that were downloaded, kept in a directory that all evaluators of Pkl share.
 //!
-//! A package's two files are in `package-2/<host>/<path>@<version>/`. A file is written beside, as a
-//! whole, and renamed into its place: what is there is complete, however a process ends, and two
-//! processes that write the same file do no harm to each other.
+//! A package's two files are in `package-2/<host>/<path>@<version>/`. Each is written to a temporary file and then
+//! renamed, so a cached file is always complete, and two processes can safely write the same one.
 
 use std::fs;
 use std::io::{self, Write};
@@ -11,9 +10,9 @@ use std::time::{Duration, SystemTime};
 
 use crate::uri::PackageId;
 
-/// What files that are being written are called, with something random after it.
+/// The prefix of the names of temporary files.
 const UNFINISHED: &str = "pkl-project-";
-/// After how long somebody who was writing a file has certainly given up.
+/// The age after which a temporary file counts as abandoned.
 const ABANDONED: Duration = Duration::from_secs(3600);
 
 /// A directory of packages.
@@ -64,7 +63,7 @@ impl Cache {
         }
     }
 
-    /// Keeps a file of a package, in place of what is there.
+    /// Stores a file of a package, replacing any earlier one.
     ///
     /// # Errors
     /// It can't be written; what was there is unchanged.
@@ -87,7 +86,7 @@ impl Cache {
     }
 }
 
-/// Removes what processes left that were killed while they wrote.
+/// Removes the temporary files of processes that were killed while writing.
 fn remove_abandoned(directory: &Path) {
     let Ok(entries) = fs::read_dir(directory) else { return };
     for entry in entries.flatten() {

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-/// Fetches what is at a URL.
+/// An HTTP client.
 pub trait Client: Send + Sync {
     /// The body of the answer to a GET request, redirects followed. Nothing longer than `limit` bytes.
     ///
     /// # Errors
-    /// Why there is none.
+    /// The request fails, or the body is too long.
     fn get(&self, url: &str, limit: u64) -> Result<Vec<u8>, FetchError>;
 
     /// As [`get`](Self::get), but the target of each redirect is replaced if `rewrite` has another URL for it. A client
@@ -27,20 +27,20 @@ pub type Rewrite<'a> = dyn Fn(&str) -> Option<String> + Send + Sync + 'a;
 /// Why nothing was fetched.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FetchError {
-    /// The answer is that there is none, or that something went wrong.
+    /// The response has an error status.
     #[error("Received unexpected status code `{status}` when making request `GET {url}`.")]
     Status {
         /// The status.
         status: u16,
-        /// What was asked for.
+        /// The requested URL.
         url: String,
     },
     /// No answer came.
     #[error("Exception when making request `GET {url}`:\n{reason}")]
     Failed {
-        /// What was asked for.
+        /// The requested URL.
         url: String,
-        /// Why.
+        /// The reason.
         reason: String,
     },
     /// The client makes no requests.
@@ -48,13 +48,13 @@ pub enum FetchError {
     Refused {
         /// The address that was asked for.
         url: String,
-        /// Why.
+        /// The reason.
         reason: String,
     },
     /// The answer is too long.
     #[error("The answer to request `GET {url}` is longer than {limit} bytes.")]
     TooLong {
-        /// What was asked for.
+        /// The requested URL.
         url: String,
         /// How long it may be.
         limit: u64,
@@ -62,7 +62,7 @@ pub enum FetchError {
 }
 
 impl FetchError {
-    /// Whether the answer was that there is nothing.
+    /// Whether the status is 404 or 410.
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::Status { status: 404 | 410, .. })
     }
@@ -79,21 +79,21 @@ impl Client for Offline {
     }
 }
 
-/// A client that asks other URLs than it is asked for.
+/// A client that rewrites the prefixes of URLs before it requests them.
 pub struct Rewriting {
     inner: Arc<dyn Client>,
     rewrites: Vec<(String, String)>,
 }
 
 impl Rewriting {
-    /// Replaces the starts of URLs. The longest start that fits counts.
+    /// Wraps a client, given pairs of a prefix and its replacement. The longest matching prefix wins.
     pub fn new(inner: Arc<dyn Client>, mut rewrites: Vec<(String, String)>) -> Self {
         rewrites.sort_by_key(|(from, _)| std::cmp::Reverse(from.len()));
         Self { inner, rewrites }
     }
 
     fn rewritten(&self, url: &str) -> Option<String> {
-        // Hosts are written in either case.
+        // Schemes and hosts are case-insensitive.
         let after_host = url
             .find("://")
             .map_or(0, |scheme| url[scheme + 3..].find('/').map_or(url.len(), |slash| scheme + 3 + slash));

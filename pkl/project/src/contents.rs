@@ -1,4 +1,4 @@
-//! What is in a package: files by their paths, wherever they are kept.
+//! Access to a package's files by path, whether they are in memory, in a directory or in an archive.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,23 +17,23 @@ pub trait Contents: Send + Sync {
     /// A file's bytes, or the names in a directory, a line each.
     ///
     /// # Errors
-    /// There is none, or it can't be read.
+    /// The path does not exist, or cannot be read.
     fn read(&self, path: &str) -> Result<Vec<u8>, ReadError>;
 
-    /// What is in a directory; its path ends with a slash.
+    /// Lists a directory, whose path ends with a slash.
     ///
     /// # Errors
-    /// There is none, or it can't be read.
+    /// The path does not exist, or cannot be read.
     fn list(&self, path: &str) -> Result<Vec<Listed>, ReadError>;
 }
 
-/// The names in a directory as a program reads them.
+/// Formats a directory's entries as a Pkl program reads them: sorted names, one on each line.
 pub(crate) fn names(mut listed: Vec<Listed>) -> Vec<u8> {
     listed.sort_by(|one, other| one.name.cmp(&other.name));
     listed.into_iter().flat_map(|listed| [listed.name, "\n".to_owned()]).collect::<String>().into_bytes()
 }
 
-/// What is in the directory `path` of files by their paths, without their first slash.
+/// Lists the directory `path` in a map whose keys are file paths without a leading slash.
 pub(crate) fn list_paths<T>(files: &BTreeMap<String, T>, path: &str) -> Result<Vec<Listed>, ReadError> {
     let inside = path.trim_start_matches('/');
     let mut listed = BTreeMap::new();

@@ -1,4 +1,6 @@
-//! Dependency notation (`@name/path`) in a project and in packages.
+//! Resolves dependency notation (`@name/path`) in the modules of a project and of packages.
+//!
+//! A *local* dependency is another project on this machine. A *mirror* supplies a package in place of a download.
 
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -8,20 +10,20 @@ use pkl_core::ErrorCode;
 use pkl_core::host::{Dependencies, ReadError};
 use pkl_core::reader::file_uri;
 
-use crate::error::{lockfile_error, read_error, told};
+use crate::error::{error_with_message, lockfile_error, read_error};
 use crate::lockfile::{LOCKFILE, Lockfile, Resolved};
 use crate::packages::{Package, Packages};
 use crate::project::{Declared, Project};
 use crate::uri::{CanonicalId, PACKAGE, PROJECT_PACKAGE, PackageId, PackageUri};
 
-/// Tells a person of a local dependency that a mirror answers for, given by its name.
+/// Receives the name of each local dependency that a mirror replaces, in order to warn the user.
 pub type WarningSink = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// What names stand for in the modules of a project and in those of packages.
+/// Maps dependency names to packages, for the modules of a project and for those of packages.
 pub struct ProjectDependencies {
     packages: Arc<Packages>,
     project: Option<Project>,
-    /// Projects that the project depends on, by what they would be published as.
+    /// The local dependencies, direct and indirect, by their package ids.
     locals: HashMap<CanonicalId, Project>,
     lockfile: OnceLock<Result<Lockfile, ReadError>>,
     /// Whether a missing or outdated lockfile is replaced by a resolution in memory.
@@ -32,7 +34,7 @@ pub struct ProjectDependencies {
 }
 
 /// Where the files of a dependency are.
-pub(crate) enum Place {
+pub(crate) enum DependencyLocation {
     Package(Arc<Package>),
     Project(Directory),
 }
@@ -51,7 +53,7 @@ impl Directory {
 }
 
 impl ProjectDependencies {
-    /// What names stand for in `project`, if there is one, and in `packages`.
+    /// Resolves names against `project`, if there is one, and `packages`.
     pub fn new(packages: Arc<Packages>, project: Option<Project>) -> Self {
         let mut locals = HashMap::new();
         if let Some(project) = &project {
@@ -128,7 +130,7 @@ impl ProjectDependencies {
     fn resolve(&self, project: &Project, pinned: &Lockfile) -> Result<Lockfile, ReadError> {
         let mut lockfile = crate::resolve_with(&self.packages, project).map_err(|error| {
             let message = format!("Cannot resolve the dependencies of `{}`.\n{error}", project.file_uri);
-            told(ErrorCode::Unreadable, message, None)
+            error_with_message(ErrorCode::Unreadable, message, None)
         })?;
         for (key, resolved) in &mut lockfile.resolved {
             if let (
@@ -143,7 +145,7 @@ impl ProjectDependencies {
         Ok(lockfile)
     }
 
-    /// Whether the file knows a dependency, in a version that is high enough.
+    /// Checks that the lockfile has a dependency, in a version that is high enough.
     fn check(
         &self,
         project: &Project,
@@ -165,9 +167,12 @@ impl ProjectDependencies {
     }
 
     /// Where the files of a project's dependency are.
-    pub(crate) fn place(&self, id: &PackageId) -> Result<Place, ReadError> {
+    pub(crate) fn place(&self, id: &PackageId) -> Result<DependencyLocation, ReadError> {
         let package = |id: &PackageId, checksum| {
-            self.packages.package(id, checksum).map(Place::Package).map_err(|error| read_error(&error))
+            self.packages
+                .package(id, checksum)
+                .map(DependencyLocation::Package)
+                .map_err(|error| read_error(&error))
         };
         if self.packages.is_mirrored(id) {
             return package(id, None);
@@ -176,13 +181,13 @@ impl ProjectDependencies {
             Some(Resolved::Remote { id, checksum }) => package(id, checksum.as_ref()),
             Some(Resolved::Local { path, .. }) => {
                 let root = self.project()?.directory().ok_or_else(ReadError::no_project)?;
-                Ok(Place::Project(Directory(normal(&root.join(path)))))
+                Ok(DependencyLocation::Project(Directory(normalise_path(&root.join(path)))))
             }
             None => Err(lockfile_error::unresolved(&id.project_uri())),
         }
     }
 
-    /// What a name stands for that a project declares.
+    /// The base URI of a dependency that a project declares.
     fn in_project(&self, project: &Project, name: &str) -> Result<String, ReadError> {
         let Some(declared) = project.dependencies.get(name) else {
             let message = format!(
@@ -193,7 +198,7 @@ impl ProjectDependencies {
         };
         let Some(id) = declared_id(declared) else {
             let message = format!("Dependency `{name}` is a project that does not declare a `package`.");
-            return Err(told(ErrorCode::NotFound, message, None));
+            return Err(error_with_message(ErrorCode::NotFound, message, None));
         };
         if matches!(declared, Declared::Local(_)) && self.packages.replaces_local(name, &id) {
             self.warn(name);
@@ -242,7 +247,7 @@ impl Dependencies for ProjectDependencies {
             PROJECT_PACKAGE => {
                 let id = of_package()?.id;
                 if let Some(project) = self.locals.get(&id.canonical())
-                    && matches!(self.place(&id)?, Place::Project(_))
+                    && matches!(self.place(&id)?, DependencyLocation::Project(_))
                 {
                     return match project.dependencies.get(name) {
                         Some(_) => self.in_project(project, name),
@@ -250,8 +255,10 @@ impl Dependencies for ProjectDependencies {
                     };
                 }
                 match self.place(&id)? {
-                    Place::Package(package) => self.resolved(&in_package(&id, &package, name)?.id),
-                    Place::Project(_) => Err(lockfile_error::unresolved(&id.to_string())),
+                    DependencyLocation::Package(package) => {
+                        self.resolved(&in_package(&id, &package, name)?.id)
+                    }
+                    DependencyLocation::Project(_) => Err(lockfile_error::unresolved(&id.to_string())),
                 }
             }
             _ => {
@@ -262,7 +269,7 @@ impl Dependencies for ProjectDependencies {
     }
 }
 
-/// One value for several owners.
+/// Lets an evaluator use [`ProjectDependencies`] that the readers share.
 pub(crate) struct Shared(pub(crate) Arc<ProjectDependencies>);
 
 impl Dependencies for Shared {
@@ -271,7 +278,7 @@ impl Dependencies for Shared {
     }
 }
 
-/// What a name stands for that a package declares.
+/// The URI of a dependency that a package declares.
 fn in_package(id: &PackageId, package: &Package, name: &str) -> Result<PackageUri, ReadError> {
     let dependency = package.dependencies.get(name).ok_or_else(|| undeclared(id, name))?;
     dependency.package().map_err(|error| ReadError::InvalidUri(error.to_string()))
@@ -280,7 +287,7 @@ fn in_package(id: &PackageId, package: &Package, name: &str) -> Result<PackageUr
 fn undeclared(id: &PackageId, name: &str) -> ReadError {
     let message =
         format!("Cannot find dependency named `{name}`, because it was not declared in package `{id}`.");
-    told(ErrorCode::NotFound, message, None)
+    error_with_message(ErrorCode::NotFound, message, None)
 }
 
 fn collect_locals(project: &Project, locals: &mut HashMap<CanonicalId, Project>) {
@@ -301,7 +308,7 @@ fn declared_id(declared: &Declared) -> Option<PackageId> {
 }
 
 /// A path without `.` and `..`.
-pub(crate) fn normal(path: &std::path::Path) -> PathBuf {
+pub(crate) fn normalise_path(path: &std::path::Path) -> PathBuf {
     let mut normal = PathBuf::new();
     for part in path.components() {
         match part {

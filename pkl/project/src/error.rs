@@ -1,4 +1,4 @@
-//! Failures as programs see them.
+//! Converts failures of packages, requests and lockfiles into the [`ReadError`]s that the evaluator reports.
 
 use pkl_core::host::ReadError;
 use pkl_core::{Detail, ErrorCode};
@@ -9,11 +9,15 @@ use crate::packages::PackageError;
 use crate::uri::PackageId;
 
 /// An error with this message.
-pub(crate) fn told(code: ErrorCode, message: impl Into<String>, hint: Option<&str>) -> ReadError {
+pub(crate) fn error_with_message(
+    code: ErrorCode,
+    message: impl Into<String>,
+    hint: Option<&str>,
+) -> ReadError {
     ReadError::Told { code, message: message.into(), hint: hint.map(str::to_owned) }
 }
 
-/// A package that can't be had, for a reader.
+/// Converts a failure to load a package.
 pub(crate) fn read_error(error: &PackageError) -> ReadError {
     match error {
         PackageError::Uri(error) => ReadError::InvalidUri(error.to_string()),
@@ -22,7 +26,7 @@ pub(crate) fn read_error(error: &PackageError) -> ReadError {
             message: error.to_string(),
             detail: Box::new(Detail::Refused { uri: url.as_str().into() }),
         },
-        error => told(ErrorCode::Unreadable, error.to_string(), None),
+        error => error_with_message(ErrorCode::Unreadable, error.to_string(), None),
     }
 }
 
@@ -41,7 +45,7 @@ pub(crate) fn web_error(action: &str, uri: &str, error: &FetchError) -> ReadErro
 
 /// Errors about `PklProject.deps.json`.
 pub(crate) mod lockfile_error {
-    use super::{ErrorCode, LockfileError, PackageId, ReadError, told};
+    use super::{ErrorCode, LockfileError, PackageId, ReadError, error_with_message};
     use std::io;
     use std::path::Path;
 
@@ -62,9 +66,11 @@ pub(crate) mod lockfile_error {
                 let message = format!(
                     "Cannot resolve dependency because file `{uri}` is malformed.\nRun `pkl project resolve` to re-create this file."
                 );
-                Err(told(ErrorCode::Unreadable, message, Some(&format!("Details: {reason}"))))
+                Err(error_with_message(ErrorCode::Unreadable, message, Some(&format!("Details: {reason}"))))
             }
-            Ok(Err(error)) => Err(told(ErrorCode::Unreadable, format!("{error}\n\n{RECREATE}"), None)),
+            Ok(Err(error)) => {
+                Err(error_with_message(ErrorCode::Unreadable, format!("{error}\n\n{RECREATE}"), None))
+            }
             Err(error) => {
                 let reason = match error.kind() {
                     io::ErrorKind::NotFound => format!("NoSuchFileException: {}", path.display()),
@@ -73,7 +79,7 @@ pub(crate) mod lockfile_error {
                 let message = format!(
                     "Encountered an error when attempting to load `PklProject.deps.json` at `{uri}`.\n{reason}"
                 );
-                Err(told(ErrorCode::NotFound, message, Some(CREATE)))
+                Err(error_with_message(ErrorCode::NotFound, message, Some(CREATE)))
             }
         }
     }
@@ -81,7 +87,7 @@ pub(crate) mod lockfile_error {
     /// A package is missing in the file.
     pub(crate) fn unresolved(uri: &str) -> ReadError {
         let message = format!("Did not find a resolved dependency for package `{uri}`.\n\n{RESOLVE}");
-        told(ErrorCode::NotFound, message, None)
+        error_with_message(ErrorCode::NotFound, message, None)
     }
 
     /// The project asks for more than is in the file.
@@ -89,6 +95,6 @@ pub(crate) mod lockfile_error {
         let message = format!(
             "Project `{project}` declares a dependency on a package that is newer than what is declared in `PklProject.deps.json`.\n\nDeclared: `{declared}`\nResolved: `{resolved}`\n\n{RESOLVE}"
         );
-        told(ErrorCode::NotFound, message, None)
+        error_with_message(ErrorCode::NotFound, message, None)
     }
 }

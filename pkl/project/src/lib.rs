@@ -1,9 +1,9 @@
 //! Projects and packages of the Pkl language: definitions, resolution, the shared cache, archives.
 //!
-//! Deciding is apart from doing: [`resolve()`] is a function of what packages say, [`Lockfile`] and
-//! [`Metadata`] are texts and values, and what touches the disk or the network is in [`Packages`],
-//! [`Cache`] and the [`Client`] that the host gives. An evaluator is given [`PackageReader`],
-//! [`ProjectPackageReader`] and [`ProjectDependencies`], by [`attach`].
+//! Decisions are separate from I/O. [`resolve()`] is a function of the packages' metadata, and [`Lockfile`] and
+//! [`Metadata`] are plain data. Packages are downloaded and stored by [`Packages`], [`Cache`] and the host's
+//! [`Client`]. [`attach`] gives an evaluator a [`PackageReader`], a [`ProjectPackageReader`] and
+//! [`ProjectDependencies`].
 
 pub mod archive;
 mod cache;
@@ -38,7 +38,7 @@ pub use packages::{Note, NoteSink, Package, PackageError, Packages};
 pub use project::{Declared, PROJECT_FILE, Package as PackageInfo, Project};
 pub use publish::{Artifacts, Publication, PublishError, publish};
 pub use readers::{PackageReader, ProjectPackageReader, WebReader};
-pub use resolve::{Known, ResolveError, Source, resolve};
+pub use resolve::{PackageSummary, ResolveError, Source, resolve};
 pub use settings::{ExternalReader, HeaderValues, Http, Proxy, Settings, Time};
 pub use uri::{AssetUri, CanonicalId, PackageId, PackageUri, Sha256, UriError};
 pub use version::Version;
@@ -72,10 +72,10 @@ pub fn attach(
         .dependencies(dependencies::Shared(dependencies))
 }
 
-/// Resolves a project's dependencies by what packages say. What a mirror answers for is left out.
+/// Resolves a project's dependencies from the packages' metadata. Mirrored packages are left out.
 ///
 /// # Errors
-/// A package can't be had.
+/// A package's metadata cannot be loaded.
 pub fn resolve_with(packages: &Packages, project: &Project) -> Result<Lockfile, ResolveError<PackageError>> {
     resolve(project, &mut FromPackages(packages))
 }
@@ -85,11 +85,11 @@ struct FromPackages<'a>(&'a Packages);
 impl Source for FromPackages<'_> {
     type Error = PackageError;
 
-    fn dependencies(&mut self, package: &PackageUri) -> Result<Option<Known>, PackageError> {
+    fn dependencies(&mut self, package: &PackageUri) -> Result<Option<PackageSummary>, PackageError> {
         if self.0.is_mirrored(&package.id) {
             return Ok(None);
         }
         let (metadata, checksum) = self.0.metadata(&package.id, package.checksum.as_ref())?;
-        Ok(Some(Known { dependencies: metadata.dependencies.clone(), checksum }))
+        Ok(Some(PackageSummary { dependencies: metadata.dependencies.clone(), checksum }))
     }
 }

@@ -1,4 +1,4 @@
-//! A project's definition, evaluated.
+//! Evaluates a `PklProject` file, and those of its local dependencies, into a [`Project`].
 
 use indexmap::IndexMap;
 use pkl_core::{
@@ -13,7 +13,7 @@ use crate::project::{Declared, Project};
 use crate::uri::{PackageUri, Sha256};
 
 /// How deep projects may depend on each other.
-const DEEPEST: usize = 100;
+const MAX_DEPTH: usize = 100;
 
 const NAMES: &str = "(it) -> it.dependencies.toMap().keys.toList()";
 const DEPENDENCY: &str = "(it, name) -> it.dependencies[name]";
@@ -26,7 +26,7 @@ pub enum LoadError {
     #[error("{0}")]
     Evaluation(#[from] Box<DetailedError>),
     /// Projects depend on each other.
-    #[error("Local project dependencies cannot be circular.\n\nCycle:\n{}", drawn(.0))]
+    #[error("Local project dependencies cannot be circular.\n\nCycle:\n{}", format_cycle(.0))]
     Cycle(Vec<String>),
     /// Projects depend on each other too deeply.
     #[error("Local project dependencies are nested too deeply.")]
@@ -45,7 +45,7 @@ impl From<Error> for LoadError {
     }
 }
 
-/// A module that isn't one of `pkl:Project`.
+/// The error for a module that does not amend `pkl:Project`.
 fn no_project(uri: &str, name: &str) -> Error {
     let message = format!(
         "Expected `output.value` of module `{uri}` to be of type `pkl.Project`, but got type `{name}`."
@@ -54,8 +54,8 @@ fn no_project(uri: &str, name: &str) -> Error {
     Error { code: ErrorCode::TypeMismatch, message, hint, trace: Vec::new() }
 }
 
-/// A circle of projects, as a person sees it.
-pub(crate) fn drawn(cycle: &[String]) -> String {
+/// Formats a cycle of projects for an error message.
+pub(crate) fn format_cycle(cycle: &[String]) -> String {
     let steps: Vec<String> = cycle.iter().map(|uri| format!("│  {uri}\n")).collect();
     format!("┌─>\n{}└─", steps.join("│\n"))
 }
@@ -68,20 +68,20 @@ pub fn load(evaluator: &Evaluator, module: &ModuleSource) -> Result<Project, Loa
     let loaded = evaluator.detailed_session(module, |session| {
         let output = session.property(session.module(), "output")?;
         let project = session.property(output, "value")?;
-        Ok(Walk::new(session).and_then(|mut walk| walk.project(session, project)))
+        Ok(ProjectLoader::new(session).and_then(|mut loader| loader.project(session, project)))
     });
     loaded?
 }
 
-/// The way to a project through those that depend on it.
-struct Walk {
+/// Loads projects recursively. `path` holds the URIs of those being loaded, to detect cycles.
+struct ProjectLoader {
     names: Handle,
     dependency: Handle,
     annotations: Handle,
     path: Vec<String>,
 }
 
-impl Walk {
+impl ProjectLoader {
     fn new(session: &mut DetailedSession<'_, '_>) -> Result<Self, LoadError> {
         Ok(Self {
             names: session.evaluate(NAMES)?,
@@ -98,14 +98,15 @@ impl Walk {
     ) -> Result<Project, LoadError> {
         let class = session.class_of(project)?;
         let uri = session.find_property(project, "projectFileUri")?;
-        let Some(uri) = uri.filter(|_| &*class.module == "pkl.Project") else {
-            return Err(no_project(session.uri(), &class.module).into());
+        let uri = match uri {
+            Some(uri) if &*class.module == "pkl.Project" => uri,
+            _ => return Err(no_project(session.uri(), &class.module).into()),
         };
         let file_uri: String = exported(session, uri)?;
         if let Some(start) = self.path.iter().position(|seen| *seen == file_uri) {
             return Err(LoadError::Cycle(self.path[start..].to_vec()));
         }
-        if self.path.len() == DEEPEST {
+        if self.path.len() == MAX_DEPTH {
             return Err(LoadError::TooDeep);
         }
         self.path.push(file_uri.clone());
@@ -175,12 +176,12 @@ fn invalid(error: &dyn std::fmt::Display) -> LoadError {
     Error { code, message, hint: None, trace: Vec::new() }.into()
 }
 
-/// Annotations as published metadata has them.
+/// Converts annotations to the JSON form of published metadata.
 fn annotations_of(pairs: &Tree) -> Vec<serde_json::Value> {
     let Tree::List(pairs) = pairs else { return Vec::new() };
     let annotation = |pair: &Tree| match pair {
         Tree::Pair(pair) => match (&pair.0, &pair.1) {
-            (Tree::String(uri), value) => Some(published(value, uri)),
+            (Tree::String(uri), value) => Some(metadata_json(value, uri)),
             _ => None,
         },
         _ => None,
@@ -188,10 +189,10 @@ fn annotations_of(pairs: &Tree) -> Vec<serde_json::Value> {
     pairs.iter().filter_map(annotation).collect()
 }
 
-/// A value as published metadata has it. `module_uri` is where the value's class is declared.
-fn published(tree: &Tree, module_uri: &str) -> serde_json::Value {
+/// Converts a value to the JSON form of published metadata. `module_uri` is where the value's class is declared.
+fn metadata_json(tree: &Tree, module_uri: &str) -> serde_json::Value {
     use serde_json::{Value, json};
-    let nested = |tree: &Tree| published(tree, module_uri);
+    let nested = |tree: &Tree| metadata_json(tree, module_uri);
     let list = |items: &[Tree]| Value::Array(items.iter().map(nested).collect());
     let map = |entries: &[(Tree, Tree)]| {
         let entry = |(key, value): &(Tree, Tree)| json!({ "key": nested(key), "value": nested(value) });
@@ -206,8 +207,12 @@ fn published(tree: &Tree, module_uri: &str) -> serde_json::Value {
         Tree::Set(items) => json!({ "type": "Set", "value": list(items) }),
         Tree::Map(entries) | Tree::Mapping(entries) => map(entries),
         Tree::Pair(pair) => json!({ "type": "Pair", "first": nested(&pair.0), "second": nested(&pair.1) }),
-        Tree::Duration(it) => json!({ "type": "Duration", "unit": it.unit.as_str(), "value": it.value }),
-        Tree::DataSize(it) => json!({ "type": "DataSize", "unit": it.unit.as_str(), "value": it.value }),
+        Tree::Duration(time) => {
+            json!({ "type": "Duration", "unit": time.unit.as_str(), "value": time.value })
+        }
+        Tree::DataSize(size) => {
+            json!({ "type": "DataSize", "unit": size.unit.as_str(), "value": size.value })
+        }
         Tree::Dynamic(members) => {
             let class = ClassName::new("pkl.base", "Dynamic");
             let mut elements = 0..;
@@ -297,7 +302,7 @@ mod tests {
 
     #[test]
     fn projects_nested_too_deeply_are_refused() {
-        let names: Vec<String> = (0..=DEEPEST).map(|number| format!("p{number}")).collect();
+        let names: Vec<String> = (0..=MAX_DEPTH).map(|number| format!("p{number}")).collect();
         let needs: Vec<Vec<&str>> = names.iter().skip(1).map(|next| vec![next.as_str()]).collect();
         let last: &[&str] = &[];
         let needs = needs.iter().map(Vec::as_slice).chain([last]);

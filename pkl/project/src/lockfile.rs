@@ -12,21 +12,21 @@ pub const LOCKFILE: &str = "PklProject.deps.json";
 /// The only version of the format that is known.
 const SCHEMA_VERSION: u64 = 1;
 
-/// What each package of a project's dependencies was resolved to.
+/// The version that was chosen for each of a project's dependencies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lockfile {
     /// The choices, in the order in which they were met.
     pub resolved: IndexMap<String, Resolved>,
 }
 
-/// What a package was resolved to.
+/// The resolution of one package.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Resolved {
     /// A package that is downloaded.
     Remote {
         /// The version.
         id: PackageId,
-        /// What its metadata hashes to.
+        /// The checksum of its metadata.
         checksum: Option<Sha256>,
     },
     /// A project on this machine.
@@ -38,7 +38,7 @@ pub enum Resolved {
     },
 }
 
-/// Why a text is no `PklProject.deps.json`.
+/// Why a `PklProject.deps.json` cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LockfileError {
     /// It isn't well formed.
@@ -86,7 +86,7 @@ impl Resolved {
 }
 
 impl Lockfile {
-    /// Reads one.
+    /// Parses a lockfile.
     ///
     /// # Errors
     /// It isn't well formed.
@@ -114,7 +114,7 @@ impl Lockfile {
         Ok(Self { resolved })
     }
 
-    /// What a package was resolved to.
+    /// The resolution of one package.
     pub fn get(&self, id: &CanonicalId) -> Option<&Resolved> {
         self.resolved.get(&id.to_string())
     }

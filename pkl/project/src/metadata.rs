@@ -1,4 +1,4 @@
-//! What is published of a package beside its archive.
+//! A package's metadata: the JSON document that is published beside its archive.
 
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -17,9 +17,9 @@ pub struct Metadata {
     pub version: String,
     /// Where the archive is.
     pub package_zip_url: String,
-    /// What the archive must hash to.
+    /// The archive's expected checksum.
     pub package_zip_checksums: Checksums,
-    /// What the package itself depends on, by the names that its modules use.
+    /// The package's own dependencies, by the names that its modules use.
     #[serde(default)]
     pub dependencies: IndexMap<String, Dependency>,
     /// Links to places in the source code.
@@ -43,7 +43,7 @@ pub struct Metadata {
     /// Where problems are reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issue_tracker: Option<String>,
-    /// What the package is for.
+    /// A description of the package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// The annotations of the project's definition.
@@ -51,7 +51,7 @@ pub struct Metadata {
     pub annotations: Vec<serde_json::Value>,
 }
 
-/// What something must hash to.
+/// The expected checksum of an archive or of metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checksums {
     /// The SHA-256 hash in hexadecimal.
@@ -63,7 +63,7 @@ pub struct Checksums {
 pub struct Dependency {
     /// Its URI.
     pub uri: String,
-    /// What its metadata must hash to.
+    /// The expected checksum of its metadata.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checksums: Option<Checksums>,
 }
@@ -89,10 +89,10 @@ impl Metadata {
 }
 
 impl Dependency {
-    /// The package, with what its metadata must hash to.
+    /// The package's URI, with the expected checksum of its metadata.
     ///
     /// # Errors
-    /// Its URI is none of a package.
+    /// Its URI is not a package URI.
     pub fn package(&self) -> Result<PackageUri, crate::uri::UriError> {
         let mut uri = PackageUri::parse(&self.uri)?;
         if let Some(checksums) = &self.checksums {

@@ -1,4 +1,4 @@
-//! Answers of the host for packages that would otherwise be downloaded.
+//! Mirrors, through which the host supplies packages that would otherwise be downloaded.
 
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -7,8 +7,8 @@ use crate::contents::Contents;
 use crate::metadata::Dependency;
 use crate::uri::PackageId;
 
-/// Answers for some packages. What it answers with is taken as it is: no checksum is compared, and
-/// nothing of it comes into the cache or into `PklProject.deps.json`.
+/// Supplies some packages. They are trusted: no checksum is compared, and they are neither cached nor recorded in
+/// `PklProject.deps.json`.
 pub trait Mirror: Send + Sync {
     /// The package, if this mirror answers for it.
     fn find(&self, id: &PackageId) -> Option<Mirrored>;
@@ -29,7 +29,7 @@ pub trait Mirror: Send + Sync {
 /// A package of a mirror.
 #[derive(Clone)]
 pub struct Mirrored {
-    /// What the package itself depends on.
+    /// The package's own dependencies.
     pub dependencies: IndexMap<String, Dependency>,
     /// Its files.
     pub contents: Arc<dyn Contents>,

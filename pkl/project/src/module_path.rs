@@ -1,4 +1,4 @@
-//! `modulepath:` where archives may stand among the directories.
+//! The reader for `modulepath:` URIs, which searches a list of directories and zip archives.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -45,7 +45,7 @@ impl ModulePath {
     /// Searches these in order: a file is an archive, everything else is taken for a directory.
     ///
     /// # Errors
-    /// A file is no archive that is accepted.
+    /// A file is not a valid archive.
     pub fn open(paths: &[PathBuf]) -> Result<Self, ModulePathError> {
         let root = |path: &PathBuf| {
             if !path.is_file() {
@@ -57,7 +57,7 @@ impl ModulePath {
         Ok(Self { roots: paths.iter().map(root).collect::<Result<_, _>>()? })
     }
 
-    /// What the first root has that has something.
+    /// Tries each root in order, and returns the first result other than "not found".
     fn first<T>(&self, read: impl FnMut(&Root) -> Result<T, ReadError>) -> Result<T, ReadError> {
         let mut answers = self.roots.iter().map(read);
         answers.find(|answer| !matches!(answer, Err(ReadError::NotFound))).unwrap_or(Err(ReadError::NotFound))

@@ -1,4 +1,4 @@
-//! Packages: from a mirror, from the cache, or from the network.
+//! Loads packages from a mirror (the host's own copy), the cache or the network, and verifies their checksums.
 
 use indexmap::IndexMap;
 use std::collections::HashMap;
@@ -18,41 +18,41 @@ use crate::uri::{AssetUri, PackageId, Sha256, UriError};
 /// The longest metadata, in bytes.
 const LONGEST_METADATA: u64 = 4 << 20;
 
-/// Why a package can't be had.
+/// Why a package cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum PackageError {
-    /// A URI is none of a package.
+    /// A URI is not a package URI.
     #[error("{0}")]
     Uri(#[from] UriError),
     /// It can't be downloaded.
     #[error("{0}")]
     Fetch(#[from] FetchError),
-    /// Its metadata is another one than expected.
+    /// Its metadata does not have the expected checksum.
     #[error(
         "Cannot download package `{id}` because the computed checksum for package metadata does not match the expected checksum.\n\nComputed checksum: \"{computed}\"\nExpected checksum: \"{expected}\"\nAsset URL: \"{url}\""
     )]
     MetadataChecksum {
         /// The package.
         id: PackageId,
-        /// What the metadata hashes to.
+        /// The metadata's actual checksum.
         computed: Sha256,
-        /// What it should.
+        /// The expected checksum.
         expected: Sha256,
-        /// Where it is from.
+        /// The URL that it was downloaded from.
         url: String,
     },
-    /// Its archive is another one than its metadata says.
+    /// Its archive does not have the checksum that its metadata gives.
     #[error(
         "Cannot download package `{id}` because the computed checksum does not match the expected checksum.\n\nComputed checksum: \"{computed}\"\nExpected checksum: \"{expected}\"\nAsset URL: \"{url}\""
     )]
     ArchiveChecksum {
         /// The package.
         id: PackageId,
-        /// What the archive hashes to.
+        /// The archive's actual checksum.
         computed: Sha256,
-        /// What it should.
+        /// The expected checksum.
         expected: Sha256,
-        /// Where it is from.
+        /// The URL that it was downloaded from.
         url: String,
     },
     /// Its metadata isn't well formed.
@@ -62,9 +62,9 @@ pub enum PackageError {
     Metadata {
         /// The package.
         id: PackageId,
-        /// Where it is from.
+        /// The URL that it was downloaded from.
         url: String,
-        /// What is wrong.
+        /// The parse error.
         reason: String,
     },
     /// Its archive can't be used.
@@ -72,7 +72,7 @@ pub enum PackageError {
     Archive {
         /// The package.
         id: PackageId,
-        /// Why.
+        /// The cause.
         source: ArchiveError,
     },
     /// The cache can't be read or written.
@@ -80,12 +80,12 @@ pub enum PackageError {
     Cache {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
 }
 
-/// What happened that a person may want to know.
+/// An event that the user may want to hear of.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
     /// A mirror answered for a package, whose checksum was not compared.
@@ -94,13 +94,13 @@ pub enum Note {
     Replaced(PathBuf),
 }
 
-/// Who is told of a [`Note`].
+/// A callback that receives each [`Note`].
 pub type NoteSink = Arc<dyn Fn(&Note) + Send + Sync>;
 
 /// A package that can be read.
 #[derive(Clone)]
 pub struct Package {
-    /// What it depends on.
+    /// Its dependencies, by name.
     pub dependencies: IndexMap<String, Dependency>,
     /// Its files.
     pub contents: Arc<dyn Contents>,
@@ -151,7 +151,7 @@ impl Packages {
         }
     }
 
-    /// What is at a URL of the web, for modules and resources there.
+    /// Fetches a module or resource from the web.
     pub(crate) fn fetch(&self, url: &str, limit: u64) -> Result<Vec<u8>, FetchError> {
         self.client.get(url, limit)
     }
@@ -176,7 +176,7 @@ impl Packages {
         self.mirrors.iter().any(|mirror| mirror.replaces_local(name, id))
     }
 
-    /// Whether a package can be published: it wasn't before, or with the same metadata.
+    /// Checks that a package is either unpublished, or published with the same metadata.
     ///
     /// # Errors
     /// It was published with other contents, or that can't be found out.
@@ -197,7 +197,7 @@ impl Packages {
     /// A package, whose metadata must hash to `expected`.
     ///
     /// # Errors
-    /// It can't be had.
+    /// It cannot be downloaded or read, is invalid, or has another checksum.
     pub fn package(&self, id: &PackageId, expected: Option<&Sha256>) -> Result<Arc<Package>, PackageError> {
         let known = self.loaded.lock().unwrap_or_else(PoisonError::into_inner).get(id).cloned();
         let loaded = if let Some(loaded) = known {
@@ -240,7 +240,7 @@ impl Packages {
     /// A package's metadata and what it hashes to, without its archive. Nothing is kept in the cache.
     ///
     /// # Errors
-    /// It can't be had.
+    /// It cannot be downloaded or read, is invalid, or has another checksum.
     pub fn metadata(
         &self,
         id: &PackageId,
@@ -251,14 +251,18 @@ impl Packages {
             check_metadata(id, &hash, expected)?;
             return Ok((metadata, hash));
         }
-        let Found { metadata, hash, .. } = self.find_metadata(id, expected)?;
+        let FetchedMetadata { metadata, hash, .. } = self.find_metadata(id, expected)?;
         let found = (metadata, hash);
         self.metadata.lock().unwrap_or_else(PoisonError::into_inner).insert(id.clone(), found.clone());
         Ok(found)
     }
 
     /// The metadata of the cache if it is sound, or else of the network.
-    fn find_metadata(&self, id: &PackageId, expected: Option<&Sha256>) -> Result<Found, PackageError> {
+    fn find_metadata(
+        &self,
+        id: &PackageId,
+        expected: Option<&Sha256>,
+    ) -> Result<FetchedMetadata, PackageError> {
         let cached = self.read(id, Part::Metadata, LONGEST_METADATA)?;
         let replaces = cached.is_some();
         if let Some(bytes) = cached
@@ -266,7 +270,12 @@ impl Packages {
             && expected.is_none_or(|expected| *expected == hash)
             && let Ok(metadata) = Metadata::parse(&bytes)
         {
-            return Ok(Found { metadata: Arc::new(metadata), hash, downloaded: None, replaces: false });
+            return Ok(FetchedMetadata {
+                metadata: Arc::new(metadata),
+                hash,
+                downloaded: None,
+                replaces: false,
+            });
         }
         let url = id.metadata_url();
         let bytes = self.client.get(&url, LONGEST_METADATA)?;
@@ -277,7 +286,7 @@ impl Packages {
             url,
             reason,
         })?;
-        Ok(Found { metadata: Arc::new(metadata), hash, downloaded: Some(bytes), replaces })
+        Ok(FetchedMetadata { metadata: Arc::new(metadata), hash, downloaded: Some(bytes), replaces })
     }
 
     fn archive(&self, id: &PackageId, metadata: &Metadata) -> Result<Archive, PackageError> {
@@ -334,21 +343,21 @@ impl Packages {
     }
 }
 
-/// A package that was had before.
+/// A package that has been loaded.
 #[derive(Clone)]
 struct Loaded {
     package: Arc<Package>,
-    /// What its metadata hashes to; `None` from a mirror, where no checksum is compared.
+    /// The checksum of its metadata; `None` from a mirror, where no checksum is compared.
     hash: Option<Sha256>,
 }
 
 /// Metadata, and where it is from.
-struct Found {
+struct FetchedMetadata {
     metadata: Arc<Metadata>,
     hash: Sha256,
     /// The bytes, if they aren't from the cache.
     downloaded: Option<Vec<u8>>,
-    /// Whether there is something else in the cache.
+    /// Whether the cache has an unusable copy, which the download replaces.
     replaces: bool,
 }
 

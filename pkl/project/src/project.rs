@@ -1,4 +1,4 @@
-//! What a `PklProject` says.
+//! The evaluated contents of a `PklProject` file.
 
 use indexmap::IndexMap;
 use pkl_core::reader::file_path;
@@ -16,13 +16,13 @@ pub const PROJECT_FILE: &str = "PklProject";
 pub struct Project {
     /// The URI of its definition.
     pub file_uri: String,
-    /// What is published of it, if anything.
+    /// Its `package` section, if it can be published.
     pub package: Option<Package>,
     /// Its test modules, by their paths from its directory.
     pub tests: Vec<String>,
     /// How its modules are evaluated.
     pub settings: Settings,
-    /// What it depends on.
+    /// Its dependencies, by name.
     pub dependencies: IndexMap<String, Declared>,
     /// The annotations of its definition, as published metadata has them.
     pub annotations: Vec<serde_json::Value>,
@@ -37,7 +37,7 @@ pub enum Declared {
     Local(Box<Project>),
 }
 
-/// What is published of a project.
+/// The `package` section of a project, which describes how it is published.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[expect(missing_docs, reason = "the fields are those of `pkl:Project#Package`")]
@@ -64,7 +64,7 @@ impl Package {
     /// The version that it is published as.
     ///
     /// # Errors
-    /// Its URI is none of a package.
+    /// Its URI is not a package URI.
     pub fn id(&self) -> Result<PackageId, crate::uri::UriError> {
         PackageUri::parse(&self.uri).map(|uri| uri.id)
     }

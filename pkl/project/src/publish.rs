@@ -1,4 +1,4 @@
-//! What is published of a project: an archive of its files, the metadata, and what both hash to.
+//! Packages a project for publishing: an archive of its files, the metadata, and the checksums of both.
 
 mod files;
 mod inside;
@@ -27,18 +27,18 @@ pub struct Artifacts {
     pub version: String,
     /// The archive.
     pub archive: Vec<u8>,
-    /// What the archive hashes to.
+    /// The archive's checksum.
     pub archive_checksum: Sha256,
     /// The metadata.
     pub metadata: String,
-    /// What the metadata hashes to.
+    /// The metadata's checksum.
     pub metadata_checksum: Sha256,
 }
 
 /// Why a project can't be published.
 #[derive(Debug, thiserror::Error)]
 pub enum PublishError {
-    /// It doesn't say as what.
+    /// It has no `package` section.
     #[error("No package was declared in project `{0}`.\n\nAdd a `package` section to the PklProject file.")]
     NoPackage(String),
     /// Its package has no proper URI.
@@ -52,7 +52,7 @@ pub enum PublishError {
     NotIncluded {
         /// The project.
         project: PathBuf,
-        /// What it depends on.
+        /// The local project that it depends on.
         dependency: PathBuf,
     },
     /// Its lockfile doesn't say which version of a dependency is meant.
@@ -67,7 +67,7 @@ pub enum PublishError {
         id: PackageId,
     },
     /// Its lockfile and those of others make it depend on itself.
-    #[error("Local project dependencies cannot be circular.\n\nCycle:\n{}", crate::load::drawn(.0))]
+    #[error("Local project dependencies cannot be circular.\n\nCycle:\n{}", crate::load::format_cycle(.0))]
     Cycle(Vec<String>),
     /// A module names a path that won't be in the package.
     #[error("{0}")]
@@ -78,12 +78,12 @@ pub enum PublishError {
     /// There are more files than a package may have.
     #[error("The project has more files than a package may have.")]
     TooMany,
-    /// What says which files are left out is no pattern.
+    /// An entry of `exclude` is not a valid glob pattern.
     #[error("Invalid glob pattern `{pattern}` in `exclude`: {reason}")]
     Pattern {
         /// The pattern.
         pattern: String,
-        /// What is wrong.
+        /// Why it is invalid.
         reason: String,
     },
     /// A file can't be read.
@@ -91,7 +91,7 @@ pub enum PublishError {
     Read {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
     /// The archive would not be accepted.
@@ -104,12 +104,12 @@ pub enum PublishError {
     Published {
         /// The package.
         id: PackageId,
-        /// What the metadata hashes to now.
+        /// The checksum of the new metadata.
         computed: Sha256,
-        /// What the published metadata hashes to.
+        /// The checksum of the published metadata.
         published: Sha256,
     },
-    /// What is published can't be found out.
+    /// The published metadata cannot be fetched.
     #[error("{0}")]
     Check(#[from] Box<PackageError>),
 }
@@ -124,8 +124,8 @@ pub struct Publication {
     pub lockfile: Lockfile,
 }
 
-/// Prepares projects, each after the local projects that it depends on, and gives what is published of
-/// them in their order.
+/// Packages projects, each after the local projects that it depends on, and returns their artifacts in the given
+/// order.
 ///
 /// # Errors
 /// The first one that can't be published.
@@ -145,8 +145,8 @@ struct Publisher<'a> {
 }
 
 impl Publisher<'_> {
-    /// Prepares a project, unless that was done. What it declares is no circle, or it would not have been loaded; what
-    /// the lockfiles say may be one.
+    /// Packages a project, unless that was done. Loading has ruled out cycles among the declared dependencies, but
+    /// the lockfiles may still form one.
     fn publish(&mut self, publication: &Publication) -> Result<CanonicalId, PublishError> {
         let project = &publication.project;
         let package = project.package.as_ref();
@@ -189,7 +189,7 @@ impl Publisher<'_> {
         match of.lockfile.get(&id.canonical()) {
             Some(Resolved::Remote { id, checksum }) => Ok(dependency(id, checksum.clone())),
             Some(Resolved::Local { path, .. }) => {
-                let root = crate::dependencies::normal(&of.root.join(path));
+                let root = crate::dependencies::normalise_path(&of.root.join(path));
                 self.included(of, &root)
             }
             None => Err(PublishError::Unresolved { project: of.root.clone(), id: id.clone() }),
@@ -226,7 +226,7 @@ fn artifacts(
     root: &Path,
     dependencies: IndexMap<String, Dependency>,
 ) -> Result<Artifacts, PublishError> {
-    let files = files::of(root, &package.exclude)?;
+    let files = files::collect_files(root, &package.exclude)?;
     for (path, bytes) in &files {
         inside::check(root, path, bytes)?;
     }

@@ -1,4 +1,4 @@
-//! Readers of what is in packages and projects, for an evaluator.
+//! The evaluator's readers for `package:`, `projectpackage:`, `https:` and `http:` URIs.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use pkl_core::host::{Listed, ModuleReader, ReadError, Resource, ResourceReader};
 use pkl_core::reader::FileReader;
 
 use crate::contents::Contents;
-use crate::dependencies::{Place, ProjectDependencies};
+use crate::dependencies::{DependencyLocation, ProjectDependencies};
 use crate::error::web_error;
 use crate::packages::Packages;
 use crate::uri::{AssetUri, PACKAGE, PROJECT_PACKAGE};
@@ -47,7 +47,7 @@ impl ProjectPackageReader {
         Self { dependencies, files }
     }
 
-    fn open(&self, uri: &str) -> Result<(Place, String), ReadError> {
+    fn open(&self, uri: &str) -> Result<(DependencyLocation, String), ReadError> {
         let asset = AssetUri::parse(uri).map_err(|error| ReadError::InvalidUri(error.to_string()))?;
         let place = self.dependencies.place(&asset.package.id)?;
         Ok((place, asset.path))
@@ -59,7 +59,7 @@ pub(crate) fn text(bytes: Vec<u8>) -> Result<String, ReadError> {
     String::from_utf8(bytes).map_err(|error| ReadError::Failed(error.to_string()))
 }
 
-/// A module can't be a directory.
+/// Reads a module's text, and fails if the path is a directory.
 fn read_module(contents: &dyn Contents, path: &str) -> Result<String, ReadError> {
     match contents.list(&format!("{}/", path.trim_end_matches('/'))) {
         Ok(_) => Err(ReadError::Failed("IOException: Is a directory".to_owned())),
@@ -94,7 +94,7 @@ impl ResourceReader for PackageReader {
 
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         let (contents, path) = self.open(uri)?;
-        found(contents.read(&path))
+        optional_resource(contents.read(&path))
     }
 
     fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
@@ -102,7 +102,7 @@ impl ResourceReader for PackageReader {
     }
 }
 
-fn found(read: Result<Vec<u8>, ReadError>) -> Result<Option<Resource>, ReadError> {
+fn optional_resource(read: Result<Vec<u8>, ReadError>) -> Result<Option<Resource>, ReadError> {
     match read {
         Ok(bytes) => Ok(Some(Resource::Bytes(bytes.into()))),
         Err(ReadError::NotFound) => Ok(None),
@@ -117,15 +117,17 @@ impl ModuleReader for ProjectPackageReader {
 
     fn other_uri(&self, uri: &str) -> Option<String> {
         match self.open(uri).ok()? {
-            (Place::Project(directory), path) => directory.file_uri(&path),
-            (Place::Package(_), _) => self.dependencies.packages().canonical_uri(&AssetUri::parse(uri).ok()?),
+            (DependencyLocation::Project(directory), path) => directory.file_uri(&path),
+            (DependencyLocation::Package(_), _) => {
+                self.dependencies.packages().canonical_uri(&AssetUri::parse(uri).ok()?)
+            }
         }
     }
 
     fn read(&self, uri: &str) -> Result<String, ReadError> {
         match self.open(uri)? {
-            (Place::Package(package), path) => read_module(&*package.contents, &path),
-            (Place::Project(directory), path) => {
+            (DependencyLocation::Package(package), path) => read_module(&*package.contents, &path),
+            (DependencyLocation::Project(directory), path) => {
                 ModuleReader::read(&self.files, &directory.file_uri(&path).ok_or(ReadError::NotFound)?)
             }
         }
@@ -133,8 +135,8 @@ impl ModuleReader for ProjectPackageReader {
 
     fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
         match self.open(uri)? {
-            (Place::Package(package), path) => package.contents.list(&path),
-            (Place::Project(directory), path) => {
+            (DependencyLocation::Package(package), path) => package.contents.list(&path),
+            (DependencyLocation::Project(directory), path) => {
                 ModuleReader::list(&self.files, &directory.file_uri(&path).ok_or(ReadError::NotFound)?)
             }
         }
@@ -148,8 +150,8 @@ impl ResourceReader for ProjectPackageReader {
 
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         match self.open(uri)? {
-            (Place::Package(package), path) => found(package.contents.read(&path)),
-            (Place::Project(directory), path) => {
+            (DependencyLocation::Package(package), path) => optional_resource(package.contents.read(&path)),
+            (DependencyLocation::Project(directory), path) => {
                 let Some(file) = directory.file_uri(&path) else { return Ok(None) };
                 let resource = ResourceReader::read(&self.files, &file)?;
                 // A program sees where the file is.

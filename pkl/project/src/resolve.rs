@@ -14,25 +14,24 @@ use crate::uri::{PackageId, PackageUri, Sha256, UriError};
 /// How many packages a project may depend on.
 const MOST_PACKAGES: usize = 10_000;
 
-/// Tells what packages depend on.
+/// Looks up the dependencies of packages.
 pub trait Source {
-    /// Why it can't.
+    /// The error of a failed look-up.
     type Error;
 
-    /// What a package depends on, and what its metadata hashes to; `None` if it must not be written
-    /// down.
+    /// A package's dependencies and checksum; `None` if the package is to be left out of the lockfile.
     ///
     /// # Errors
-    /// It can't be found out.
-    fn dependencies(&mut self, package: &PackageUri) -> Result<Option<Known>, Self::Error>;
+    /// The package's metadata cannot be loaded.
+    fn dependencies(&mut self, package: &PackageUri) -> Result<Option<PackageSummary>, Self::Error>;
 }
 
-/// What is known of a package.
+/// The parts of a package's metadata that resolution needs.
 #[derive(Clone, Debug)]
-pub struct Known {
-    /// What it depends on.
+pub struct PackageSummary {
+    /// Its dependencies, by name.
     pub dependencies: IndexMap<String, Dependency>,
-    /// What its metadata hashes to.
+    /// The checksum of its metadata.
     pub checksum: Sha256,
 }
 
@@ -42,7 +41,7 @@ pub enum ResolveError<E> {
     /// A package's dependencies can't be found out.
     #[error("{0}")]
     Source(E),
-    /// A package names another by what is no URI.
+    /// A dependency has an invalid URI.
     #[error("{0}")]
     Uri(UriError),
     /// A local dependency isn't published, so that it has no name.
@@ -100,7 +99,7 @@ impl<S: Source> Resolution<'_, S> {
                 continue;
             }
             let known = self.source.dependencies(&uri).map_err(ResolveError::Source)?;
-            let Some(Known { dependencies, checksum }) = known else { continue };
+            let Some(PackageSummary { dependencies, checksum }) = known else { continue };
             self.choose(Resolved::Remote { id: uri.id, checksum: Some(checksum) })?;
             for dependency in dependencies.values().rev() {
                 pending.push(dependency.package().map_err(ResolveError::Uri)?);
@@ -177,13 +176,13 @@ mod tests {
     impl Source for Shelf {
         type Error = String;
 
-        fn dependencies(&mut self, package: &PackageUri) -> Result<Option<Known>, String> {
+        fn dependencies(&mut self, package: &PackageUri) -> Result<Option<PackageSummary>, String> {
             let found = self.0.iter().find(|(short, _)| uri(short).id == package.id);
             let (_, needs) = found.ok_or_else(|| format!("no {}", package.id))?;
             let dependency =
                 |short: &&str| (name(short), Dependency { uri: uri(short).id.to_string(), checksums: None });
             let dependencies = needs.iter().map(dependency).collect();
-            Ok(Some(Known { dependencies, checksum: Sha256::of(package.id.to_string().as_bytes()) }))
+            Ok(Some(PackageSummary { dependencies, checksum: Sha256::of(package.id.to_string().as_bytes()) }))
         }
     }
 

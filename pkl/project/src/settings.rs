@@ -1,10 +1,10 @@
-//! What a project says about how its modules are evaluated: `evaluatorSettings`.
+//! A project's `evaluatorSettings`, which control how its modules are evaluated.
 
 use indexmap::IndexMap;
 use serde::Deserialize;
 use std::time::Duration;
 
-/// The settings of `pkl:EvaluatorSettings`. What isn't said is `None`.
+/// The settings of `pkl:EvaluatorSettings`. Those that are not set are `None`.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(missing_docs, reason = "the fields are those of `pkl:EvaluatorSettings`")]
@@ -31,7 +31,7 @@ pub struct Settings {
 pub struct Http {
     /// The proxy that they go through.
     pub proxy: Option<Proxy>,
-    /// What the starts of URLs are replaced by.
+    /// Prefixes of URLs, each with its replacement.
     pub rewrites: Option<IndexMap<String, String>>,
     /// The headers that are sent, by a glob pattern of URLs and by name.
     pub headers: Option<IndexMap<String, IndexMap<String, HeaderValues>>>,

@@ -1,4 +1,4 @@
-//! The URIs of packages and of what is in them.
+//! Parses and formats the URIs of packages and of the files in them.
 
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
@@ -36,12 +36,12 @@ pub struct CanonicalId {
 #[serde(transparent)]
 pub struct Sha256(String);
 
-/// A package, and perhaps what its metadata must hash to.
+/// A package, optionally with the expected checksum of its metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PackageUri {
     /// The package.
     pub id: PackageId,
-    /// What its metadata must hash to.
+    /// The expected checksum of its metadata.
     pub checksum: Option<Sha256>,
 }
 
@@ -54,7 +54,7 @@ pub struct AssetUri {
     pub path: String,
 }
 
-/// Why a text is no URI of a package.
+/// Why a string is not a package URI.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UriError {
     /// The scheme isn't followed by a slash.
@@ -78,10 +78,10 @@ pub enum UriError {
         /// The path.
         path: String,
     },
-    /// The version is none.
+    /// The version is not a semantic version.
     #[error("`{version}` could not be parsed as a semantic version number.")]
     InvalidVersion {
-        /// What stands in its place.
+        /// The invalid version.
         version: String,
     },
     /// The hash is of another kind.
@@ -92,7 +92,7 @@ pub enum UriError {
         /// The kind.
         algorithm: String,
     },
-    /// Nothing says what of the package is meant.
+    /// There is no `#` with a path inside the package.
     #[error(
         "Expected URI to contain a fragment.\n\nThe URI must end in `#`, followed by a path string. For example: `package://example.com/my/project@1.0.0#/path/to/file.pkl`."
     )]
@@ -120,7 +120,7 @@ impl PackageUri {
     /// Reads the URI of a package, with the scheme `package` or `projectpackage`, without a fragment.
     ///
     /// # Errors
-    /// Why it is none.
+    /// The URI is invalid.
     pub fn parse(uri: &str) -> Result<Self, UriError> {
         let (scheme, rest) = uri.split_once(':').unwrap_or((PACKAGE, uri));
         if !rest.starts_with('/') {
@@ -170,7 +170,7 @@ impl AssetUri {
     /// Reads the URI of something in a package.
     ///
     /// # Errors
-    /// Why it is none.
+    /// The URI is invalid.
     pub fn parse(uri: &str) -> Result<Self, UriError> {
         let Some((package, fragment)) = uri.split_once('#') else {
             PackageUri::parse(uri)?;
@@ -191,7 +191,7 @@ impl PackageId {
     /// A version of the package at `base`, as in `package://example.com/birds`.
     ///
     /// # Errors
-    /// Why the two are no URI of a package.
+    /// The two do not form a valid package URI.
     pub fn new(base: &str, version: &str) -> Result<Self, UriError> {
         PackageUri::parse(&format!("{base}@{version}")).map(|uri| uri.id)
     }
@@ -264,7 +264,7 @@ impl Sha256 {
         Self(text)
     }
 
-    /// The hash that somebody wrote down.
+    /// Wraps a hash as it was written, without validating it.
     pub fn written(text: impl Into<String>) -> Self {
         Self(text.into())
     }

@@ -19,7 +19,7 @@ enum Identifier {
 }
 
 impl Version {
-    /// Reads a version; `None` if the text is none.
+    /// Parses a version; `None` if it is invalid.
     pub fn parse(text: &str) -> Option<Self> {
         let (rest, build) = match text.split_once('+') {
             Some((rest, build)) => (rest, Some(build)),
@@ -51,7 +51,7 @@ impl Version {
         self.numbers[0]
     }
 
-    /// Which one is higher. What follows a plus sign says nothing about that.
+    /// Compares by semver precedence, which ignores the build metadata after `+`.
     pub fn precedence(&self, other: &Self) -> Ordering {
         let released = |version: &Self| version.pre_release.is_empty();
         self.numbers

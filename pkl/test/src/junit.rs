@@ -16,7 +16,7 @@ pub fn report(results: &ModuleResults) -> String {
 /// A report on many modules under one name.
 pub fn aggregate(name: &str, all: &[ModuleResults]) -> String {
     let (tests, failures) =
-        all.iter().map(counted).fold((0, 0), |sum, next| (sum.0 + next.0, sum.1 + next.1));
+        all.iter().map(count_tests).fold((0, 0), |sum, next| (sum.0 + next.0, sum.1 + next.1));
     let name = escape(name);
     let mut xml = format!("{HEAD}<testsuites name=\"{name}\" tests=\"{tests}\" failures=\"{failures}\">\n");
     for results in all {
@@ -26,14 +26,14 @@ pub fn aggregate(name: &str, all: &[ModuleResults]) -> String {
     xml
 }
 
-/// How many tests there are, and how many didn't pass; one that was only written didn't.
-fn counted(results: &ModuleResults) -> (usize, usize) {
+/// Counts the tests and the failures. A group whose expected output was only written counts as a failure.
+fn count_tests(results: &ModuleResults) -> (usize, usize) {
     let failed = results.groups().filter(|group| !group.has_passed() || group.written.is_some()).count();
     (results.groups().count(), failed)
 }
 
 fn push_suite(xml: &mut String, results: &ModuleResults, indent: &str) {
-    let (tests, failures) = counted(results);
+    let (tests, failures) = count_tests(results);
     let name = escape(&results.module);
     let _ = write!(xml, "{indent}<testsuite name=\"{name}\" tests=\"{tests}\" failures=\"{failures}\">");
     if tests == 0 {
@@ -95,7 +95,7 @@ fn escape(text: &str) -> String {
             '>' => escaped.push_str("&gt;"),
             '"' => escaped.push_str("&quot;"),
             '\'' => escaped.push_str("&apos;"),
-            // What no XML document may hold.
+            // XML cannot represent most control characters.
             letter if letter.is_control() && !matches!(letter, '\n' | '\r' | '\t') => {
                 escaped.push('\u{fffd}');
             }

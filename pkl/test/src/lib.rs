@@ -1,6 +1,7 @@
 //! Runs test modules of the Pkl language and reports on them.
 //!
-//! Nothing here touches a file: [`run`] is given the expected examples and says what is to be written.
+//! A test module has *facts*, which must be true, and *examples*, which are compared with a file of expected output.
+//! Nothing here touches a file: [`run`] is given that text, and returns the texts to write.
 
 pub mod junit;
 pub mod report;

@@ -4,30 +4,30 @@ use std::fmt::Write as _;
 
 use crate::results::{Count, Group, ModuleResults};
 
-/// What came of one module.
+/// The report on all tests of one module.
 pub fn module(results: &ModuleResults) -> String {
-    chosen(results, |_| true)
+    report_groups(results, |_| true)
 }
 
-/// What failed or was written in one module; nothing if all passed.
+/// The report on the tests of one module that failed or were written; empty if all passed.
 pub fn minimal(results: &ModuleResults) -> String {
-    let is_told = |group: &Group| !group.has_passed() || group.written.is_some();
-    if results.error.is_none() && !results.groups().any(is_told) {
+    let is_reported = |group: &Group| !group.has_passed() || group.written.is_some();
+    if results.error.is_none() && !results.groups().any(is_reported) {
         return String::new();
     }
-    chosen(results, is_told)
+    report_groups(results, is_reported)
 }
 
-fn chosen(results: &ModuleResults, is_told: impl Fn(&Group) -> bool) -> String {
+fn report_groups(results: &ModuleResults, is_reported: impl Fn(&Group) -> bool) -> String {
     let mut text = format!("module {}\n", results.module);
     if let Some(error) = &results.error {
         push_indented(&mut text, error, 2);
         text.push('\n');
     }
     for (title, groups) in [("facts", &results.facts), ("examples", &results.examples)] {
-        if groups.iter().any(&is_told) {
+        if groups.iter().any(&is_reported) {
             let _ = writeln!(text, "  {title}");
-            for group in groups.iter().filter(|group| is_told(group)) {
+            for group in groups.iter().filter(|group| is_reported(group)) {
                 push_group(&mut text, group);
             }
         }
@@ -71,7 +71,7 @@ fn push_indented(text: &mut String, lines: &str, indent: usize) {
     }
 }
 
-/// The last line: what came of all modules.
+/// The report's last line, with the totals of all modules.
 pub fn summary(all: &[ModuleResults]) -> String {
     let failed = all.iter().any(ModuleResults::has_failed);
     let written: usize = all.iter().map(ModuleResults::written).sum();
@@ -85,7 +85,7 @@ pub fn summary(all: &[ModuleResults]) -> String {
         tests.add(1, usize::from(!group.has_passed()) | is_written);
         asserts.add(group.asserts, group.failed_asserts() + is_written);
     }
-    let told = |count: Count, what: &str| {
+    let format_count = |count: Count, what: &str| {
         let passed = count.total - count.failed;
         let thousandths = (passed * 1000).checked_div(count.total).unwrap_or(0);
         let share = format!("{}.{}% {what} pass", thousandths / 10, thousandths % 10);
@@ -95,5 +95,5 @@ pub fn summary(all: &[ModuleResults]) -> String {
             format!("{share} [{passed} passed]")
         }
     };
-    format!("{}, {}", told(tests, "tests"), told(asserts, "asserts"))
+    format!("{}, {}", format_count(tests, "tests"), format_count(asserts, "asserts"))
 }

@@ -1,6 +1,6 @@
-//! What came of a test module.
+//! The results of running a test module.
 
-/// What came of the facts and examples of one module.
+/// The results of one module's facts and examples.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ModuleResults {
     /// The module's name.
@@ -18,33 +18,33 @@ pub struct ModuleResults {
 /// A group of facts or examples: one test.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
-    /// What the group is about.
+    /// The group's name.
     pub name: String,
-    /// How many facts or examples were looked at.
+    /// How many facts or examples were checked.
     pub asserts: usize,
-    /// What doesn't hold.
+    /// The failed assertions.
     pub failures: Vec<Failure>,
-    /// What couldn't be evaluated.
+    /// The errors of facts or examples that could not be evaluated.
     pub errors: Vec<TestError>,
     /// Where the group is, if its examples are written because there was nothing to compare with.
     pub written: Option<String>,
 }
 
-/// Something that doesn't hold.
+/// A failed assertion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// What kind of thing.
+    /// Its kind.
     pub kind: FailureKind,
-    /// What and where, as it is shown.
+    /// Its description and location, as reports show them.
     pub text: String,
 }
 
-/// What doesn't hold.
+/// The kinds of failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureKind {
     /// A fact isn't true.
     Fact,
-    /// An example is another one than expected.
+    /// An example differs from the expected one.
     Example,
     /// A group has more or fewer examples than expected.
     Length,
@@ -55,16 +55,16 @@ pub enum FailureKind {
 /// Why a fact or example has no value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TestError {
-    /// What went wrong.
+    /// The error's message.
     pub message: String,
-    /// The same with the places.
+    /// The message with its stack trace.
     pub full: String,
 }
 
 /// How many passed and failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Count {
-    /// All.
+    /// The total.
     pub total: usize,
     /// Those that failed.
     pub failed: usize,
@@ -93,7 +93,7 @@ impl ModuleResults {
         self.facts.iter().chain(&self.examples)
     }
 
-    /// Whether something doesn't hold.
+    /// Whether the module or any of its groups failed.
     pub fn has_failed(&self) -> bool {
         self.error.is_some() || self.groups().any(|group| !group.has_passed())
     }

@@ -1,4 +1,4 @@
-//! Test modules, evaluated.
+//! Runs a test module: evaluates its facts, and compares its examples with the expected output.
 
 use pkl_core::reader::file_path;
 use pkl_core::{Error, Evaluator, Item, ModuleSource, Session};
@@ -7,7 +7,7 @@ use pkl_data::tree::{Member, Tree};
 
 use crate::results::{Failure, FailureKind, Group, ModuleResults, TestError};
 
-/// What a module's examples are compared with.
+/// The expected output that a module's examples are compared with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expected {
     /// The URI of the file with the expected examples.
@@ -18,10 +18,10 @@ pub struct Expected {
     pub actual_uri: String,
 }
 
-/// What came of a module, and what is to be written.
+/// A module's results, and the files that the caller is to write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tested {
-    /// What came of it.
+    /// The results.
     pub results: ModuleResults,
     /// The text of the file of expected examples, if it is to be written.
     pub expected: Option<String>,
@@ -35,7 +35,7 @@ pub enum RunError {
     /// It can't be evaluated.
     #[error("{0}")]
     Evaluation(#[from] Box<Error>),
-    /// The file of expected examples is none.
+    /// The file of expected examples has no `examples`.
     #[error("Test output file `{path}` has invalid structure (delete the file and rerun the test).")]
     Expected {
         /// The file.
@@ -49,7 +49,7 @@ impl From<Error> for RunError {
     }
 }
 
-/// A value as a file of examples has it, where nothing else is around it.
+/// One example, rendered as in a file of examples.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Example {
     text: String,
@@ -92,11 +92,11 @@ pub fn run(evaluator: &Evaluator, module: &ModuleSource, expected: &Expected) ->
     })?;
     match found {
         (results, None) => Ok(Tested { results, expected: None, actual: None }),
-        (results, Some((tree, examples))) => judge(evaluator, results, &tree, &examples, expected),
+        (results, Some((tree, examples))) => check_examples(evaluator, results, &tree, &examples, expected),
     }
 }
 
-/// An error in the member `path` of the module, which is what its outermost place is called.
+/// Converts an error in the module's member `path`, naming the outermost stack frame after that member.
 fn error_of(session: &Session<'_, '_>, mut error: Error, path: &str) -> TestError {
     if let Some(frame) = error.trace.last_mut()
         && frame.member == session.name()
@@ -173,7 +173,7 @@ fn examples(session: &mut Session<'_, '_>) -> Result<Option<(Tree, Vec<Examples>
                     let place = place_of(&element);
                     group.values.push(Example { text: String::new(), line: 0, place });
                 }
-                // What comes after an error isn't looked at.
+                // The group's remaining examples are skipped after an error.
                 Err(error) => {
                     let path = format!("{path}[#{}]", values.len() + 1);
                     group.errors.push(error_of(session, error, &path));
@@ -185,6 +185,7 @@ fn examples(session: &mut Session<'_, '_>) -> Result<Option<(Tree, Vec<Examples>
         groups.push(group);
     }
     let tree = document(&trees);
+    // Work out the line on which each example starts in the rendered file.
     let mut line = 2;
     for ((key, values), group) in trees.iter().zip(&mut groups) {
         line += key_lines(key);
@@ -205,7 +206,7 @@ fn document(groups: &[(Tree, Vec<Tree>)]) -> Tree {
     Tree::Dynamic(vec![Member::Property("examples".into(), examples)])
 }
 
-/// What a group is called, and which member it is.
+/// A group's name, and its member path such as `facts["name"]`.
 fn names(session: &mut Session<'_, '_>, of: &str, item: &Item) -> Result<(String, String), Error> {
     let key = session.key(item);
     let name = session.text_of(key)?;
@@ -226,14 +227,14 @@ fn property_items(session: &mut Session<'_, '_>, name: &str) -> Result<Option<Ve
 }
 
 fn rendered(document: &Tree) -> Result<String, Error> {
-    pcf::document(document, &options()).map_err(|error| unrendered(&error))
+    pcf::document(document, &options()).map_err(|error| render_error(&error))
 }
 
 fn options() -> pcf::Options {
     pcf::Options { use_custom_string_delimiters: true, ..pcf::Options::default() }
 }
 
-fn unrendered(error: &dyn std::fmt::Display) -> Error {
+fn render_error(error: &dyn std::fmt::Display) -> Error {
     let code = pkl_core::ErrorCode::Render;
     let message = error.to_string();
     Error { code, message, hint: None, trace: Vec::new() }
@@ -241,7 +242,7 @@ fn unrendered(error: &dyn std::fmt::Display) -> Error {
 
 /// A value as reports show it.
 fn element_text(value: &Tree) -> Result<String, Error> {
-    let text = pcf::value(value, &options()).map_err(|error| unrendered(&error))?;
+    let text = pcf::value(value, &options()).map_err(|error| render_error(&error))?;
     let is_object = matches!(value, Tree::Listing(_) | Tree::Mapping(_) | Tree::Dynamic(_) | Tree::Typed(_));
     Ok(if is_object && value.render_directive().is_none() { format!("new {text}") } else { text })
 }
@@ -254,7 +255,8 @@ fn key_lines(key: &Tree) -> usize {
     lines.saturating_sub(2).max(1)
 }
 
-fn judge(
+/// Compares the examples with the expected file, or returns that file's text if there is none yet.
+fn check_examples(
     evaluator: &Evaluator,
     mut results: ModuleResults,
     tree: &Tree,
@@ -262,15 +264,15 @@ fn judge(
     expected: &Expected,
 ) -> Result<Tested, RunError> {
     let Some(text) = &expected.text else {
-        let sound = actual.iter().all(|group| group.errors.is_empty());
+        let has_no_errors = actual.iter().all(|group| group.errors.is_empty());
         results.examples = actual.iter().map(written).collect();
-        let expected = if sound { Some(rendered(tree)?) } else { None };
+        let expected = if has_no_errors { Some(rendered(tree)?) } else { None };
         return Ok(Tested { results, expected, actual: None });
     };
     let known = expected_examples(evaluator, &expected.uri, text)?;
     for group in actual {
         let other = known.iter().find(|other| other.name == group.name);
-        results.examples.push(compared(group, other, expected));
+        results.examples.push(compare_group(group, other, expected));
     }
     for group in known.iter().filter(|known| !actual.iter().any(|group| group.name == known.name)) {
         let mut missing = Group::new(group.name.clone());
@@ -280,8 +282,8 @@ fn judge(
         results.examples.push(missing);
     }
     let differs = results.examples.iter().any(|group| !group.failures.is_empty());
-    let sound = actual.iter().all(|group| group.errors.is_empty());
-    let actual = if differs && sound { Some(rendered(tree)?) } else { None };
+    let has_no_errors = actual.iter().all(|group| group.errors.is_empty());
+    let actual = if differs && has_no_errors { Some(rendered(tree)?) } else { None };
     Ok(Tested { results, expected: None, actual })
 }
 
@@ -317,7 +319,7 @@ fn expected_examples(evaluator: &Evaluator, uri: &str, text: &str) -> Result<Vec
     Ok(groups)
 }
 
-fn compared(group: &Examples, known: Option<&Examples>, files: &Expected) -> Group {
+fn compare_group(group: &Examples, known: Option<&Examples>, files: &Expected) -> Group {
     let mut result = Group::new(group.name.clone());
     let name = &group.name;
     if !group.errors.is_empty() {

@@ -1,4 +1,4 @@
-//! What stands between the members of a block: line ends, blank lines, comments.
+//! Lays out the gaps between the members of a block (a module, class or object): line ends, blank lines and comments.
 
 use pkl_parser::TokenKind;
 
@@ -7,7 +7,7 @@ use crate::layout::Piece;
 
 /// Where in a block a gap is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Spot {
+pub(super) enum GapPosition {
     /// Before the first member.
     First,
     /// After a module's declaration or its imports, and before more.
@@ -20,7 +20,7 @@ pub(super) enum Spot {
     Only,
 }
 
-/// What kind of block it is.
+/// The kind of a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Block {
     /// All of a module: nothing separates its first member from anything.
@@ -31,10 +31,10 @@ pub(super) enum Block {
     Object,
 }
 
-/// What was put out last in a gap.
+/// The last thing that was emitted in a gap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Last {
-    /// Nothing: a text begins.
+    /// Nothing: this is the start of the file.
     Nothing,
     /// A token, perhaps with comments behind it.
     Token,
@@ -45,9 +45,9 @@ enum Last {
 impl Builder<'_> {
     /// The gap between two members, or between one and the block's brace, the closing brace's own line end
     /// left out. At most one blank line is kept, none at the beginning and the end.
-    pub(super) fn block_gap(&mut self, block: Block, spot: Spot) {
+    pub(super) fn block_gap(&mut self, block: Block, position: GapPosition) {
         let end = self.next_significant();
-        let begins = matches!(spot, Spot::First | Spot::Only);
+        let begins = matches!(position, GapPosition::First | GapPosition::Only);
         let mut last = if begins && block == Block::Module { Last::Nothing } else { Last::Token };
         let mut may_be_blank = !begins;
         let mut newlines = 0;
@@ -77,26 +77,39 @@ impl Builder<'_> {
         }
         // A block comment belongs to the member that follows it.
         may_be_blank &= last_comment != Some(TokenKind::BlockComment);
-        match spot {
-            Spot::AfterHeader if last_comment.is_none() => self.push(Piece::BlankLine),
-            Spot::AfterHeader => self.before_member(block, Spot::Between, last, may_be_blank, newlines),
-            Spot::First | Spot::Between => self.before_member(block, spot, last, may_be_blank, newlines),
-            Spot::Last | Spot::Only => {}
+        match position {
+            GapPosition::AfterHeader if last_comment.is_none() => self.push(Piece::BlankLine),
+            GapPosition::AfterHeader => {
+                self.before_member(block, GapPosition::Between, last, may_be_blank, newlines)
+            }
+            GapPosition::First | GapPosition::Between => {
+                self.before_member(block, position, last, may_be_blank, newlines)
+            }
+            GapPosition::Last | GapPosition::Only => {}
         }
     }
 
-    fn before_member(&mut self, block: Block, spot: Spot, last: Last, may_be_blank: bool, newlines: u32) {
+    fn before_member(
+        &mut self,
+        block: Block,
+        position: GapPosition,
+        last: Last,
+        may_be_blank: bool,
+        newlines: u32,
+    ) {
         match (last, newlines) {
             (Last::Nothing, _) => {}
             (Last::OwnLine, 0) => self.push(Piece::Space),
-            (Last::Token, 0) if spot == Spot::Between && (may_be_blank || block != Block::Class) => {
+            (Last::Token, 0)
+                if position == GapPosition::Between && (may_be_blank || block != Block::Class) =>
+            {
                 self.same_line(block);
             }
             _ => self.push(line(block, may_be_blank && newlines > 1)),
         }
     }
 
-    /// What separates members that stood on one line.
+    /// Separates two members that were written on one line.
     fn same_line(&mut self, block: Block) {
         match block {
             Block::Module => self.push(Piece::HardLine),

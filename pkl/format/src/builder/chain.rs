@@ -1,4 +1,4 @@
-//! Chains of members: `a.b.c(…)?.d`.
+//! Lays out chains of member accesses and calls, such as `a.b.c(…)?.d`.
 
 use pkl_parser::ast::{ExprId, ExprKind, List};
 
@@ -31,7 +31,7 @@ impl Builder<'_> {
             return self.optional_args(links[last].args);
         }
         let with_base = if base_calls { 0 } else { first_call.unwrap_or(0) };
-        // A single link doesn't mind on how many lines stands what it follows.
+        // With a single link the base is outside the group, so a base of several lines does not break the chain.
         if links.len() == 1 {
             self.expr(base);
             self.open();

@@ -1,4 +1,4 @@
-//! Expressions.
+//! Lays out expressions.
 
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{
@@ -15,7 +15,7 @@ enum Right {
 }
 
 impl Builder<'_> {
-    /// An expression; the gap before it is put out.
+    /// An expression; the caller has emitted the gap before it.
     pub(super) fn expr(&mut self, expr: ExprId) {
         let Expr { span, kind } = self.ast[expr];
         self.nested(span, |builder| builder.expr_of_kind(expr, &kind));
@@ -33,7 +33,7 @@ impl Builder<'_> {
             | ExprKind::Module
             | ExprKind::Name(_) => self.text(),
             ExprKind::Int(_) => {
-                // The smallest has its minus sign with it.
+                // The smallest integer is parsed together with its minus sign, so it has two tokens.
                 let is_smallest = self.peek() == TokenKind::Minus;
                 self.text();
                 if is_smallest {
@@ -43,7 +43,7 @@ impl Builder<'_> {
             ExprKind::String(string) => self.string(string),
             ExprKind::Call { name, args } => {
                 self.text();
-                self.touch();
+                self.tight_gap();
                 if self.is_map(name, args) {
                     self.map_args(args);
                 } else {
@@ -92,7 +92,7 @@ impl Builder<'_> {
             }
             ExprKind::Throw(inner) | ExprKind::Trace(inner) | ExprKind::Read { uri: inner, .. } => {
                 self.text();
-                self.touch();
+                self.tight_gap();
                 self.in_parens(inner);
             }
             ExprKind::Import { uri, .. } => self.import_call(uri),
@@ -101,7 +101,7 @@ impl Builder<'_> {
 
     fn subscript(&mut self, index: ExprId) {
         self.adjacent();
-        self.touch();
+        self.tight_gap();
         self.expr(index);
         self.adjacent();
     }
@@ -118,12 +118,12 @@ impl Builder<'_> {
     fn import_call(&mut self, uri: StringId) {
         self.text();
         self.adjacent();
-        self.touch();
+        self.tight_gap();
         self.string(uri);
         self.adjacent();
     }
 
-    /// `(inner)`; the gap before it is put out.
+    /// `(inner)`; the caller has emitted the gap before it.
     pub(super) fn in_parens(&mut self, inner: ExprId) {
         self.open();
         self.text();
@@ -136,12 +136,12 @@ impl Builder<'_> {
 
     pub(super) fn optional_args(&mut self, args: Option<List<ExprId>>) {
         if let Some(args) = args {
-            self.touch();
+            self.tight_gap();
             self.args(args);
         }
     }
 
-    /// `(args)`; the gap before it is put out. If only the last one is an object or a function, it stays on
+    /// `(args)`; the caller has emitted the gap before it. If only the last one is an object or a function, it stays on
     /// the line; otherwise each has its line if they don't fit on one.
     pub(super) fn args(&mut self, args: List<ExprId>) {
         let args = &self.ast[args];
@@ -183,7 +183,7 @@ impl Builder<'_> {
             self.open();
             for (index, arg) in init.iter().enumerate() {
                 if index == 0 {
-                    self.touch();
+                    self.tight_gap();
                 } else {
                     self.gap(Piece::Line);
                 }
@@ -202,7 +202,7 @@ impl Builder<'_> {
 
     fn function(&mut self, params: List<Parameter>, body: ExprId) {
         self.parameters(params);
-        self.then(Piece::Space);
+        self.token_after(Piece::Space);
         if self.stays_on_line(body) {
             self.gap(Piece::Space);
             return self.expr(body);
@@ -317,7 +317,8 @@ impl Builder<'_> {
         let precedence = self.precedence(expr);
         let (first, rights) = self.operands(expr, precedence);
         let must_break = self.operators_must_break(first, &rights, precedence);
-        // A single operator doesn't mind on how many lines stands what it follows.
+        // With a single operator the left operand is outside the group, so its own line breaks do not break the
+        // group.
         if rights.len() == 1 {
             self.expr(first);
             self.open();
@@ -332,7 +333,7 @@ impl Builder<'_> {
         for right in &rights {
             // A line can't begin with a minus sign: that would be an element of its own.
             let is_minus = self.peek() == TokenKind::Minus;
-            self.then(if is_minus { Piece::Space } else { Piece::Line });
+            self.token_after(if is_minus { Piece::Space } else { Piece::Line });
             self.gap(if is_minus { Piece::Line } else { Piece::Space });
             match *right {
                 Right::Expr(operand) => self.expr(operand),

@@ -7,7 +7,7 @@ use std::ops::Range;
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{Import, List};
 
-use super::block::{Block, Spot};
+use super::block::{Block, GapPosition};
 use super::{Builder, is_comment};
 use crate::layout::Piece;
 
@@ -23,11 +23,11 @@ struct Statement<'s> {
 }
 
 impl<'s> Builder<'s> {
-    pub(super) fn imports(&mut self, imports: List<Import>, spot: Spot) {
-        let mut statements = self.statements(imports, spot);
+    pub(super) fn imports(&mut self, imports: List<Import>, position: GapPosition) {
+        let mut statements = self.statements(imports, position);
         statements.sort_by(|left, right| {
             let groups = left.group().cmp(&right.group());
-            groups.then_with(|| natural(left.uri, right.uri))
+            groups.then_with(|| natural_order(left.uri, right.uri))
         });
         let after = self.at;
         let mut previous: Option<(bool, u8)> = None;
@@ -43,10 +43,10 @@ impl<'s> Builder<'s> {
         self.at = after;
     }
 
-    /// The imports with their comments. The gap before the first is put out, with the comments in it.
-    fn statements(&mut self, imports: List<Import>, spot: Spot) -> Vec<Statement<'s>> {
+    /// The imports with their comments. Emits the gap before the first, with the comments in it.
+    fn statements(&mut self, imports: List<Import>, position: GapPosition) -> Vec<Statement<'s>> {
         let mut statements = Vec::new();
-        self.block_gap(Block::Module, spot);
+        self.block_gap(Block::Module, position);
         for import in &self.ast[imports] {
             let comments = self.comments_before();
             let start = self.at;
@@ -66,7 +66,7 @@ impl<'s> Builder<'s> {
         (start..self.at).filter(|index| is_comment(self.tokens[*index].kind)).collect()
     }
 
-    /// The comments up to the line end, which are passed.
+    /// Consumes the comments up to the end of the line, and returns their positions.
     fn comments_on_line(&mut self) -> Vec<usize> {
         let mut comments = Vec::new();
         for index in self.at..self.next_significant() {
@@ -94,8 +94,8 @@ impl<'s> Builder<'s> {
         self.gap(Piece::Line);
         self.string(statement.import.uri);
         if statement.import.alias.is_some() {
-            self.then(Piece::Line);
-            self.then(Piece::Space);
+            self.token_after(Piece::Line);
+            self.token_after(Piece::Space);
         }
         self.dedent();
         self.close();
@@ -118,12 +118,12 @@ impl Statement<'_> {
 }
 
 /// Compares texts without regard to case, runs of digits by their value.
-fn natural(left: &str, right: &str) -> Ordering {
+fn natural_order(left: &str, right: &str) -> Ordering {
     let mut left = left;
     let mut right = right;
     loop {
-        let (left_run, left_rest) = run(left);
-        let (right_run, right_rest) = run(right);
+        let (left_run, left_rest) = split_run(left);
+        let (right_run, right_rest) = split_run(right);
         if left_run.is_empty() || right_run.is_empty() {
             return left_run.len().cmp(&right_run.len());
         }
@@ -137,8 +137,8 @@ fn natural(left: &str, right: &str) -> Ordering {
     }
 }
 
-/// All digits that a text begins with, or its first character.
-fn run(text: &str) -> (&str, &str) {
+/// Splits off a string's leading digits, or else its first character.
+fn split_run(text: &str) -> (&str, &str) {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let length = if digits > 0 { digits } else { text.chars().next().map_or(0, char::len_utf8) };
     text.split_at(length)
@@ -165,7 +165,7 @@ mod tests {
     #[test]
     fn addresses_are_ordered_naturally() {
         let mut uris = ["B", "a10", "a2", "a", "_x", "./x", "../x", "...x", ".../y", "-x", "a02"];
-        uris.sort_by(|left, right| natural(left, right));
+        uris.sort_by(|left, right| natural_order(left, right));
         assert_eq!(uris, ["-x", ".../y", "...x", "../x", "./x", "_x", "a", "a2", "a02", "a10", "B"]);
     }
 }

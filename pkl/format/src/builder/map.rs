@@ -1,4 +1,4 @@
-//! `Map(…)`, whose keys stay with their values.
+//! Lays out calls of `Map(…)`, keeping each key on a line with its value.
 
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{ExprId, List, Name};

@@ -1,4 +1,4 @@
-//! Members of modules and classes, and what they have in common with those of objects.
+//! Lays out classes, type aliases, properties and methods, and the bracketed lists that they contain.
 
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{
@@ -6,7 +6,7 @@ use pkl_parser::ast::{
     Modifier, ModifierKind, Parameter, PropertyId, PropertyValue, TypeAliasId, TypeParameter,
 };
 
-use super::block::{Block, Spot};
+use super::block::{Block, GapPosition};
 use super::{Builder, is_comment};
 use crate::layout::Piece;
 
@@ -15,14 +15,14 @@ impl<'s> Builder<'s> {
     pub(super) fn doc_and_annotations(&mut self, doc: Option<DocComment>, annotations: List<Annotation>) {
         if doc.is_some() {
             while self.peek() == TokenKind::DocComment {
-                self.touch();
+                self.tight_gap();
                 self.doc_line();
                 self.gap(Piece::HardLine);
             }
         }
         for annotation in &self.ast[annotations] {
             self.text();
-            self.touch();
+            self.tight_gap();
             self.ty(annotation.ty);
             if let Some(body) = annotation.body {
                 self.gap(Piece::Space);
@@ -72,12 +72,12 @@ impl<'s> Builder<'s> {
         self.doc_and_annotations(class.doc, class.annotations);
         self.modifiers(class.modifiers);
         self.text();
-        self.then(Piece::Space);
+        self.token_after(Piece::Space);
         self.type_parameters(class.type_params);
         if let Some(superclass) = class.superclass {
             self.open();
             self.indent();
-            self.then(Piece::Line);
+            self.token_after(Piece::Line);
             self.open();
             self.gap(Piece::Line);
             self.ty(superclass);
@@ -97,16 +97,19 @@ impl<'s> Builder<'s> {
             return self.adjacent();
         }
         self.indent();
-        let mut spot = Spot::First;
+        let mut position = GapPosition::First;
         for member in &self.ast[body.members] {
-            self.block_gap(Block::Class, spot);
+            self.block_gap(Block::Class, position);
             match *member {
                 ClassMember::Property(property) => self.property(property),
                 ClassMember::Method(method) => self.method(method),
             }
-            spot = Spot::Between;
+            position = GapPosition::Between;
         }
-        self.block_gap(Block::Class, if spot == Spot::First { Spot::Only } else { Spot::Last });
+        self.block_gap(
+            Block::Class,
+            if position == GapPosition::First { GapPosition::Only } else { GapPosition::Last },
+        );
         self.dedent();
         self.push(Piece::HardLine);
         self.text();
@@ -118,9 +121,9 @@ impl<'s> Builder<'s> {
         self.modifiers(alias.modifiers);
         self.open();
         self.text();
-        self.then(Piece::Space);
+        self.token_after(Piece::Space);
         self.type_parameters(alias.type_params);
-        self.then(Piece::Space);
+        self.token_after(Piece::Space);
         self.indent();
         self.gap(Piece::Line);
         self.ty(alias.ty);
@@ -150,9 +153,9 @@ impl<'s> Builder<'s> {
         self.doc_and_annotations(method.doc, method.annotations);
         self.modifiers(method.modifiers);
         self.text();
-        self.then(Piece::Space);
+        self.token_after(Piece::Space);
         self.type_parameters(method.type_params);
-        self.touch();
+        self.tight_gap();
         self.open();
         self.bracketed_in_group(&self.ast[method.params], Self::parameter);
         if let Some(return_type) = method.return_type {
@@ -168,19 +171,19 @@ impl<'s> Builder<'s> {
         }
     }
 
-    /// ` = value`: what is an object or a function stays on the line, anything else may go to the next.
+    /// ` = value`. An object or a function stays on the line; any other value may move to the next.
     pub(super) fn assignment(&mut self, value: ExprId) {
         if !self.stays_on_line(value) {
             return self.assignment_on_lines(value);
         }
-        self.then(Piece::Space);
+        self.token_after(Piece::Space);
         self.gap(Piece::Space);
         self.expr(value);
     }
 
     /// ` = value`, which may go to the next line.
     pub(super) fn assignment_on_lines(&mut self, value: ExprId) {
-        self.then(Piece::Space);
+        self.token_after(Piece::Space);
         self.open();
         self.indent();
         self.gap(Piece::Line);
@@ -189,12 +192,12 @@ impl<'s> Builder<'s> {
         self.close();
     }
 
-    /// Whether an expression begins on the line of what it belongs to, however long it is.
+    /// Whether an expression starts on the current line, however long it is. Objects and functions do.
     pub(super) fn stays_on_line(&self, expr: ExprId) -> bool {
         self.is_object(expr) || matches!(self.ast[expr].kind, ExprKind::Function { .. })
     }
 
-    /// Whether the last of an expression is an object body, however deep in it: nothing else ends so.
+    /// Whether an expression ends with an object body, at any depth. Nothing else ends with `}`.
     pub(super) fn ends_with_body(&self, expr: ExprId) -> bool {
         self.ast[expr].span.text(self.source).ends_with('}')
     }
@@ -216,16 +219,16 @@ impl<'s> Builder<'s> {
         if params.is_empty() {
             return;
         }
-        self.touch();
+        self.tight_gap();
         self.bracketed(&self.ast[params], |builder, param| {
             builder.text();
             if param.variance.is_some() {
-                builder.then(Piece::Space);
+                builder.token_after(Piece::Space);
             }
         });
     }
 
-    /// `(a, b: T)`; the gap before it is put out.
+    /// `(a, b: T)`; the caller has emitted the gap before it.
     pub(super) fn parameters(&mut self, params: List<Parameter>) {
         self.bracketed(&self.ast[params], Self::parameter);
     }
@@ -240,7 +243,7 @@ impl<'s> Builder<'s> {
     }
 
     /// Items between brackets, each on its own line if they don't fit on one, then with a comma after the
-    /// last. The gap before the opening bracket is put out.
+    /// last. The caller has emitted the gap before the opening bracket.
     pub(super) fn bracketed<T>(&mut self, items: &'s [T], item: impl Fn(&mut Self, &'s T)) {
         self.open();
         self.bracketed_in_group(items, item);

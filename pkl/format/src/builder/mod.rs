@@ -1,8 +1,8 @@
-//! From tree and tokens to a layout.
+//! Builds a layout, which is a list of [`Piece`]s, from a module's syntax tree and tokens.
 //!
-//! The builder walks the tree and, with it, the tokens: each token is put out once, in order, so that
-//! nothing can be lost. The tree only says what stands between two tokens. Comments stand between tokens
-//! too: [`Builder::gap`] puts them out with whatever separates the tokens around them.
+//! The builder walks the tree and the tokens together. Each token is emitted once, in order, so none can be lost. The
+//! tree only decides the separators. A *gap* is the white space and comments between two tokens: [`Builder::gap`]
+//! emits its comments together with the separator.
 
 mod block;
 mod chain;
@@ -51,7 +51,7 @@ struct Builder<'s> {
 }
 
 impl<'s> Builder<'s> {
-    // Looking at tokens.
+    // Inspecting tokens.
 
     fn token(&self) -> Token {
         // The last token, the end, is never passed.
@@ -104,7 +104,7 @@ impl<'s> Builder<'s> {
         self.newline_between(span.start, span.end)
     }
 
-    // Putting out pieces.
+    // Emitting pieces.
 
     fn push(&mut self, piece: Piece<'s>) {
         self.pieces.push(piece);
@@ -126,7 +126,7 @@ impl<'s> Builder<'s> {
         self.push(Piece::Dedent);
     }
 
-    /// Puts out the next token, which the caller knows to follow.
+    /// Emits the next token. The gap before it must already have been emitted.
     fn text(&mut self) {
         debug_assert!(!self.token().kind.is_trivia(), "a gap is put out before a token");
         let token = self.token();
@@ -138,20 +138,20 @@ impl<'s> Builder<'s> {
         self.at += usize::from(self.token().kind != TokenKind::End);
     }
 
-    /// A separator, then the next token.
-    fn then(&mut self, separator: Piece<'s>) {
+    /// Emits a separator, then the next token.
+    fn token_after(&mut self, separator: Piece<'s>) {
         self.gap(separator);
         self.text();
     }
 
-    /// The next token right behind the last.
+    /// Emits the next token with no space before it.
     fn adjacent(&mut self) {
-        self.touch();
+        self.tight_gap();
         self.text();
     }
 
-    /// Nothing but comments before the next token.
-    fn touch(&mut self) {
+    /// Emits the gap before the next token without a separator: only its comments.
+    fn tight_gap(&mut self) {
         self.gap(Piece::Nothing);
     }
 
@@ -171,8 +171,8 @@ impl<'s> Builder<'s> {
         self.advance();
     }
 
-    /// What separates the last token from the next, with the comments between them: those on the last
-    /// token's line before the separator, those on their own lines after it.
+    /// Emits the separator between the last token and the next, with the comments between them. Comments on the last
+    /// token's line come before the separator, and those on their own lines after it.
     fn gap(&mut self, separator: Piece<'s>) {
         let end = self.next_significant();
         let mut gap = Gap::default();
@@ -296,11 +296,11 @@ impl<'s> Builder<'s> {
     }
 }
 
-/// What a gap has held so far.
+/// The state of emitting one gap.
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 #[derive(Debug, Default)]
 struct Gap {
-    /// Whether the separator was put out.
+    /// Whether the separator has been emitted.
     separated: bool,
     /// Whether a line ended since the last token or comment.
     on_new_line: bool,

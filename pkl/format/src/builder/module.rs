@@ -1,31 +1,31 @@
-//! Modules.
+//! Lays out a whole module: its header, imports and members.
 
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{List, Module, ModuleDecl, ModuleMember};
 
 use super::Builder;
-use super::block::{Block, Spot};
+use super::block::{Block, GapPosition};
 use crate::layout::Piece;
 
 impl Builder<'_> {
     pub(super) fn module(&mut self, module: &Module) {
-        let mut spot = Spot::First;
+        let mut position = GapPosition::First;
         if let Some(decl) = module.decl {
-            self.block_gap(Block::Module, spot);
+            self.block_gap(Block::Module, position);
             self.module_decl(&decl);
-            spot = Spot::AfterHeader;
+            position = GapPosition::AfterHeader;
         }
         if !module.imports.is_empty() {
-            self.imports(module.imports, spot);
-            spot = Spot::AfterHeader;
+            self.imports(module.imports, position);
+            position = GapPosition::AfterHeader;
         }
         for member in &self.ast[module.members] {
-            self.block_gap(Block::Module, spot);
+            self.block_gap(Block::Module, position);
             self.module_member(*member);
-            spot = Spot::Between;
+            position = GapPosition::Between;
         }
-        let is_empty = spot == Spot::First;
-        self.block_gap(Block::Module, if is_empty { Spot::Only } else { Spot::Last });
+        let is_empty = position == GapPosition::First;
+        self.block_gap(Block::Module, if is_empty { GapPosition::Only } else { GapPosition::Last });
         self.push(Piece::HardLine);
     }
 
@@ -59,13 +59,13 @@ impl Builder<'_> {
         }
     }
 
-    /// `a.b.c` with a separator before each dot, indented; the gap before it is put out.
+    /// `a.b.c` with a separator before each dot, indented; the caller has emitted the gap before it.
     pub(super) fn dotted_name<T>(&mut self, names: List<T>, separator: Piece<'static>) {
         self.text();
         self.indent();
         for _ in 1..names.len() {
             debug_assert_eq!(self.peek(), TokenKind::Dot);
-            self.then(separator);
+            self.token_after(separator);
             self.adjacent();
         }
         self.dedent();

@@ -1,13 +1,13 @@
-//! Object bodies.
+//! Lays out object bodies, `{ … }`, and their members.
 
 use pkl_parser::ast::{Body, BodyId, ExprId, List, MemberValue, ObjectMember, ObjectMemberKind, Parameter};
 
 use super::Builder;
-use super::block::{Block, Spot};
+use super::block::{Block, GapPosition};
 use crate::layout::Piece;
 
 impl Builder<'_> {
-    /// `{ … }`; the gap before it is put out.
+    /// `{ … }`; the caller has emitted the gap before it.
     pub(super) fn body(&mut self, body: BodyId) {
         let body = self.ast[body];
         self.nested(body.span, |builder| {
@@ -27,13 +27,16 @@ impl Builder<'_> {
         }
         self.body_parameters(body.params);
         self.indent();
-        let mut spot = Spot::First;
+        let mut position = GapPosition::First;
         for member in &self.ast[body.members] {
-            self.block_gap(Block::Object, spot);
+            self.block_gap(Block::Object, position);
             self.object_member(member);
-            spot = Spot::Between;
+            position = GapPosition::Between;
         }
-        self.block_gap(Block::Object, if spot == Spot::First { Spot::Only } else { Spot::Last });
+        self.block_gap(
+            Block::Object,
+            if position == GapPosition::First { GapPosition::Only } else { GapPosition::Last },
+        );
         self.dedent();
         self.push(Piece::Line);
         self.text();
@@ -69,7 +72,7 @@ impl Builder<'_> {
         self.skip(pkl_parser::TokenKind::Comma);
         self.dedent();
         self.dedent();
-        self.then(Piece::Space);
+        self.token_after(Piece::Space);
         self.close();
     }
 
@@ -81,7 +84,7 @@ impl Builder<'_> {
             ObjectMemberKind::Entry { key, value } => self.entry(key, value),
             ObjectMemberKind::Predicate { condition, value } => {
                 self.text();
-                self.touch();
+                self.tight_gap();
                 self.expr(condition);
                 self.adjacent();
                 self.text();
@@ -92,7 +95,7 @@ impl Builder<'_> {
             }
             ObjectMemberKind::Spread { value, .. } => {
                 self.text();
-                self.touch();
+                self.tight_gap();
                 self.expr(value);
             }
             ObjectMemberKind::When { condition, then, otherwise } => {
@@ -102,7 +105,7 @@ impl Builder<'_> {
                 self.gap(Piece::Space);
                 self.body(then);
                 if let Some(otherwise) = otherwise {
-                    self.then(Piece::Space);
+                    self.token_after(Piece::Space);
                     self.gap(Piece::Space);
                     self.body(otherwise);
                 }
@@ -113,7 +116,7 @@ impl Builder<'_> {
 
     fn entry(&mut self, key: ExprId, value: MemberValue) {
         self.text();
-        self.touch();
+        self.tight_gap();
         self.expr(key);
         self.adjacent();
         self.member_value(value);
@@ -123,7 +126,7 @@ impl Builder<'_> {
         match value {
             // The comment stands in line with the key.
             MemberValue::Expr(value) if self.line_comment_before(value) && !self.stays_on_line(value) => {
-                self.then(Piece::Space);
+                self.token_after(Piece::Space);
                 self.gap(Piece::Space);
                 self.indent();
                 self.expr(value);
@@ -149,7 +152,7 @@ impl Builder<'_> {
             }
             self.parameter(variable);
         }
-        self.then(Piece::Space);
+        self.token_after(Piece::Space);
         if self.stays_on_line(iterable) {
             self.gap(Piece::Space);
             self.expr(iterable);

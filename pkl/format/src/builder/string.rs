@@ -1,4 +1,4 @@
-//! Strings. What stands for itself is kept; the indentation of multi-line strings follows the code's.
+//! Lays out string literals. Their text is kept as written; multi-line strings are re-indented with the code.
 
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{StringId, StringLiteral, StringPartKind};
@@ -7,7 +7,7 @@ use super::Builder;
 use crate::layout::Piece;
 
 impl<'s> Builder<'s> {
-    /// A string; the gap before it is put out.
+    /// A string; the caller has emitted the gap before it.
     pub(super) fn string(&mut self, string: StringId) {
         let literal = self.ast[string];
         let indentation = self.indentation(&literal);
@@ -37,9 +37,9 @@ impl<'s> Builder<'s> {
                     self.text();
                     let Some(expr) = interpolations.next() else { return };
                     self.push(Piece::WidthOff);
-                    self.touch();
+                    self.tight_gap();
                     self.expr(expr);
-                    self.touch();
+                    self.tight_gap();
                     self.push(Piece::WidthOn);
                     self.text();
                 }

@@ -1,4 +1,4 @@
-//! Types.
+//! Lays out type annotations.
 
 use pkl_parser::TokenKind;
 use pkl_parser::ast::{List, Type, TypeId, TypeKind};
@@ -7,7 +7,7 @@ use super::Builder;
 use crate::layout::Piece;
 
 impl Builder<'_> {
-    /// A type; the gap before it is put out.
+    /// A type; the caller has emitted the gap before it.
     pub(super) fn ty(&mut self, ty: TypeId) {
         let Type { span, kind } = self.ast[ty];
         self.nested(span, |builder| builder.type_of_kind(&kind));
@@ -24,7 +24,7 @@ impl Builder<'_> {
                 self.dotted_name(name, Piece::SoftLine);
                 self.close();
                 if !args.is_empty() {
-                    self.touch();
+                    self.tight_gap();
                     self.bracketed(&self.ast[args], |builder, arg| builder.ty(*arg));
                 }
             }
@@ -34,14 +34,14 @@ impl Builder<'_> {
             }
             TypeKind::Constrained { base, constraints } => {
                 self.ty(base);
-                self.touch();
+                self.tight_gap();
                 self.bracketed(&self.ast[constraints], |builder, constraint| builder.expr(*constraint));
             }
             TypeKind::Union { members, .. } => self.union(members),
             TypeKind::Function { params, result } => {
                 self.open();
                 self.bracketed(&self.ast[params], |builder, param| builder.ty(*param));
-                self.then(Piece::Space);
+                self.token_after(Piece::Space);
                 self.indent();
                 self.gap(Piece::Line);
                 self.ty(result);
@@ -64,12 +64,12 @@ impl Builder<'_> {
         self.open();
         for (index, member) in self.ast[members].iter().enumerate() {
             if index > 0 {
-                self.then(Piece::Line);
+                self.token_after(Piece::Line);
                 self.gap(Piece::Space);
             }
             if self.peek() == TokenKind::Star {
                 self.text();
-                self.touch();
+                self.tight_gap();
             }
             self.ty(*member);
             if index == 0 {

@@ -14,7 +14,10 @@ use crate::{corpus, styles};
 fn formatted_texts_are_the_official_formatters() {
     let Some(oracle) = oracle() else { return };
     let corpus = corpus::files().into_iter().filter_map(|(path, source)| {
-        let formatted = pkl_format::format(&source).ok().filter(|_| !source.starts_with("//: since"))?;
+        if source.starts_with("//: since") {
+            return None;
+        }
+        let formatted = pkl_format::format(&source).ok()?;
         Some((path.to_string_lossy().into_owned(), source, formatted))
     });
     let styles = styles::cases().into_iter().filter(|case| !case.name.starts_with("ours"));

@@ -1,4 +1,4 @@
-//! Bodies of objects.
+//! Generates the bodies of objects: properties, elements, entries and generators.
 
 use super::Generator;
 use super::names::{ClassId, INDICES, Kind, Name};
@@ -7,19 +7,19 @@ use super::scope::{Scope, ScopeKind};
 /// A body that is being written.
 struct Body {
     kind: Kind,
-    /// Whether what is written over has members already.
+    /// Whether the amended object may already have members.
     amends: bool,
-    /// What it is known to have.
-    known: Known,
+    /// The members that the amended object is known to have.
+    known: KnownMembers,
     depth: usize,
     /// Names and keys that must not be written twice.
     used: Vec<String>,
 }
 
-/// What an object is known to have before it is amended.
+/// The members that an object is known to have before it is amended.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Known {
-    /// So many elements.
+pub(super) struct KnownMembers {
+    /// The number of elements.
     pub(super) elements: usize,
     /// Entries with these keys.
     pub(super) keys: &'static [&'static str],
@@ -28,11 +28,11 @@ pub(super) struct Known {
 impl Generator<'_> {
     /// `{ … }` for an object of a kind; `amends` says whether it may have members already.
     pub(super) fn body(&mut self, kind: Kind, amends: bool, depth: usize) -> String {
-        self.body_of(kind, amends.then(Known::default), depth)
+        self.body_of(kind, amends.then(KnownMembers::default), depth)
     }
 
-    /// The same, with what is known of the object that is amended, if one is.
-    pub(super) fn body_of(&mut self, kind: Kind, amended: Option<Known>, depth: usize) -> String {
+    /// Like `body`, given the known members of the amended object, if there is one.
+    pub(super) fn body_of(&mut self, kind: Kind, amended: Option<KnownMembers>, depth: usize) -> String {
         let amends = amended.is_some();
         let known = amended.unwrap_or_default();
         let mut scope = Scope::new(ScopeKind::Object);
@@ -135,14 +135,14 @@ impl Generator<'_> {
         format!("when ({condition}) {{ {member} }}")
     }
 
-    /// The same for a property, which both branches define: what a name means whose `when` does not run has changed
-    /// between versions of Pkl.
+    /// Sometimes puts a property into a `when`. Both branches define it, because the meaning of a name in a branch
+    /// that does not run differs between versions of Pkl.
     fn property_in_when(&mut self, property: &str) -> String {
         let text = self.perhaps_when(property.to_owned());
         if text == property { text } else { format!("{text} else {{ {property} }}") }
     }
 
-    /// Writes what is evaluated with the object, not with a member: it doesn't see the object.
+    /// Writes code that cannot see the object's own members, such as the condition of a `when`.
     fn outside<T>(&mut self, write: impl FnOnce(&mut Self) -> T) -> T {
         let scope = self.scopes.stack.pop();
         let written = write(self);

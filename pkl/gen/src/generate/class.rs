@@ -1,11 +1,11 @@
-//! Classes.
+//! Generates classes, with their properties, methods and type annotations.
 
 use super::Generator;
 use super::names::{ClassId, INDICES, Kind, Name, class_name};
 use super::scope::{Scope, ScopeKind};
 use std::fmt::Write as _;
 
-/// What the rest of a program needs to know of a class.
+/// A generated class, as far as later code needs to know it.
 #[derive(Debug, Default)]
 pub(super) struct Class {
     pub(super) parent: Option<ClassId>,

@@ -1,7 +1,7 @@
-//! Expressions of collections and objects, and of members read from objects.
+//! Generates expressions that build collections and objects, read members and call methods.
 
 use super::Generator;
-use super::body::Known;
+use super::body::KnownMembers;
 use super::names::{ClassId, Kind, Name, class_name};
 
 impl Generator<'_> {
@@ -117,10 +117,10 @@ impl Generator<'_> {
         };
         let values: Vec<String> = (0..2).map(|_| self.nested(item, depth.min(1))).collect();
         let (members, known) = if is_listing {
-            (values.join("; "), Known { elements: values.len(), keys: &[] })
+            (values.join("; "), KnownMembers { elements: values.len(), keys: &[] })
         } else {
             let members = format!("[\"a\"] = {}; [\"b\"] = {}", values[0], values[1]);
-            (members, Known { elements: 0, keys: &["\"a\"", "\"b\""] })
+            (members, KnownMembers { elements: 0, keys: &["\"a\"", "\"b\""] })
         };
         let body = self.body_of(kind, Some(known), depth);
         format!("(new {} {{ {members} }}) {body}", kind.type_name())

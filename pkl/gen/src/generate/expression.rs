@@ -1,4 +1,4 @@
-//! Expressions of the plain kinds.
+//! Generates expressions of a given [`Kind`], in particular numbers, strings, Booleans, durations and functions.
 
 use super::names::{Kind, class_name};
 use super::{DEPTH, Generator};
@@ -26,7 +26,7 @@ impl Generator<'_> {
             return self.control(kind, depth - 1);
         }
         if self.choices.chance(2) && self.may_fail() {
-            return self.wild(depth - 1);
+            return self.likely_failing(depth - 1);
         }
         if self.choices.chance(25)
             && let Some(call) = self.library(kind, depth - 1)
@@ -87,7 +87,7 @@ impl Generator<'_> {
         }
     }
 
-    /// What there is for values of every kind.
+    /// An expression that suits every kind: `if`, `let`, `as`, `|>`, `??` or a member access.
     fn control(&mut self, kind: Kind, depth: usize) -> String {
         match self.choices.below(6) {
             0 => {
@@ -116,8 +116,8 @@ impl Generator<'_> {
         }
     }
 
-    /// Something that is likely an error.
-    fn wild(&mut self, depth: usize) -> String {
+    /// An expression that is likely to fail.
+    fn likely_failing(&mut self, depth: usize) -> String {
         match self.choices.below(5) {
             0 => format!("throw(\"thrown \\({})\")", self.nested(Kind::Int, depth)),
             1 => format!("({} as String(length > 2))", self.nested(Kind::Text, depth)),

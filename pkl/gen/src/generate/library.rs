@@ -1,9 +1,9 @@
-//! Calls of the standard library.
+//! Generates calls of the standard library from a table of templates.
 
 use super::Generator;
 use super::names::Kind;
 
-/// What calls give, and how they are written.
+/// Templates of calls, by the kind of their result.
 ///
 /// `{i}` stands for an expression: `b` Boolean, `d` Duration, `f` Float, `g` Listing, `i` Int, `l` List of
 /// Int, `m` Map, `n` Int or null, `o` Dynamic, `p` Mapping, `s` String, `t` List of String, `u` Set; `{k}` for

@@ -1,11 +1,11 @@
-//! What the classes of a program have.
+//! Looks up the properties and methods of generated classes, including inherited ones.
 
 use super::Generator;
 use super::class::{Class, Property};
 use super::names::{ClassId, Name};
 
 impl Generator<'_> {
-    /// The class and those above it, itself first.
+    /// The class, followed by its superclasses.
     fn lineage(&self, class: ClassId) -> Vec<&Class> {
         let mut found = Vec::new();
         let mut next = Some(class);
@@ -16,7 +16,7 @@ impl Generator<'_> {
         found
     }
 
-    /// All properties that can be read, each as it is defined lowest.
+    /// All non-local properties, each as the most derived class defines it.
     pub(super) fn properties_of(&self, class: ClassId) -> Vec<Property> {
         let mut found: Vec<Property> = Vec::new();
         for property in self.lineage(class).into_iter().flat_map(|class| &class.properties) {

@@ -1,4 +1,6 @@
-//! Random programs.
+//! Generates a random Pkl program from a sequence of [`Choices`].
+//!
+//! Each expression is written for a [`Kind`], which is the generator's notion of a type.
 
 mod body;
 mod class;
@@ -58,18 +60,18 @@ pub fn program(choices: &mut Choices) -> Program {
 /// The state of writing a program.
 struct Generator<'c> {
     choices: &'c mut Choices,
-    /// What may fail.
+    /// How much of the program may fail.
     risk: Risk,
     /// The classes written so far.
     classes: Vec<Class>,
     /// Indices of the methods `m…` of the module, written so far.
     functions: Vec<u8>,
-    /// Those of the module below it.
+    /// Indices of the methods of the base module.
     inherited_functions: Vec<u8>,
     scopes: Scopes,
     /// Only classes of a lower number may be instantiated here.
     class_limit: ClassId,
-    /// Classes of a lower number are in the module below.
+    /// Classes of a lower number are in the base module.
     base_classes: ClassId,
     /// Whether dynamic objects have no elements, since the format of the output has no place for them.
     plain_objects: bool,
@@ -89,7 +91,7 @@ impl Generator<'_> {
         self.with(variables, !variables.is_empty(), write)
     }
 
-    /// Writes what is in a `for` or a method.
+    /// Writes the body of a `for` or a method.
     fn with_items<T>(&mut self, variables: &[(&str, Kind)], write: impl FnOnce(&mut Self) -> T) -> T {
         self.with(variables, false, write)
     }
@@ -109,11 +111,13 @@ impl Generator<'_> {
     /// Writes the value of a member: it uses names of a lower index than the member's, and than that of
     /// each member around, since reading an object as a whole reads all that is in it.
     fn value_of<T>(&mut self, name: Name, overrides: bool, write: impl FnOnce(&mut Self) -> T) -> T {
-        let before = (self.scopes.limit, self.scopes.overridden);
-        self.scopes.limit = name.index.min(before.0);
+        let outer_limit = self.scopes.limit;
+        let outer_overridden = self.scopes.overridden;
+        self.scopes.limit = name.index.min(outer_limit);
         self.scopes.overridden = overrides.then_some(name);
         let written = write(self);
-        (self.scopes.limit, self.scopes.overridden) = before;
+        self.scopes.limit = outer_limit;
+        self.scopes.overridden = outer_overridden;
         written
     }
 

@@ -1,11 +1,11 @@
-//! Whole programs.
+//! Generates the modules of a program, and the `output` that prints each of their values or its error.
 
 use super::names::{INDICES, Kind, Name};
 use super::scope::{Scope, ScopeKind};
 use super::{Generator, Program};
 use std::fmt::Write as _;
 
-/// What a program begins with, after its first clause.
+/// The declarations that every program has after its header.
 const HEAD: &str = "
 typealias Small = Int(this < 60)
 typealias Wide = Int(this < 1000000000000)

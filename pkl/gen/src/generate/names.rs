@@ -1,7 +1,7 @@
 //! Names, which tell their kind of value: `i2` is an integer wherever it is defined.
 //!
-//! So a name may be defined in many scopes at once and each way of resolving it gives a value of the
-//! right kind, but another value: that is what a wrong resolution shows itself by.
+//! A name may therefore be defined in many scopes at once. Each way of resolving it gives a different value of the
+//! right kind, so a wrong resolution shows in the output.
 //!
 //! Names have an index too, and a member's value only uses names of a lower index, whatever they
 //! resolve to. So no program of ours ever recurses without end.

@@ -1,4 +1,4 @@
-//! What may fail in a program.
+//! Decides how many of a program's expressions may fail.
 //!
 //! Where much can fail, most values only show their first error. So most programs are careful: they have one
 //! member at most that was written to fail. The others are written without care, and show which of several
@@ -10,7 +10,7 @@ use crate::choices::Choices;
 /// How much of a program may fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Risk {
-    /// So many of its expressions, of those that were written with care.
+    /// At most this many more expressions may be written to fail.
     Careful(u8),
     /// Everything.
     Careless,
@@ -29,7 +29,7 @@ impl Generator<'_> {
         self.risk != Risk::Careless
     }
 
-    /// Whether what is written next may fail; it may no more after that if the program is careful.
+    /// Whether the next expression may fail. In a careful program, `true` uses up one of the allowed failures.
     pub(super) fn may_fail(&mut self) -> bool {
         match self.risk {
             Risk::Careless => true,
@@ -42,7 +42,7 @@ impl Generator<'_> {
         }
     }
 
-    /// One of the second ones if they may fail, of the first ones otherwise.
+    /// Picks from `risky` if the next expression may fail, and otherwise from `sure`.
     pub(super) fn pick_by_risk(&mut self, sure: &[&'static str], risky: &[&'static str]) -> &'static str {
         if self.may_fail() { self.choices.pick(risky) } else { self.choices.pick(sure) }
     }

@@ -1,4 +1,4 @@
-//! What can be named where.
+//! Tracks the lexical scopes while a program is generated, to know which names an expression may use.
 
 use super::names::{Kind, Name};
 
@@ -19,7 +19,7 @@ pub(crate) struct Scope {
     pub(crate) kind: ScopeKind,
     /// Names defined in it.
     pub(crate) names: Vec<Name>,
-    /// Those of them that are local, and so no members.
+    /// The names that are local, and so are not members.
     pub(crate) locals: Vec<Name>,
     /// Names that `this` has besides: inherited, or of its class.
     pub(crate) inherited: Vec<Name>,
@@ -72,7 +72,7 @@ impl Scopes {
         found
     }
 
-    /// Names of instances and dynamic objects that members may be read of.
+    /// Whether a name's index is low enough to be used here without risking recursion.
     pub(crate) fn allows(&self, name: Name) -> bool {
         name.index < self.limit
     }

@@ -1,4 +1,4 @@
-//! The files of a project that are published.
+//! Collects the files of a project that go into its package.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,39 +10,42 @@ use super::PublishError;
 use crate::archive::{ArchiveError, LARGEST_CONTENTS, MOST_ENTRIES};
 
 /// How deep directories may nest.
-const DEEPEST: usize = 200;
+const MAX_DEPTH: usize = 200;
 
 /// The files below a directory by their paths, without those that a pattern matches, by its path or by its
 /// name. Links to directories are not followed.
 ///
 /// # Errors
 /// One can't be read or lies elsewhere, there are too many, or a pattern isn't one.
-pub(super) fn of(root: &Path, exclude: &[String]) -> Result<BTreeMap<String, Vec<u8>>, PublishError> {
+pub(super) fn collect_files(
+    root: &Path,
+    exclude: &[String],
+) -> Result<BTreeMap<String, Vec<u8>>, PublishError> {
     let pattern = |pattern: &String| {
         let invalid = |reason| PublishError::Pattern { pattern: pattern.clone(), reason };
         PathPattern::new(pattern).map_err(invalid)
     };
     let exclude = exclude.iter().map(pattern).collect::<Result<Vec<_>, _>>()?;
     let real = root.canonicalize().map_err(|source| unreadable(root, source))?;
-    let mut walk = Walk { real: &real, exclude, files: BTreeMap::new(), bytes: 0 };
-    walk.directory(root, "", 0)?;
-    Ok(walk.files)
+    let mut collector = FileCollector { real: &real, exclude, files: BTreeMap::new(), bytes: 0 };
+    collector.directory(root, "", 0)?;
+    Ok(collector.files)
 }
 
 fn unreadable(path: &Path, source: std::io::Error) -> PublishError {
     PublishError::Read { path: path.to_owned(), source }
 }
 
-struct Walk<'a> {
+struct FileCollector<'a> {
     real: &'a Path,
     exclude: Vec<PathPattern>,
     files: BTreeMap<String, Vec<u8>>,
     bytes: u64,
 }
 
-impl Walk<'_> {
+impl FileCollector<'_> {
     fn directory(&mut self, directory: &Path, prefix: &str, depth: usize) -> Result<(), PublishError> {
-        if depth > DEEPEST {
+        if depth > MAX_DEPTH {
             return Err(PublishError::TooMany);
         }
         for entry in fs::read_dir(directory).map_err(|source| unreadable(directory, source))? {

@@ -1,4 +1,4 @@
-//! Whether the paths that a module names stay in its package.
+//! Checks, before publishing, that a module's imports and reads do not lead out of its package.
 
 use std::path::Path;
 
@@ -33,7 +33,7 @@ pub(super) fn check(root: &Path, path: &str, bytes: &[u8]) -> Result<(), Publish
         return Err(failed(ErrorCode::Parse, diagnostic.to_string(), diagnostic.span));
     }
     let depth = path.matches('/').count();
-    for literal in named(&parsed.ast, parsed.root) {
+    for literal in referenced_uris(&parsed.ast, parsed.root) {
         if let Some(uri) = parsed.ast.constant(literal)
             && leads_out(uri, depth)
         {
@@ -45,8 +45,8 @@ pub(super) fn check(root: &Path, path: &str, bytes: &[u8]) -> Result<(), Publish
     Ok(())
 }
 
-/// What a module amends or extends, imports and reads, in the order of the text.
-fn named(ast: &Ast, module: pkl_parser::ast::Module) -> Vec<StringId> {
+/// The URIs that a module amends, extends, imports and reads, in source order.
+fn referenced_uris(ast: &Ast, module: pkl_parser::ast::Module) -> Vec<StringId> {
     let base = module.decl.and_then(|declaration| declaration.base).map(|base| base.uri);
     let clauses = ast[module.imports].iter().map(|import| import.uri);
     let expressions = ast.exprs().iter().filter_map(|expression| match expression.kind {
@@ -62,7 +62,7 @@ fn named(ast: &Ast, module: pkl_parser::ast::Module) -> Vec<StringId> {
     named
 }
 
-/// Whether a path leads out of a package from a directory that is so deep in it.
+/// Whether a path leads out of a package from a directory `depth` levels below its root.
 fn leads_out(uri: &str, depth: usize) -> bool {
     if pkl_core::reader::scheme(uri).is_some() || uri.starts_with('@') || uri.starts_with("...") {
         return false;
