@@ -187,6 +187,7 @@ impl Calls {
     }
 
     /// Returns the properties with their secrets in plaintext, and the paths of those secrets.
+    #[expect(clippy::too_many_arguments, reason = "its callers take them from calls of different types")]
     pub(crate) async fn filled(
         &self,
         plugin: &dyn ResourcePlugin,
