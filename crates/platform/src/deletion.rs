@@ -200,7 +200,7 @@ pub(crate) fn blocked(
         }
     }
     if refusal_code.is_none()
-        && let Some(refusal) = crate::types::stops_an_agent(tx, object, leaving)?
+        && let Some(refusal) = crate::types::needed_by_agent(tx, object, leaving)?
     {
         return Ok(Some(refusal));
     }
@@ -238,7 +238,7 @@ fn remaining_dependents(
         return Ok(tx.list(&query(dependents, dependents.fields[0], object, 0, 1))?.total);
     }
     let mut leave = Leaving { named: leaving, cache: BTreeMap::new() };
-    let mut remaining_dependents = BTreeSet::new();
+    let mut remaining = BTreeSet::new();
     for field in dependents.fields {
         let mut offset = 0;
         loop {
@@ -247,7 +247,7 @@ fn remaining_dependents(
             let last = page.items.is_empty() || offset >= page.total;
             for dependent in page.items {
                 if !leave.takes(tx, &dependent)? {
-                    remaining_dependents.insert(dependent.id);
+                    remaining.insert(dependent.id);
                 }
             }
             if last {
@@ -255,7 +255,7 @@ fn remaining_dependents(
             }
         }
     }
-    Ok(remaining_dependents.len())
+    Ok(remaining.len())
 }
 
 /// The objects that are being deleted: the named ones, and those that are deleted with them.

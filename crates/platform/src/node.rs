@@ -1,4 +1,4 @@
-//! A look at a declared value in which an expression may stand anywhere, so that one check serves
+//! A view of a declared value in which an expression may stand anywhere, so that one check serves
 //! templates and plain request bodies alike.
 
 use formwork_core_model::{Expr, ExprLeaf, Json, Part};

@@ -225,7 +225,7 @@ impl Platform {
     }
 }
 
-/// The answer to a refused call; for the unexpected there is none.
+/// The result of a refused call. Any other failure is an error.
 fn failure(operation: Operation, failed: Failed) -> Result<ProgressResult, PluginError> {
     let (code, refusal) = match failed {
         Failed::NotFound(refusal) => (OperationErrorCode::NotFound, refusal),
@@ -265,7 +265,7 @@ fn unexpected(failed: Failed) -> PluginError {
     }
 }
 
-/// A store that fails is a plugin that died: whether the call had an effect is not known.
+/// Reports a store failure as a lost plugin, because it is unknown whether the call had an effect.
 fn lost(error: &StoreError) -> PluginError {
     let mut reason = error.to_string();
     let mut source = error.source();

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 /// The type of the object that a project is.
 pub(crate) const TYPE: &str = "project";
-/// Names, in a project, the route that whoever names none takes.
+/// The project setting that names the default model route.
 pub(crate) const DEFAULT_ROUTE: &str = "default_model_route_id";
 /// Names the guardrails on all calls of a project.
 pub(crate) const GUARDRAILS: &str = "guardrail_ids";
@@ -170,7 +170,7 @@ impl ProjectChange {
         })
     }
 
-    /// Demands that what it names is in the project.
+    /// Checks that the routes and guardrails which it names are in the project.
     fn resolve(
         &self,
         tx: &mut dyn DomainTx,

@@ -1,4 +1,4 @@
-//! The last net for secrets: they are taken out of a refusal, whose messages may quote values.
+//! Removes secrets from a refusal (an error that changed nothing), whose messages may quote values.
 
 use crate::Refusal;
 use formwork_core_model::{Json, Path};
@@ -18,7 +18,7 @@ pub(crate) fn redacted(error: DomainError, properties: &Json, secrets: &BTreeSet
     DomainError::Refused { code, message: redactor.redact(&message).into_owned(), meta }
 }
 
-/// The same of a refusal that is no error of a transaction.
+/// The same for a [`Refusal`] outside a transaction.
 pub(crate) fn without_secrets(refusal: Refusal, properties: &Json, secrets: &BTreeSet<Path>) -> Refusal {
     let redactor = redactor(properties, secrets);
     let meta = refusal.meta.map(|facts| redact_json(&redactor, &facts));
@@ -49,7 +49,7 @@ fn add_words(redactor: &mut Redactor, value: &Json) {
     }
 }
 
-/// Facts are ours and a few levels deep.
+/// Redacts all strings in a refusal's `meta`. Recursion is safe: Formwork builds it, a few levels deep.
 fn redact_json(redactor: &Redactor, value: &Json) -> Json {
     match value {
         Json::String(text) => redactor.redact(text).into_owned().into(),

@@ -54,7 +54,7 @@ impl Platform {
                     body: &body,
                 };
                 let answer = job_entry.kind().act(tx, act)?;
-                // An action answers what it likes, so what it did to the object is looked at.
+                // An action's response need not be the object, so the object is read again for the check.
                 if let (Some(companion), Some(object)) = (&companion, tx.get(&id)?) {
                     companion.changed(&object)?;
                 }

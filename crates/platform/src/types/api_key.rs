@@ -281,7 +281,7 @@ impl ApiKeyRecord {
 }
 
 impl Platform {
-    /// Whose key this is. It takes one lookup by the key's digest, however many keys there are, and
+    /// Finds an API key's record. It takes one lookup by the key's digest, however many keys there are, and
     /// one read of the key's record. An attacker can't compute digests, so how long a lookup takes
     /// tells nothing; the digests are compared in constant time.
     ///

@@ -1,5 +1,5 @@
-//! `file`: what is known of a file. Its bytes stand beside it, if it was uploaded with some; a
-//! document's text stands with the document, whose backing file is one of these.
+//! `file`: the metadata of a file. Its bytes, if it was uploaded with any, are in a separate object; a
+//! document's text is stored in the document, whose backing file is one of these.
 
 use crate::{
     Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal, RestRoute,
@@ -147,7 +147,7 @@ pub(super) fn put_path(system: &mut Map<String, Json>, path: Option<&str>) {
     system.insert(PATH.to_owned(), json!(path));
 }
 
-/// The key under which no two files of a project stand.
+/// The unique key of a file's path in its project.
 pub(super) fn path_key(path: String) -> UniqueKey {
     UniqueKey { key: PATH.to_owned(), value: path }
 }

@@ -274,7 +274,7 @@ pub(super) fn said(
     Ok(tx.list(&query)?.total)
 }
 
-/// A key counts within its session.
+/// A message's idempotency key, which is unique within its session.
 fn idempotency(properties: &Json) -> Option<UniqueKey> {
     let session = properties.get("session_id")?.as_str()?;
     let key = properties.get("idempotency_key")?.as_str()?;

@@ -51,7 +51,7 @@ use serde_json::json;
 
 pub use tool::actions::builtin_actions;
 
-pub(crate) use agent::needs::stops_an_agent;
+pub(crate) use agent::needs::needed_by_agent;
 pub(crate) use file::DOCUMENT as FILE_DOCUMENT;
 pub(crate) use guardrail::IN_DOCUMENT as GUARDRAIL_DOCUMENT;
 pub(crate) use queued::is_unfinished_run;
@@ -123,7 +123,7 @@ fn objects(required: &[&str]) -> Json {
     json!({ "items": { "type": "object", "required": required } })
 }
 
-/// Reports elements of a list that are certainly no texts.
+/// Reports elements of a list that are known not to be strings.
 fn check_texts(list: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
     for (index, item) in list.map(Node::items).unwrap_or_default().into_iter().enumerate() {
         if !item.is_expression() && item.text().is_none() {
@@ -133,7 +133,7 @@ fn check_texts(list: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
     }
 }
 
-/// Reports members of an object that are certainly no texts.
+/// Reports members of an object that are known not to be strings.
 fn check_text_members(bag: Option<Node<'_>>, at: &Path, findings: &mut Findings) {
     for (name, member) in bag.map(Node::members).unwrap_or_default() {
         if !member.is_expression() && member.text().is_none() {
@@ -143,7 +143,7 @@ fn check_text_members(bag: Option<Node<'_>>, at: &Path, findings: &mut Findings)
     }
 }
 
-/// Reports members of an object that it does not have.
+/// Reports unknown members of an object.
 fn check_known(bag: Node<'_>, known: &[&str], at: &Path, findings: &mut Findings) {
     check_known_as(WireCode::ValidationFailed, bag, known, at, findings);
 }

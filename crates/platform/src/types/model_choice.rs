@@ -1,4 +1,4 @@
-//! Which model agents and chats use: one they name, their provider's default, or the one that their
+//! Checks the source of an agent's or chat's model: one that it names, its provider's default, or the one that its
 //! project's default route picks.
 
 use crate::{ProjectSettings, Refusal};

@@ -20,7 +20,8 @@ pub(super) struct Trigger;
 
 const CREATED_BY: &str = "created_by";
 /// The properties that say what a firing does.
-const DEEDS: [&str; 6] = ["target_type", "target_id", "action", "input", "policy_id", "event_pattern"];
+const ACTION_PROPERTIES: [&str; 6] =
+    ["target_type", "target_id", "action", "input", "policy_id", "event_pattern"];
 const PAUSED: &str = "paused";
 
 static ROUTE: RestRoute = RestRoute {
@@ -184,7 +185,7 @@ impl PlatformType for Trigger {
     /// A trigger's firings run as the caller who last set what it does, so nobody can use a trigger to act as someone
     /// else.
     fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut WriteContext<'_>) -> Result<(), DomainError> {
-        if DEEDS.iter().any(|property| scene.changes(property)) {
+        if ACTION_PROPERTIES.iter().any(|property| scene.changes(property)) {
             scene.system.insert(CREATED_BY.to_owned(), json!(scene.actor));
         }
         work::mark_new(scene);

@@ -19,7 +19,7 @@ impl World {
         all.filter_map(|delivery| delivery["event_type"].as_str().map(str::to_owned)).collect()
     }
 
-    async fn on_event(&self, pattern: &str, (kind, id): (&str, &str), mut more: Json) -> String {
+    async fn on_event(&self, pattern: &str, kind: &str, id: &str, mut more: Json) -> String {
         more["name"] = json!(records::new_id("t"));
         more["type"] = json!("event");
         more["event_pattern"] = json!(pattern);
@@ -157,10 +157,10 @@ async fn audit_entries_reach_only_a_webhook_that_names_them_and_whose_subscriber
 async fn an_event_fires_a_trigger_whose_creator_may_read_its_subject() {
     let world = World::new().await;
     let tool = world.tool_at("/t").await;
-    let trigger = world.on_event("documents.*", ("tool", &tool), json!({ "input": { "own": 1 } })).await;
+    let trigger = world.on_event("documents.*", "tool", &tool, json!({ "input": { "own": 1 } })).await;
     let (limited, _) = world.keyed(&["triggers:*", "tools:CallTool"]).await;
-    let blind = limited.on_event("*", ("tool", &tool), json!({})).await;
-    world.on_event("documents.*", ("tool", &tool), json!({ "active": false })).await;
+    let blind = limited.on_event("*", "tool", &tool, json!({})).await;
+    world.on_event("documents.*", "tool", &tool, json!({ "active": false })).await;
     let document = world.create("/documents", json!({ "title": "canary-title", "content": "x" })).await;
     assert_eq!(world.get("/trigger-firings?status=pending").await["total"], 2);
     assert!(!limited.get("/trigger-firings").await.to_string().contains("canary"));
@@ -188,8 +188,8 @@ async fn a_trigger_does_not_fire_for_what_it_caused() {
     let node = json!({ "id": "n", "type": "tool", "tool_id": api, "operation_id": "create-document", "input_mapping": { "content": "x" } });
     let writes = world.pipeline(json!([node])).await;
     let agent = world.agent(json!({})).await;
-    let through_a_route = world.on_event("documents.created", ("orchestration", &writes), json!({})).await;
-    let through_the_runtime = world.on_event("agents.generation.*", ("agent", &agent), json!({})).await;
+    let through_a_route = world.on_event("documents.created", "orchestration", &writes, json!({})).await;
+    let through_the_runtime = world.on_event("agents.generation.*", "agent", &agent, json!({})).await;
     world.take_up_work();
     world.document().await;
     world.ask(&agent, "hi").await.ok();
@@ -218,7 +218,7 @@ async fn a_chain_of_triggers_ends_after_five() {
         );
     }
     for (hop, next) in emitters[1..].iter().enumerate() {
-        last = world.on_event(&format!("hop.n{hop}"), ("orchestration", next), json!({})).await;
+        last = world.on_event(&format!("hop.n{hop}"), "orchestration", next, json!({})).await;
     }
     world.take_up_work();
     world.start_run(&emitters[0], Json::Null, true).await;
@@ -247,7 +247,7 @@ async fn queued_firings_for_events_do_not_keep_their_formation_from_being_delete
 #[tokio::test]
 async fn a_flood_is_cut_off_and_counted() {
     let world = World::new().await;
-    let trigger = world.on_event("shop.sold", ("tool", &world.tool_at("/t").await), json!({})).await;
+    let trigger = world.on_event("shop.sold", "tool", &world.tool_at("/t").await, json!({})).await;
     let project = ProjectId::from(
         world.get(&format!("/triggers/{trigger}")).await["project_id"].as_str().expect("an id"),
     );
@@ -281,7 +281,7 @@ async fn what_was_inert_stays_paused_after_an_upgrade() {
         id_of(&world.webhook_at("/hook", &["documents.created", "orchestration_runs.succeeded"]).await)
             .to_owned();
     let untouched = id_of(&world.webhook_at("/other", &["shop.*"]).await).to_owned();
-    let trigger = world.on_event("documents.created", ("tool", &tool), json!({})).await;
+    let trigger = world.on_event("documents.created", "tool", &tool, json!({})).await;
     let workflow = world.create("/workflows", flow(&calling(&tool))).await;
     let ids = [hook.clone(), untouched.clone(), trigger.clone(), workflow.clone()];
     // The previous version wrote the same records without this mark.
@@ -331,7 +331,7 @@ async fn what_was_inert_stays_paused_after_an_upgrade() {
 #[tokio::test]
 async fn whoever_changes_a_triggers_pattern_must_be_allowed_to_read_its_events() {
     let world = World::new().await;
-    let trigger = world.on_event("files.*", ("tool", &world.tool_at("/t").await), json!({})).await;
+    let trigger = world.on_event("files.*", "tool", &world.tool_at("/t").await, json!({})).await;
     let (limited, _) = world.keyed(&["triggers:*"]).await;
     limited.send("PATCH", &format!("/triggers/{trigger}"), json!({ "event_pattern": "*" })).await.ok();
     world.create("/documents", json!({ "title": "canary-title", "content": "x" })).await;
@@ -344,7 +344,7 @@ async fn whoever_changes_a_triggers_pattern_must_be_allowed_to_read_its_events()
 async fn a_trigger_does_not_fire_for_the_expiry_of_an_approval_that_it_caused() {
     let world = World::new().await;
     let agent = world.asking_agent().await;
-    let trigger = world.on_event("approvals.expired", ("agent", &agent), json!({})).await;
+    let trigger = world.on_event("approvals.expired", "agent", &agent, json!({})).await;
     world.provider.script([Reply::call("pay", json!({})), Reply::call("pay", json!({}))]);
     world.ask(&agent, "Pay").await.ok();
     let tomorrow = world.runtime.now().plus(25 * 3_600_000);

@@ -224,7 +224,7 @@ fn properties() -> Vec<(&'static str, PropertySchema)> {
     ]
 }
 
-/// An agent can keep less than its project does, not more.
+/// An agent may store less trace content than its project allows, but not more.
 fn refuse_content(tx: &mut dyn DomainTx, project: &ProjectId, properties: &Json) -> Result<(), DomainError> {
     let asks = properties.get("trace_content_mode").is_some_and(|mode| mode == "full");
     if asks && ProjectSettings::within(tx, project)?.trace_content_mode == TraceContentMode::None {
@@ -235,7 +235,7 @@ fn refuse_content(tx: &mut dyn DomainTx, project: &ProjectId, properties: &Json)
     Ok(())
 }
 
-/// Provider, route and model exclude each other in part.
+/// Rejects combinations of provider, route and model that exclude each other.
 fn check_binding(properties: Node<'_>, findings: &mut Findings) {
     let has = |name: &str| properties.member(name).is_some();
     // An expression may turn out to be null, so it excludes nothing for certain; but whoever

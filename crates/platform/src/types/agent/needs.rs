@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 ///
 /// # Errors
 /// A fault of the store.
-pub(crate) fn stops_an_agent(
+pub(crate) fn needed_by_agent(
     tx: &mut dyn DomainTx,
     object: &StoredObject,
     leaving: &BTreeSet<&str>,

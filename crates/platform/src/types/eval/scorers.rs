@@ -168,7 +168,7 @@ fn is_share(value: Node<'_>) -> bool {
     value.json().and_then(Json::as_f64).is_some_and(|number| (0.0..=1.0).contains(&number))
 }
 
-/// Reports a member that is certainly no number from 0 to 1.
+/// Reports a member that is known to be a number outside 0 to 1.
 pub(super) fn check_share(bag: Node<'_>, name: &str, at: &Path, findings: &mut Findings) {
     let wrong = |value: Node<'_>| value.json().is_some_and(Json::is_number) && !is_share(value);
     if bag.member(name).is_some_and(wrong) {

@@ -1,5 +1,5 @@
-//! The edges of an orchestration: what they name, and that they lead nowhere in circles. Only a
-//! loop node may close a circle.
+//! Checks the edges of an orchestration: the nodes that they name, and that they form no cycle. Only a
+//! loop node may close a cycle.
 
 use super::INVALID;
 use crate::{Findings, Node, types::check_known_as};
@@ -127,7 +127,7 @@ impl<'a> Graph<'a> {
         self.nodes[index].node.member("type").and_then(Node::text) == Some("loop")
     }
 
-    /// Takes away nodes without predecessors until none is left; loop nodes go first of all.
+    /// Detects a cycle by repeatedly removing nodes without predecessors; loop nodes are removed first.
     fn has_cycle(&self) -> bool {
         let stays = |index: &&usize| !self.is_loop(**index);
         let mut waits: Vec<usize> =
@@ -148,7 +148,7 @@ impl<'a> Graph<'a> {
         left > 0
     }
 
-    /// For each node, whether it comes before this one on some way.
+    /// For each node, whether it comes before this one on some path.
     pub(super) fn upstream(&self, index: usize) -> Vec<bool> {
         let mut before = vec![false; self.nodes.len()];
         let mut pending = self.nodes[index].from.clone();

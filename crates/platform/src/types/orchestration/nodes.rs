@@ -1,4 +1,4 @@
-//! The nodes of an orchestration, each for itself.
+//! Checks each node of an orchestration on its own.
 
 use super::INVALID;
 use crate::{Findings, Node, json_logic, types::check_known_as};

@@ -212,7 +212,7 @@ impl PlatformType for Session {
     }
 }
 
-/// `tool_context`: texts under header names. Those that the platform sets itself are a slip.
+/// `tool_context`: texts under header names. Keys that the platform sets itself are reported.
 pub(super) fn check_tool_context(properties: Node<'_>, findings: &mut Findings) {
     let at = Path::of(["tool_context"]);
     let context = properties.member("tool_context");
@@ -243,7 +243,7 @@ pub(crate) fn end_reply(
     rewrite(tx, key, &session, |session| drop(session.system.shift_remove(GENERATING_AT))).map(drop)
 }
 
-/// When the session ends for want of messages; `None` is never.
+/// When the session expires through inactivity; `None` is never.
 pub(super) fn expires(session: &Document) -> Option<Timestamp> {
     let seconds = session.properties.get("inactivity_ttl_seconds").and_then(Json::as_i64)?;
     let last = session.system.get(LAST_ACTIVITY).and_then(Json::as_str)?;

@@ -211,7 +211,7 @@ impl WorkflowVersion {
         is_reached(true) && !is_reached(false)
     }
 
-    /// Demands that a payload is what the workflow takes.
+    /// Checks a payload against the size limit and the workflow's schema.
     ///
     /// # Errors
     /// `TASK_PAYLOAD_INVALID`.

@@ -214,7 +214,7 @@ fn step_tool(step: &Json) -> Option<(&str, &str)> {
     Some((step.get("id")?.as_str()?, step.get("tool_id")?.as_str()?))
 }
 
-/// A parameter that no step reads is almost always a slip.
+/// A parameter that no step reads is almost always a mistake.
 fn warn_of_unused_parameters(tool: Node<'_>, pipeline: Node<'_>, findings: &mut Findings) {
     let declared = tool.member("parameters").and_then(|schema| schema.member("properties"));
     let used = variables(pipeline);

@@ -1,4 +1,4 @@
-//! The machine as a whole: the names of states and transitions, and where they lead.
+//! Checks a workflow's state machine: the names of states and transitions, and where they lead.
 
 use super::{INVALID, states};
 use crate::{
@@ -66,7 +66,7 @@ pub(super) fn report(findings: &mut Findings, code: DiagnosticCode, path: Path, 
     findings.coded(INVALID, code, path, message);
 }
 
-/// Reports members that an object does not have.
+/// Reports unknown members of an object.
 pub(super) fn known(bag: Node<'_>, fields: &[&str], at: &Path, findings: &mut Findings) {
     check_known_as(INVALID, bag, fields, at, findings);
 }

@@ -1,4 +1,4 @@
-//! The JSON Schema of a task's payload, as far as it is known.
+//! Checks a workflow's JSON Schema for task payloads, as far as it is known before the deploy.
 
 use super::machine::report;
 use crate::{Findings, Node};
@@ -8,7 +8,7 @@ use formwork_json_schema::{JsonSchema, SchemaError};
 /// The most bytes of a schema.
 const MOST: usize = 64 << 10;
 /// The keywords that would make a schema recursive: payloads are checked while others wait.
-const LEADING_BACK: &[&str] = &["$ref", "$dynamicRef", "$recursiveRef"];
+const RECURSIVE_KEYWORDS: &[&str] = &["$ref", "$dynamicRef", "$recursiveRef"];
 
 /// Keywords whose members are named by people.
 const NAMED_BY_PEOPLE: &[&str] =
@@ -16,10 +16,10 @@ const NAMED_BY_PEOPLE: &[&str] =
 /// Keywords that hold data.
 const DATA: &[&str] = &["const", "enum", "default", "examples"];
 
-/// Reports a schema that is none, or that could take long or much to check payloads by.
+/// Reports a schema that is invalid, or that could make checking payloads slow or large.
 pub(super) fn check(schema: Node<'_>, findings: &mut Findings) {
     let at = Path::of(["payload_schema"]);
-    if let Some(name) = leading_back(schema) {
+    if let Some(name) = first_recursive_keyword(schema) {
         let message = format!("payload_schema cannot use '{name}'.");
         return report(findings, DiagnosticCode::InvalidValue, at, message);
     }
@@ -37,14 +37,14 @@ pub(super) fn check(schema: Node<'_>, findings: &mut Findings) {
     }
 }
 
-/// The first keyword that leads back. What stands in an object of properties is named by people, and what
+/// The first keyword that could make the schema recursive. What stands in an object of properties is named by people, and what
 /// is compared with is data.
-fn leading_back(schema: Node<'_>) -> Option<&str> {
+fn first_recursive_keyword(schema: Node<'_>) -> Option<&str> {
     // A stack of our own, since a caller decides how deep the value is.
     let mut pending = vec![schema];
     while let Some(node) = pending.pop() {
         for (name, member) in node.members() {
-            if LEADING_BACK.contains(&name) {
+            if RECURSIVE_KEYWORDS.contains(&name) {
                 return Some(name);
             }
             if NAMED_BY_PEOPLE.contains(&name) && member.is_object() {

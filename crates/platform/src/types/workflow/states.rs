@@ -1,4 +1,4 @@
-//! One state: what it is, and what happens when a task enters it.
+//! Checks one state of a workflow, including the action that runs when a task enters it.
 
 use super::machine::{Names, known, report};
 use crate::{Findings, Node, json_logic};
