@@ -419,7 +419,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// The message for a change to an immutable property: the type's own, if it has one. Plans use that as a warning too.
+    /// The message for a change to an immutable property: the type's own, if it has one. Plans warn with it too.
     fn immutable(&self, name: &str, was: &Json, becomes: &Json) -> String {
         let ImmutableRule::Refuse { message } = &self.entry.capabilities().on_immutable else {
             return format!("`{name}` cannot be changed after creation");

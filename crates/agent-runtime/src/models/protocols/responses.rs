@@ -54,7 +54,8 @@ pub(super) fn body(request: &Request<'_>) -> Result<Json> {
     }))
 }
 
-/// The request fields that `config` may override. The provider stores nothing, so reasoning comes encrypted and is sent back.
+/// The request fields that `config` may override. The provider stores nothing, so reasoning comes encrypted and is
+/// sent back.
 pub(super) fn defaults(request: &Request<'_>) -> Json {
     let reasons = request.facts.is_openai_reasoner()
         || request.settings.kind == Kind::Xai

@@ -1,5 +1,5 @@
 //! Moves a task into a workflow state: ends the work of the old state and queues that of the new one. A task's
-//! `TaskState` is the server's record of its state and automation, and a `WorkflowVersion` is one version of its workflow.
+//! `TaskState` is the server's record of its state and automation, and a `WorkflowVersion` is its workflow.
 
 use super::machine::WorkflowVersion;
 use super::standing::{

@@ -37,8 +37,8 @@ pub(super) fn check(schema: Node<'_>, findings: &mut Findings) {
     }
 }
 
-/// The first keyword that could make the schema recursive. What stands in an object of properties is named by people, and what
-/// is compared with is data.
+/// The first keyword that could make the schema recursive. Property names and literal data, such as the values
+/// of `enum`, are not keywords.
 fn first_recursive_keyword(schema: Node<'_>) -> Option<&str> {
     // A stack of our own, since a caller decides how deep the value is.
     let mut pending = vec![schema];
