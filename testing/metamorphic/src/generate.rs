@@ -151,16 +151,24 @@ fn resource(chance: &mut Chance, key: Key, others: &[Declared]) -> Declared {
         None => Vec::new(),
     };
     let holds = matches!(key.sort, Sort::Resource | Sort::GrandChild | Sort::Service);
+    // Every value is drawn, even one that the sort does not have: skipping one would change what a seed generates.
+    let stack = small(chance, PLACES);
+    let target = small(chance, PLACES);
+    let version = small(chance, 3);
+    let content = some(chance, 600, |chance| text(chance, &lower, false));
+    let region = some(chance, 500, |chance| small(chance, 3));
+    let tier = some(chance, 300, |chance| small(chance, 3));
+    let tags = some(chance, 400, |chance| several(chance, 6));
+    let password = some(chance, 400, value);
     Declared {
-        stack: small(chance, PLACES),
-        target: small(chance, PLACES),
-        version: small(chance, 3),
-        value: some(chance, 600, |chance| text(chance, &lower, false)).filter(|_| key.sort != Sort::Service),
-        region: some(chance, 500, |chance| small(chance, 3)).filter(|_| key.sort == Sort::Resource),
-        tier: some(chance, 300, |chance| small(chance, 3)).filter(|_| key.sort != Sort::Named),
-        tags: some(chance, 400, |chance| several(chance, 6))
-            .filter(|_| matches!(key.sort, Sort::Resource | Sort::GrandChild)),
-        password: some(chance, 400, value).filter(|_| holds),
+        stack,
+        target,
+        version,
+        value: if key.sort == Sort::Service { None } else { content },
+        region: if key.sort == Sort::Resource { region } else { None },
+        tier: if key.sort == Sort::Named { None } else { tier },
+        tags: if matches!(key.sort, Sort::Resource | Sort::GrandChild) { tags } else { None },
+        password: if holds { password } else { None },
         parent: chance.pick(&parents).copied(),
         group: some(chance, 200, |chance| small(chance, 2)),
         // A child's name is its own alone, so that its successor can't be made before it goes.

@@ -54,7 +54,7 @@ impl Exporter<'_> {
         let mut open = out.open(Container::Array);
         for index in (0..).take(items(&vm.heap).len()) {
             let item = items(&vm.heap)[index as usize];
-            self.write_member(vm, None, (Step::Element(index), item), out, &mut open)?;
+            self.write_member(vm, None, Step::Element(index), item, out, &mut open)?;
         }
         out.close(open);
         Ok(())
@@ -66,7 +66,7 @@ impl Exporter<'_> {
         for position in 0..count {
             let key = vm.heap.map_keys(map)[position];
             let value = vm.heap.map_values(map)[position];
-            self.write_member(vm, None, (Step::Entry(key), value), out, &mut open)?;
+            self.write_member(vm, None, Step::Entry(key), value, out, &mut open)?;
         }
         out.close(open);
         Ok(())
@@ -81,7 +81,7 @@ impl Exporter<'_> {
         let mut open = out.open(container);
         for (key, place) in listed {
             let value = vm.force(object, place)?;
-            self.write_member(vm, Some(object), (key, value), out, &mut open)?;
+            self.write_member(vm, Some(object), key, value, out, &mut open)?;
         }
         out.close(open);
         Ok(())
@@ -125,7 +125,8 @@ impl Exporter<'_> {
         &mut self,
         vm: &mut Vm<'_>,
         owner: Option<ObjectId>,
-        (step, value): (Step, Value),
+        step: Step,
+        value: Value,
         out: &mut Writer<'_>,
         open: &mut Open,
     ) -> Result<()> {

@@ -336,7 +336,8 @@ impl Heap<'_> {
         &mut self,
         id: MapId,
         hash: u64,
-        (position, key): (usize, Value),
+        position: usize,
+        key: Value,
         value: Option<Value>,
     ) -> MapId {
         let view = *self.maps.views.get(id.index());

@@ -117,7 +117,7 @@ fn replace_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value
     })
 }
 
-fn spliced(vm: &mut Vm<'_>, this: Value, (start, end): (usize, usize), replacement: Value) -> Value {
+fn spliced(vm: &mut Vm<'_>, this: Value, start: usize, end: usize, replacement: Value) -> Value {
     let mut items = vm.heap.list(args::list(this)).to_vec();
     let replacement = vm.collection_items(replacement).expect("the declaration says Collection");
     items.splice(start..end, replacement);
@@ -125,13 +125,13 @@ fn spliced(vm: &mut Vm<'_>, this: Value, (start, end): (usize, usize), replaceme
 }
 
 fn replace_range(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let range = range(vm, this, args)?;
-    Ok(spliced(vm, this, range, args[2]))
+    let (start, end) = range(vm, this, args)?;
+    Ok(spliced(vm, this, start, end, args[2]))
 }
 
 fn replace_range_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     Ok(match range_or_none(vm, this, args) {
-        Some(range) => spliced(vm, this, range, args[2]),
+        Some((start, end)) => spliced(vm, this, start, end, args[2]),
         None => Value::NULL,
     })
 }

@@ -90,9 +90,9 @@ fn put(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 fn remove(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let map = args::map(this);
     let hash = vm.hash(args[0])?;
-    for candidate in vm.heap.map_candidates(map, hash) {
-        if vm.same(candidate.1, args[0])? {
-            return Ok(Value::Map(vm.heap.change_map(map, hash, candidate, None)));
+    for (position, candidate) in vm.heap.map_candidates(map, hash) {
+        if vm.same(candidate, args[0])? {
+            return Ok(Value::Map(vm.heap.change_map(map, hash, position, candidate, None)));
         }
     }
     Ok(this)

@@ -88,15 +88,15 @@ pub(super) fn regex_match(vm: &mut Vm<'_>, text: &str, groups: &[Option<(usize, 
     let mut items = Vec::with_capacity(groups.len());
     for group in groups {
         items.push(match group {
-            Some(range) => single(vm, text, *range, Vec::new())?,
+            Some((start, end)) => single(vm, text, *start, *end, Vec::new())?,
             None => Value::NULL,
         });
     }
-    let whole = groups.first().copied().flatten().unwrap_or_default();
-    single(vm, text, whole, items)
+    let (start, end) = groups.first().copied().flatten().unwrap_or_default();
+    single(vm, text, start, end, items)
 }
 
-fn single(vm: &mut Vm<'_>, text: &str, (start, end): (usize, usize), groups: Vec<Value>) -> Result<Value> {
+fn single(vm: &mut Vm<'_>, text: &str, start: usize, end: usize, groups: Vec<Value>) -> Result<Value> {
     let class = vm.known(Known::RegexMatch)?;
     let value = vm.heap.string(&text[start..end]);
     let groups = Value::List(vm.heap.add_list(groups));

@@ -94,7 +94,7 @@ impl<'ir> Vm<'ir> {
                 } else if self.watch.names.is_empty() {
                     self.read_property(receiver, *name)
                 } else {
-                    self.read_watched(receiver, *name, (code, ix), frame)
+                    self.read_watched(receiver, *name, code, ix, frame)
                 }
             }
             Expr::Let { slot, ty, value, body } => {
@@ -142,7 +142,7 @@ impl<'ir> Vm<'ir> {
                 let this = self.implicit_this(code, *this, frame)?;
                 match self.find_property(this, *name)? {
                     Some(value) => {
-                        self.note_read(this, *name, value, (code, ix), frame);
+                        self.note_read(this, *name, value, code, ix, frame);
                         Ok(value)
                     }
                     None => Err(self.unknown_name(code, *name, this)),

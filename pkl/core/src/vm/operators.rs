@@ -263,7 +263,7 @@ impl Vm<'_> {
         let hash = self.hash(key)?;
         for (position, candidate) in self.heap.map_candidates(id, hash) {
             if self.same(candidate, key)? {
-                return Ok(Value::Map(self.heap.change_map(id, hash, (position, candidate), Some(value))));
+                return Ok(Value::Map(self.heap.change_map(id, hash, position, candidate, Some(value))));
             }
         }
         Ok(Value::Map(self.heap.grow_map(id, hash, key, value)))

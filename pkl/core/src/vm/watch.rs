@@ -41,11 +41,12 @@ impl<'ir> Vm<'ir> {
         &mut self,
         receiver: Value,
         name: Symbol,
-        place: (&'ir Code, ExprIx),
+        code: &'ir Code,
+        ix: ExprIx,
         frame: &Frame<'ir>,
     ) -> crate::error::Result<Value> {
         let value = self.read_property(receiver, name)?;
-        self.note_read(receiver, name, value, place, frame);
+        self.note_read(receiver, name, value, code, ix, frame);
         Ok(value)
     }
 
@@ -56,7 +57,8 @@ impl<'ir> Vm<'ir> {
         receiver: Value,
         name: Symbol,
         value: Value,
-        (code, ix): (&'ir Code, ExprIx),
+        code: &'ir Code,
+        ix: ExprIx,
         frame: &Frame<'ir>,
     ) {
         let Value::Object(object) = receiver else { return };

@@ -44,8 +44,9 @@ fn inner_digits(magnitude: f64) -> (String, i32) {
     }
     for precision in shortest.0.len()..17 {
         let candidate = scientific(&format!("{magnitude:.precision$e}"));
-        let same =
-            as_text(&candidate).parse::<f64>().is_ok_and(|value| value.to_bits() == magnitude.to_bits());
+        let same = as_text(&candidate.0, candidate.1)
+            .parse::<f64>()
+            .is_ok_and(|value| value.to_bits() == magnitude.to_bits());
         if same && !is_on_the_edge(magnitude, &candidate) {
             return candidate;
         }
@@ -53,7 +54,7 @@ fn inner_digits(magnitude: f64) -> (String, i32) {
     scientific(&format!("{magnitude:.16e}"))
 }
 
-fn as_text((digits, exponent): &(String, i32)) -> String {
+fn as_text(digits: &str, exponent: i32) -> String {
     let (first, rest) = digits.split_at(1);
     format!("{first}.{rest}e{exponent}")
 }

@@ -265,7 +265,8 @@ impl Sequence<'_> {
         Ok(left)
     }
 
-    fn is_reference(&self, (label, property): &(String, Option<String>)) -> bool {
+    fn is_reference(&self, change: &(String, Option<String>)) -> bool {
+        let (label, property) = change;
         let resource = self.forma.resources.iter().find(|resource| resource.label.as_str() == label);
         let declared = resource
             .zip(property.as_ref())
