@@ -211,7 +211,7 @@ impl Session {
         self.run_outside(sql, false).await
     }
 
-    /// [`run_outside_transaction`](Self::run_alone), with the statement that creates the call's object.
+    /// [`run_outside_transaction`](Self::run_outside_transaction), with the statement that creates the call's object.
     pub(crate) async fn create_outside_transaction(&self, sql: &str) -> Result<(), Failure> {
         self.run_outside(sql, true).await
     }

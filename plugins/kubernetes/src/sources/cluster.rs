@@ -91,7 +91,7 @@ pub(super) fn rendered(
     Ok((rendered, capabilities))
 }
 
-/// The outcome of an [`ClusterLookup`].
+/// The outcome of a [`ClusterLookup`].
 #[derive(Default)]
 struct ClusterFacts {
     /// The cluster's capabilities, unless nothing is known of them.
