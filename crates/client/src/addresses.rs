@@ -1,6 +1,6 @@
 //! The package URIs of Formwork's own schemas. They are names only: nothing is ever downloaded from them.
 
-use pkl_project::{Client, Declared, FetchError, PackageId, Project, Rewrite};
+use pkl_project::{Client, DeclaredDependency, FetchError, PackageId, Project, Rewrite};
 use std::sync::Arc;
 
 /// The name of the built-in package.
@@ -30,18 +30,18 @@ fn is_own_plugin(id: &PackageId) -> bool {
 }
 
 /// The name of the plugin, if a dependency names the schema of one of Formwork's plugins by its URI.
-pub(crate) fn unpublished(declared: &Declared) -> Option<&str> {
+pub(crate) fn unpublished(declared: &DeclaredDependency) -> Option<&str> {
     match declared {
-        Declared::Remote(uri) if is_own_plugin(&uri.id) => Some(uri.id.name()),
+        DeclaredDependency::Remote(uri) if is_own_plugin(&uri.id) => Some(uri.id.name()),
         _ => None,
     }
 }
 
 /// Whether a dependency is the schema of one of Formwork's plugins, as a copy or by its URI.
-pub(crate) fn is_plugin_schema(declared: &Declared) -> bool {
+pub(crate) fn is_plugin_schema(declared: &DeclaredDependency) -> bool {
     match declared {
-        Declared::Remote(uri) => is_own_plugin(&uri.id),
-        Declared::Local(local) => {
+        DeclaredDependency::Remote(uri) => is_own_plugin(&uri.id),
+        DeclaredDependency::Local(local) => {
             local.package.as_ref().and_then(|package| package.id().ok()).is_some_and(|id| is_own_plugin(&id))
         }
     }
@@ -50,8 +50,8 @@ pub(crate) fn is_plugin_schema(declared: &Declared) -> bool {
 /// Whether a project imports the schema of one of Formwork's plugins. Its lockfile may then have the other host.
 pub(crate) fn imports_own_plugin(project: &Project) -> bool {
     project.dependencies.values().any(|declared| match declared {
-        Declared::Remote(_) => false,
-        Declared::Local(local) => is_plugin_schema(declared) || imports_own_plugin(local),
+        DeclaredDependency::Remote(_) => false,
+        DeclaredDependency::Local(local) => is_plugin_schema(declared) || imports_own_plugin(local),
     })
 }
 

@@ -68,12 +68,12 @@ pub fn project_packages(context: &Context, root: &Path) -> Result<ProjectPackage
 
 /// The packages of a host's project.
 pub(crate) fn packages_of(host: &Host) -> ProjectPackages {
-    let directory = |declared: &pkl_project::Declared| match declared {
+    let directory = |declared: &pkl_project::DeclaredDependency| match declared {
         // A project can claim any directory as its own.
-        pkl_project::Declared::Local(local) => {
+        pkl_project::DeclaredDependency::Local(local) => {
             local.directory().filter(|directory| directory.join(pkl_project::PROJECT_FILE).is_file())
         }
-        pkl_project::Declared::Remote(_) => None,
+        pkl_project::DeclaredDependency::Remote(_) => None,
     };
     let dependencies = host.project.iter().flat_map(|project| &project.dependencies);
     dependencies.map(|(name, declared)| (name.clone(), directory(declared))).collect()

@@ -13,7 +13,7 @@ use pkl_core::reader::file_uri;
 use crate::error::{error_with_message, lockfile_error, read_error};
 use crate::lockfile::{LOCKFILE, Lockfile, Resolved};
 use crate::packages::{Package, Packages};
-use crate::project::{Declared, Project};
+use crate::project::{DeclaredDependency, Project};
 use crate::uri::{CanonicalId, PACKAGE, PROJECT_PACKAGE, PackageId, PackageUri};
 
 /// Receives the name of each local dependency that a mirror replaces, in order to warn the user.
@@ -101,9 +101,9 @@ impl ProjectDependencies {
 
     fn read_lockfile(&self, project: &Project) -> Result<Lockfile, ReadError> {
         let path = project.directory().ok_or_else(ReadError::no_project)?.join(LOCKFILE);
-        let is_needed = |declared: &Declared| match declared {
-            Declared::Remote(uri) => !self.packages.is_mirrored(&uri.id),
-            Declared::Local(_) => true,
+        let is_needed = |declared: &DeclaredDependency| match declared {
+            DeclaredDependency::Remote(uri) => !self.packages.is_mirrored(&uri.id),
+            DeclaredDependency::Local(_) => true,
         };
         let text = match std::fs::read_to_string(&path) {
             // If mirrors answer for everything there is nothing to resolve.
@@ -150,7 +150,7 @@ impl ProjectDependencies {
         &self,
         project: &Project,
         name: &str,
-        declared: &Declared,
+        declared: &DeclaredDependency,
         lockfile: &Lockfile,
     ) -> Result<(), ReadError> {
         let Some(id) = declared_id(declared) else { return Ok(()) };
@@ -200,7 +200,7 @@ impl ProjectDependencies {
             let message = format!("Dependency `{name}` is a project that does not declare a `package`.");
             return Err(error_with_message(ErrorCode::NotFound, message, None));
         };
-        if matches!(declared, Declared::Local(_)) && self.packages.replaces_local(name, &id) {
+        if matches!(declared, DeclaredDependency::Local(_)) && self.packages.replaces_local(name, &id) {
             self.warn(name);
             return Ok(format!("{id}#"));
         }
@@ -292,7 +292,7 @@ fn undeclared(id: &PackageId, name: &str) -> ReadError {
 
 fn collect_locals(project: &Project, locals: &mut HashMap<CanonicalId, Project>) {
     for declared in project.dependencies.values() {
-        if let (Declared::Local(dependency), Some(id)) = (declared, declared_id(declared)) {
+        if let (DeclaredDependency::Local(dependency), Some(id)) = (declared, declared_id(declared)) {
             locals.insert(id.canonical(), (**dependency).clone());
             collect_locals(dependency, locals);
         }
@@ -300,10 +300,10 @@ fn collect_locals(project: &Project, locals: &mut HashMap<CanonicalId, Project>)
 }
 
 /// The package that a dependency is, or would be published as.
-fn declared_id(declared: &Declared) -> Option<PackageId> {
+fn declared_id(declared: &DeclaredDependency) -> Option<PackageId> {
     match declared {
-        Declared::Remote(uri) => Some(uri.id.clone()),
-        Declared::Local(project) => project.package.as_ref().and_then(|package| package.id().ok()),
+        DeclaredDependency::Remote(uri) => Some(uri.id.clone()),
+        DeclaredDependency::Local(project) => project.package.as_ref().and_then(|package| package.id().ok()),
     }
 }
 

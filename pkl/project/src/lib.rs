@@ -35,7 +35,7 @@ pub use metadata::{Checksums, Dependency, Metadata};
 pub use mirror::{Mirror, Mirrored};
 pub use module_path::{ModulePath, ModulePathError};
 pub use packages::{Note, NoteSink, Package, PackageError, Packages};
-pub use project::{Declared, PROJECT_FILE, Package as PackageInfo, Project};
+pub use project::{DeclaredDependency, PROJECT_FILE, Package as PackageInfo, Project};
 pub use publish::{Artifacts, Publication, PublishError, publish};
 pub use readers::{PackageReader, ProjectPackageReader, WebReader};
 pub use resolve::{PackageSummary, ResolveError, Source, resolve};

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 
 use pkl_data::units::Unit as _;
 
-use crate::project::{Declared, Project};
+use crate::project::{DeclaredDependency, Project};
 use crate::uri::{PackageUri, Sha256};
 
 /// How deep projects may depend on each other.
@@ -124,7 +124,7 @@ impl ProjectLoader {
         &mut self,
         session: &mut DetailedSession<'_, '_>,
         project: Handle,
-    ) -> Result<IndexMap<String, Declared>, LoadError> {
+    ) -> Result<IndexMap<String, DeclaredDependency>, LoadError> {
         let names = session.call(self.names, &[project])?;
         let names: Vec<String> = exported(session, names)?;
         let mut dependencies = IndexMap::with_capacity(names.len());
@@ -133,9 +133,9 @@ impl ProjectLoader {
             let dependency = session.call(self.dependency, &[project, key])?;
             let class = session.class_of(dependency)?;
             let declared = if class.is("pkl.Project", "RemoteDependency") {
-                Declared::Remote(remote(session, dependency)?)
+                DeclaredDependency::Remote(remote(session, dependency)?)
             } else {
-                Declared::Local(Box::new(self.project(session, dependency)?))
+                DeclaredDependency::Local(Box::new(self.project(session, dependency)?))
             };
             dependencies.insert(name, declared);
         }

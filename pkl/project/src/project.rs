@@ -23,14 +23,14 @@ pub struct Project {
     /// How its modules are evaluated.
     pub settings: Settings,
     /// Its dependencies, by name.
-    pub dependencies: IndexMap<String, Declared>,
+    pub dependencies: IndexMap<String, DeclaredDependency>,
     /// The annotations of its definition, as published metadata has them.
     pub annotations: Vec<serde_json::Value>,
 }
 
 /// A dependency as a project declares it.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Declared {
+pub enum DeclaredDependency {
     /// A package.
     Remote(PackageUri),
     /// A project on this machine.

@@ -13,7 +13,7 @@ use crate::archive::{ArchiveError, pack};
 use crate::lockfile::{Lockfile, Resolved};
 use crate::metadata::{Checksums, Dependency, Metadata};
 use crate::packages::PackageError;
-use crate::project::{Declared, Package, Project};
+use crate::project::{DeclaredDependency, Package, Project};
 use crate::uri::{CanonicalId, PackageId, Sha256, UriError};
 
 /// The files that are published of a project.
@@ -169,8 +169,8 @@ impl Publisher<'_> {
         let mut dependencies = IndexMap::new();
         for (name, declared) in &of.project.dependencies {
             let dependency = match declared {
-                Declared::Remote(uri) => self.locked(of, &uri.id)?,
-                Declared::Local(local) => {
+                DeclaredDependency::Remote(uri) => self.locked(of, &uri.id)?,
+                DeclaredDependency::Local(local) => {
                     let package = local.package.as_ref();
                     let package = package.ok_or_else(|| PublishError::NoPackage(local.file_uri.clone()))?;
                     let id = package.id()?;
@@ -279,7 +279,7 @@ mod tests {
             package: Some(serde_json::from_value(package).unwrap()),
             tests: Vec::new(),
             settings: Settings::default(),
-            dependencies: [(needs.to_owned(), Declared::Remote(uri(needs)))].into(),
+            dependencies: [(needs.to_owned(), DeclaredDependency::Remote(uri(needs)))].into(),
             annotations: Vec::new(),
         };
         let id = uri(needs).id;

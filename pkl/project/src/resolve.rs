@@ -8,7 +8,7 @@ use std::collections::HashSet;
 
 use crate::lockfile::{Lockfile, Resolved};
 use crate::metadata::Dependency;
-use crate::project::{Declared, Project};
+use crate::project::{DeclaredDependency, Project};
 use crate::uri::{PackageId, PackageUri, Sha256, UriError};
 
 /// How many packages a project may depend on.
@@ -77,8 +77,8 @@ impl<S: Source> Resolution<'_, S> {
     fn local(&mut self, of: &Project) -> Result<(), ResolveError<S::Error>> {
         for (_, declared) in in_hash_order(&of.dependencies) {
             match declared {
-                Declared::Remote(uri) => self.remote(uri)?,
-                Declared::Local(dependency) => {
+                DeclaredDependency::Remote(uri) => self.remote(uri)?,
+                DeclaredDependency::Local(dependency) => {
                     let no_package = || ResolveError::NoPackage(dependency.file_uri.clone());
                     let package = dependency.package.as_ref().ok_or_else(no_package)?;
                     let id = package.id().map_err(ResolveError::Uri)?;
@@ -192,7 +192,10 @@ mod tests {
             package: None,
             tests: Vec::new(),
             settings: Settings::default(),
-            dependencies: needs.iter().map(|short| (name(short), Declared::Remote(uri(short)))).collect(),
+            dependencies: needs
+                .iter()
+                .map(|short| (name(short), DeclaredDependency::Remote(uri(short))))
+                .collect(),
             annotations: Vec::new(),
         }
     }

@@ -15,7 +15,7 @@ use formwork_forma::library;
 use pkl_core::host::{Listed, ModuleReader, ReadError, Resource, ResourceReader};
 use pkl_core::reader::{FileView, percent_decode};
 use pkl_core::{Detail, ErrorCode, EvaluatorBuilder};
-use pkl_project::{Declared, LOCKFILE, ModulePath, PROJECT_FILE, Project};
+use pkl_project::{DeclaredDependency, LOCKFILE, ModulePath, PROJECT_FILE, Project};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
@@ -160,7 +160,7 @@ impl ResourceReader for SearchPath {
 /// Collects the directories of a project's local dependencies, and of theirs.
 fn collect_local(project: &Project, directories: &mut Vec<PathBuf>) {
     for declared in project.dependencies.values() {
-        if let Declared::Local(local) = declared {
+        if let DeclaredDependency::Local(local) = declared {
             // A project can claim any directory as its own.
             let directory = local.directory().filter(|directory| directory.join(PROJECT_FILE).is_file());
             directories.extend(directory.as_deref().map(real));

@@ -23,7 +23,9 @@ use formwork_plugin_host::InstalledSchema;
 use pkl_core::host::Dependencies as _;
 use pkl_core::reader::{EnvReader, FileReader, PropertyReader};
 use pkl_core::{Evaluator, Limits, ModuleSource};
-use pkl_project::{Declared, Lockfile, ModulePath, PROJECT_FILE, Packages, Project, ProjectDependencies};
+use pkl_project::{
+    DeclaredDependency, Lockfile, ModulePath, PROJECT_FILE, Packages, Project, ProjectDependencies,
+};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -103,7 +105,7 @@ impl Host {
         let mut stand_ins = Vec::new();
         for declared in loaded.dependencies.values_mut() {
             if let Some(schema) = schemas::installed_for(context, declared)? {
-                *declared = Declared::Local(Box::new(outer.load_project(&schema.directory)?));
+                *declared = DeclaredDependency::Local(Box::new(outer.load_project(&schema.directory)?));
                 stand_ins.push(schema);
             }
         }

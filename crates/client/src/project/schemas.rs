@@ -13,7 +13,7 @@ use formwork_config::{DataDir, Environment};
 use formwork_files::{DRAFT_PREFIX, Draft, Flush, Mode};
 use formwork_forma::package;
 use formwork_plugin_host::InstalledSchema;
-use pkl_project::{Declared, LOCKFILE, PROJECT_FILE};
+use pkl_project::{DeclaredDependency, LOCKFILE, PROJECT_FILE};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Write as _};
@@ -109,7 +109,7 @@ pub fn available(
 /// The plugin is not installed.
 pub(crate) fn installed_for(
     context: &Context,
-    declared: &Declared,
+    declared: &DeclaredDependency,
 ) -> Result<Option<InstalledSchema>, SchemaError> {
     let Some(name) = addresses::unpublished(declared) else { return Ok(None) };
     let schema = available(context, &[name.to_owned()].into(), &Lock::default(), None)?.pop();
