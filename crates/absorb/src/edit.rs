@@ -1,4 +1,4 @@
-//! Edits of text that follow the layout which is there: its line ends, indentation and separators.
+//! Text edits that keep the existing layout: line ends, indentation and separators.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ pub enum Edit {
 pub struct List {
     /// The file's number.
     pub file: u16,
-    /// The byte after what opens it: a bracket, or the colon or dash before a block.
+    /// The offset after its opening bracket, or after the colon or dash before a block.
     pub open: usize,
     /// Its items, in the order of the text.
     pub items: Vec<Range<usize>>,
@@ -128,7 +128,8 @@ struct ListChanges<'e> {
 /// A text with edits made; `None` if they overlap or don't fit it.
 pub(crate) fn edited(original: &str, edits: &[&Edit]) -> Option<String> {
     let mut splices = splices(original, edits)?;
-    // From the end, so that the places of those to come still hold. Of lists that end together, the outer one first.
+    // Apply them from the end, so that the remaining offsets stay valid. Of lists that end together, the outer one
+    // comes first.
     splices.sort_by_key(|(range, _)| Reverse((range.start, range.end)));
     let is_crlf = original[line_end(original, 0)..].starts_with("\r\n");
     let lines = |new: String| if is_crlf { new.replace('\n', "\r\n") } else { new };

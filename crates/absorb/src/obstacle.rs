@@ -1,4 +1,4 @@
-//! Why a change is left to a person.
+//! The reasons why drift cannot be written into the source automatically.
 
 /// Why a change can't be written into the source safely.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -42,13 +42,13 @@ pub enum Obstacle {
     /// The value can only be written anew as a whole.
     #[error("it would have to be rewritten, which would lose its comments")]
     Commented,
-    /// What is named refers to a resource that is gone.
+    /// The named declaration still refers to a resource that is gone.
     #[error("`{0}` still refers to it")]
     Referenced(String),
-    /// A forma says nothing of a stack that it has no resource in.
+    /// A forma leaves a stack alone if it declares no resource in it.
     #[error("it is the last resource of its stack, which only `destroy` can remove")]
     LastOfStack,
-    /// The language or the schema can't say the value, for this reason.
+    /// The language or the schema cannot express the value, for this reason.
     #[error("the value can't be written: {0}")]
     Unwritable(String),
     /// The edited source has a mistake. Its message is not repeated, since it may quote a secret.

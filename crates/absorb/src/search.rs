@@ -41,7 +41,7 @@ pub struct Absorbed<'d> {
     /// The files that change.
     pub files: Vec<EditedFile>,
     /// The outcome of each change, in the order in which they were given.
-    pub outcomes: Vec<Outcome<'d>>,
+    pub outcomes: Vec<ChangeOutcome<'d>>,
 }
 
 /// A file with its edits.
@@ -58,7 +58,7 @@ pub struct EditedFile {
 
 /// Whether a change was absorbed, and if not, why.
 #[derive(Clone, Debug)]
-pub struct Outcome<'d> {
+pub struct ChangeOutcome<'d> {
     /// The change.
     pub change: Change<'d>,
     /// Where it is declared, before any edit.
@@ -90,7 +90,7 @@ pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted], guard: Guard<'_>
             fragment: if *obstacle == Obstacle::Secret { None } else { source.fragment(change) },
             obstacle: obstacle.clone(),
         });
-        Outcome { change, place: source.place(change), refusal }
+        ChangeOutcome { change, place: source.place(change), refusal }
     };
     let outcomes = changes.iter().enumerate().map(outcome).collect();
     let concealed = source.concealed(drifted);

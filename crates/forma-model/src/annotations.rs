@@ -1,5 +1,5 @@
-//! Details of a declaration that the sent values do not show. They are stored in the row's metadata, so that
-//! `extract` can reproduce them.
+//! Details of a declaration that the values sent to the provider do not show. They are stored in the metadata of the
+//! resource's row in the state, so that `extract` can reproduce them.
 //!
 //! The metadata holds nothing that the row does not already hold in the clear. The literal parts of a secret string
 //! count as secret.
@@ -196,7 +196,7 @@ fn has_scalars(element: &Observed, scalars: &BTreeMap<Arc<str>, Json>) -> bool {
 }
 
 impl Form {
-    /// A value that was sent, in this form; `None` if it can't have had it.
+    /// Converts a sent value to this form; `None` if it cannot have been declared that way.
     fn of(&self, sent: &Observed, project: &ProjectId) -> Option<ObservedLeaf> {
         let Self::Embed(template) = self else { return Some(ObservedLeaf::Once(Box::new(sent.clone()))) };
         let sent = sent.as_plain()?;

@@ -1,4 +1,4 @@
-//! Converts a forma into the planner's desired state.
+//! Converts an evaluated forma (a Pkl file of stacks, targets and resources) into the planner's desired state.
 
 use crate::Annotations;
 use crate::forma::{Forma, Resource, Target};
@@ -63,7 +63,7 @@ pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
         key: StackKey::new(request.project.clone(), label),
         mode: request.mode,
         ownership: if reconciles { Ownership::Full } else { Ownership::Additive },
-        // A patch finds what it changes wherever it is; declared elsewhere, a resource is another one.
+        // A patch matches a resource on any target. In a reconcile, another target means another resource.
         matching: if reconciles { Matching::TypeLabelTarget } else { Matching::TypeLabel },
         on_failure: request.on_failure,
         resources,
@@ -78,7 +78,7 @@ pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
     Desired { project: request.project.clone(), stacks, source_map: Arc::clone(&forma.source_map) }
 }
 
-/// The targets, which belong to the project: what a forma does not declare stays.
+/// The desired state of the targets. They belong to the project, so those that the forma does not declare are kept.
 fn targets(forma: &Forma, request: &DesireRequest<'_>) -> StackDesired {
     let mut targets: Vec<&Target> = forma.targets.iter().collect();
     targets.sort_by_key(|target| &target.label);

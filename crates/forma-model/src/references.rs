@@ -25,13 +25,13 @@ pub struct Envelope {
     pub is_opaque: bool,
 }
 
-/// The type of what a reference to a stack, a target or a policy refers to.
+/// The pseudo-types in references to a stack, a target or a policy.
 pub(crate) const STACK: &str = "Formae::Stack";
 pub(crate) const TARGET: &str = "Formae::Target";
 pub(crate) const POLICY: &str = "Formae::Policy";
 
 impl Envelope {
-    /// A reference as JSON, as the wire and a frame have it; `None` if it is none.
+    /// Parses a reference in wire format; `None` if the value is not one.
     pub(crate) fn read(json: &Json) -> Option<Self> {
         let members = json.as_object()?;
         if members.get("$res") != Some(&Json::Bool(true)) {
@@ -170,7 +170,7 @@ pub fn path(text: &str) -> Path {
     segments.into_iter().collect()
 }
 
-/// A part of a text that must not be shown.
+/// Marks a reference in a template as secret. Other parts are unchanged.
 pub(crate) fn secret_part(part: Part) -> Part {
     match part {
         Part::Ref(mut reference) => {

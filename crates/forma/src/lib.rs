@@ -1,4 +1,4 @@
-//! The formae front end.
+//! The front end for formae: Pkl files that declare stacks, targets and resources.
 //!
 //! - [`package`]: the `@formae` package, which is compiled into the program.
 //! - [`mirror`]: serves that package in place of a download.

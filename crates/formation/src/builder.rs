@@ -13,14 +13,14 @@ pub(crate) const NUL: &str = "A string cannot contain the character U+0000";
 
 /// The limit that was exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TooLarge {
+pub(crate) enum LimitExceeded {
     /// Nested deeper than this.
     Depth(usize),
     /// More values than this.
     Nodes(usize),
 }
 
-impl TooLarge {
+impl LimitExceeded {
     pub(crate) fn message(self) -> String {
         match self {
             Self::Depth(most) => format!("The template is nested deeper than {most} levels"),
@@ -34,7 +34,7 @@ impl TooLarge {
 pub(crate) struct Built {
     pub(crate) value: Json,
     pub(crate) node: SourceNode,
-    /// How many values it is, itself included.
+    /// The number of values in it, itself included.
     pub(crate) nodes: usize,
     /// How many levels of arrays and objects it has.
     pub(crate) height: usize,
@@ -106,51 +106,51 @@ impl Builder {
         self.frames.is_empty()
     }
 
-    /// Whether the innermost open thing is an object; `None` at the root.
+    /// Whether the innermost open collection is an object; `None` at the root.
     pub(crate) fn in_object(&self) -> Option<bool> {
         self.frames.last().map(|frame| frame.is_object)
     }
 
-    /// Whether the next thing is a key.
+    /// Whether a key comes next.
     pub(crate) fn expects_key(&self) -> bool {
         self.frames.last().is_some_and(|frame| frame.is_object && frame.key.is_none())
     }
 
-    /// Where the innermost open thing begins.
+    /// The start of the innermost open collection.
     pub(crate) fn open_span(&self) -> Span {
         self.frames.last().map(|frame| frame.start).unwrap_or_default()
     }
 
-    pub(crate) fn open_object(&mut self, start: Span) -> Result<(), TooLarge> {
+    pub(crate) fn open_object(&mut self, start: Span) -> Result<(), LimitExceeded> {
         self.open(start, true)
     }
 
-    pub(crate) fn open_array(&mut self, start: Span) -> Result<(), TooLarge> {
+    pub(crate) fn open_array(&mut self, start: Span) -> Result<(), LimitExceeded> {
         self.open(start, false)
     }
 
-    fn open(&mut self, start: Span, is_object: bool) -> Result<(), TooLarge> {
+    fn open(&mut self, start: Span, is_object: bool) -> Result<(), LimitExceeded> {
         if self.frames.len() >= self.limits.max_depth {
-            return Err(TooLarge::Depth(self.limits.max_depth));
+            return Err(LimitExceeded::Depth(self.limits.max_depth));
         }
         let from = self.pending.len();
         self.frames.push(Frame { start, is_object, from, key: None, nodes: 1, height: 1 });
         self.count(1)
     }
 
-    /// Checks a value's room before it is built or copied.
-    pub(crate) fn count(&mut self, nodes: usize) -> Result<(), TooLarge> {
+    /// Counts values against the limit, before they are built or copied.
+    pub(crate) fn count(&mut self, nodes: usize) -> Result<(), LimitExceeded> {
         self.nodes = self.nodes.saturating_add(nodes);
         if self.nodes > self.limits.max_nodes {
-            return Err(TooLarge::Nodes(self.limits.max_nodes));
+            return Err(LimitExceeded::Nodes(self.limits.max_nodes));
         }
         Ok(())
     }
 
     /// Checks that a value of this height may be attached here.
-    pub(crate) fn check_height(&self, height: usize) -> Result<(), TooLarge> {
+    pub(crate) fn check_height(&self, height: usize) -> Result<(), LimitExceeded> {
         if self.frames.len() + height > self.limits.max_depth {
-            return Err(TooLarge::Depth(self.limits.max_depth));
+            return Err(LimitExceeded::Depth(self.limits.max_depth));
         }
         Ok(())
     }
@@ -162,7 +162,7 @@ impl Builder {
         }
     }
 
-    /// Puts a value into the innermost open thing.
+    /// Adds a value to the innermost open collection.
     pub(crate) fn attach(&mut self, built: Built) {
         let Built { value, node, nodes, height } = built;
         let Some(frame) = self.frames.last_mut() else { return };
@@ -171,8 +171,8 @@ impl Builder {
         self.pending.push(Pending { key: frame.key.take(), value, node });
     }
 
-    /// Closes the innermost open thing. `end` is its last span, or `None` where it ends with its
-    /// last value (a YAML block).
+    /// Closes the innermost open collection. `end` is its last span, or `None` if it ends with its last value, as a
+    /// YAML block does.
     pub(crate) fn close(&mut self, end: Option<Span>) -> Option<Closed> {
         let Frame { start, is_object, from, nodes, height, .. } = self.frames.pop()?;
         let last = self.pending.get(from..).and_then(<[_]>::last).map(|member| member.node.span);
@@ -273,7 +273,7 @@ impl Object {
         }
     }
 
-    /// The object and its spans; says of each name that came twice where it was first.
+    /// Returns the object and its spans, and adds the first occurrence to each duplicate key in `problems`.
     fn finish(self, problems: &mut [Problem]) -> (Map<String, Json>, Members) {
         let spans = Members::from(self.spans);
         for problem in problems {

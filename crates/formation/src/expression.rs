@@ -38,7 +38,7 @@ impl<'a> Form<'a> {
     }
 }
 
-/// Data as a template must spell it: within a `literal` if something in it would be read as an expression.
+/// Escapes data for a template: wraps it in a `literal` if a part of it would be read as an expression.
 pub fn literal(data: Json) -> Json {
     if holds_expression(&data) { serde_json::json!({ "literal": data }) } else { data }
 }
@@ -55,8 +55,8 @@ pub fn expression_kind(value: &Json) -> Option<&str> {
         .map(|(key, _)| key)
 }
 
-/// Whether an expression stands at some depth; a `literal` that would be unwrapped is one that
-/// holds an expression, so it needs no question of its own.
+/// Whether a value has an expression at any depth. A `literal` is unwrapped only if it holds one, so it needs no case
+/// of its own.
 fn holds_expression(value: &Json) -> bool {
     if expression_kind(value).is_some() {
         return true;

@@ -1,4 +1,4 @@
-//! From a checked template and parameter values to desired state.
+//! Lowers a checked template: converts it, with its parameter values, to the planner's desired state.
 
 use crate::check::{DeclaredProperties, TypeInfo, Types, check_properties, import_id};
 use crate::expression::Form;
@@ -6,7 +6,7 @@ use crate::item::Item;
 use crate::parameters::{self, Supplied};
 use crate::report::Report;
 use crate::template::{Declaration, Template, resources_path};
-use crate::walk::{ExpressionSite, Meaning, Names, Value, Walk, output_ref};
+use crate::walk::{ExpressionSite, NameBinding, NameResolver, Value, Walk, output_ref};
 use formwork_core_model::{
     Catalog, CheckContext, Dependency, Desired, Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Expr,
     ExprLeaf, GainedSafeguard, Label, Lifecycle, Matching, Metadata, Mode, NativeId, OnFailure, Ownership,
@@ -68,7 +68,7 @@ pub fn lower(request: &LowerRequest<'_>) -> Result<Desired, Diagnostics> {
     let mut types = Types::new(request.catalog);
     let mut lowering = Lowering {
         template,
-        names: Values {
+        names: ParameterValues {
             parameters: parameters::resolve(template, supplied),
             secrets: secrets(template, &mut types),
         },
@@ -104,7 +104,7 @@ pub fn lower(request: &LowerRequest<'_>) -> Result<Desired, Diagnostics> {
 
 struct Lowering<'a> {
     template: &'a Template,
-    names: Values,
+    names: ParameterValues,
     report: Report<'a>,
     suggest: Suggest,
     types: Types<'a>,
@@ -238,7 +238,7 @@ impl<'a> Lowering<'a> {
 }
 
 /// Resolves names once parameters have values. The template was checked, so every other name is a resource.
-struct Values {
+struct ParameterValues {
     parameters: IndexMap<Arc<str>, Value>,
     /// The types of resources that have secrets among what can be referred to.
     secrets: HashMap<Label, Arc<TypeInfo>>,
@@ -252,7 +252,7 @@ fn secrets(template: &Template, types: &mut Types<'_>) -> HashMap<Label, Arc<Typ
     of_plugins.collect()
 }
 
-impl Names for Values {
+impl NameResolver for ParameterValues {
     fn parameter(&mut self, name: &str, _: &ExpressionSite<'_>) -> Value {
         self.parameters.get(name).cloned().unwrap_or(Value::Unresolved)
     }
@@ -261,10 +261,10 @@ impl Names for Values {
         Some(name.into())
     }
 
-    fn meaning(&mut self, name: &str, _: &ExpressionSite<'_>) -> Meaning {
+    fn meaning(&mut self, name: &str, _: &ExpressionSite<'_>) -> NameBinding {
         match self.parameters.get(name) {
-            Some(value) => Meaning::Parameter(value.clone()),
-            None => Meaning::Resource(name.into()),
+            Some(value) => NameBinding::Parameter(value.clone()),
+            None => NameBinding::Resource(name.into()),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Numbers, without losing any of their digits in silence.
+//! Parses numbers, and rejects those that do not fit instead of silently losing digits.
 
 use serde_json::Number;
 

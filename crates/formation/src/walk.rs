@@ -1,6 +1,6 @@
-//! The one walk that turns a value of the template into an [`Expr`].
+//! Converts a value of a template to an [`Expr`], resolving the `ref`, `param` and `sub` expressions in it.
 //!
-//! Checking and lowering both use it, each with its own [`Names`], so they interpret a template alike.
+//! Checking and lowering both use it, each with its own [`NameResolver`], so they interpret a template alike.
 
 use crate::expression::{Form, Token, has_stray, tokens};
 use crate::item::Item;
@@ -20,7 +20,7 @@ pub(crate) enum Value {
 }
 
 /// The parameter or resource that a name in a `sub` refers to.
-pub(crate) enum Meaning {
+pub(crate) enum NameBinding {
     Parameter(Value),
     Resource(Label),
     Nothing,
@@ -51,13 +51,13 @@ impl ExpressionSite<'_> {
 }
 
 /// Resolves the names that a walk finds in expressions.
-pub(crate) trait Names {
+pub(crate) trait NameResolver {
     /// The value of a parameter that stands alone; an unknown one is `Unresolved`.
     fn parameter(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Value;
     /// The resource that a `ref` names.
     fn resource(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Option<Label>;
     /// Resolves a name in a `sub`. A parameter takes precedence over a resource.
-    fn meaning(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Meaning;
+    fn meaning(&mut self, name: &str, spot: &ExpressionSite<'_>) -> NameBinding;
     /// The reference of a `ref_attr`; `None` if it is invalid or not allowed here.
     fn attribute(&mut self, text: &str, spot: &ExpressionSite<'_>) -> Option<Ref>;
     /// A `${` in the text of a `sub` that begins no name.
@@ -86,7 +86,7 @@ pub(crate) struct Walk<'n, N> {
     trail: Trail,
 }
 
-impl<'n, N: Names> Walk<'n, N> {
+impl<'n, N: NameResolver> Walk<'n, N> {
     /// A walk that begins at a path.
     pub(crate) fn new(names: &'n mut N, start: &Path) -> Self {
         Self { names, trail: Trail::new(start) }
@@ -190,10 +190,10 @@ impl<'n, N: Names> Walk<'n, N> {
                 Token::Name(name) => name,
             };
             match self.names.meaning(name, &ExpressionSite { trail: &self.trail, node }) {
-                Meaning::Parameter(Value::Text(text)) => parts.push(Part::Text(text)),
-                Meaning::Parameter(Value::Secret(secret)) => parts.push(Part::Secret(secret)),
-                Meaning::Resource(label) => parts.push(Part::Ref(Ref::native_id(label))),
-                Meaning::Parameter(Value::Unresolved) | Meaning::Nothing => unresolved = true,
+                NameBinding::Parameter(Value::Text(text)) => parts.push(Part::Text(text)),
+                NameBinding::Parameter(Value::Secret(secret)) => parts.push(Part::Secret(secret)),
+                NameBinding::Resource(label) => parts.push(Part::Ref(Ref::native_id(label))),
+                NameBinding::Parameter(Value::Unresolved) | NameBinding::Nothing => unresolved = true,
             }
         }
         if unresolved {

@@ -20,13 +20,13 @@ pub(crate) struct Document {
     pub(crate) revision: u64,
     pub(crate) module: Rc<Module>,
     /// Whether a change may have been lost in an unreadable message. No edit is offered for it until the next one.
-    pub(crate) is_doubtful: bool,
+    pub(crate) may_be_out_of_sync: bool,
 }
 
 impl Document {
     /// Whether its text is known to be the editor's. U+FFFD may stand for something that is not Unicode.
     pub(crate) fn is_exact(&self) -> bool {
-        !self.is_doubtful && !self.module.text().as_str().contains(char::REPLACEMENT_CHARACTER)
+        !self.may_be_out_of_sync && !self.module.text().as_str().contains(char::REPLACEMENT_CHARACTER)
     }
 }
 
@@ -48,15 +48,18 @@ impl Documents {
         self.revision += 1;
         let module = Module::parse(own, text);
         let revision = self.revision;
-        self.open.insert(uri.clone(), Document { uri, path, version, revision, module, is_doubtful: false });
+        self.open.insert(
+            uri.clone(),
+            Document { uri, path, version, revision, module, may_be_out_of_sync: false },
+        );
     }
 
     pub(crate) fn close(&mut self, uri: &Uri) -> Option<Document> {
         self.open.remove(uri)
     }
 
-    pub(crate) fn doubt_all(&mut self) {
-        self.open.values_mut().for_each(|document| document.is_doubtful = true);
+    pub(crate) fn mark_all_out_of_sync(&mut self) {
+        self.open.values_mut().for_each(|document| document.may_be_out_of_sync = true);
     }
 
     pub(crate) fn get(&self, uri: &Uri) -> Option<&Document> {

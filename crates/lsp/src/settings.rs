@@ -43,7 +43,7 @@ impl Settings {
 /// The optional parts of the protocol that the editor supports.
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
-pub(crate) struct Abilities {
+pub(crate) struct EditorCapabilities {
     pub(crate) snippets: bool,
     pub(crate) markdown_hover: bool,
     pub(crate) markdown_completion: bool,
@@ -52,7 +52,7 @@ pub(crate) struct Abilities {
     pub(crate) watches_files: bool,
 }
 
-impl Abilities {
+impl EditorCapabilities {
     /// Reads single values, so that no unknown or malformed capability fails the start.
     pub(crate) fn of(capabilities: &Value) -> Self {
         let has = |pointer: &str| capabilities.pointer(pointer) == Some(&Value::Bool(true));

@@ -124,7 +124,7 @@ fn repaired(body: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// The way to the editor.
+/// The stream of messages to the editor.
 pub(crate) struct Output(pub(crate) Box<dyn Write + Send>);
 
 impl Output {

@@ -1,4 +1,4 @@
-//! Asks the person about a plan, in both revisions of the protocol.
+//! Asks the person who uses the assistant for consent to apply a plan, in both revisions of the MCP protocol.
 //!
 //! The question is written from the plan. Names are the only text in it that a forma chooses, and they are reduced to
 //! one short word each, so that they cannot pass for a sentence of Formwork's.
@@ -49,7 +49,7 @@ impl Consent {
         Self(RequestStateCodec::new_unchecked(formwork_secret::random_bytes::<32>()))
     }
 
-    /// The answer that a repeated call brings, if it is one.
+    /// The person's answer, if this call repeats an earlier one with it.
     ///
     /// # Errors
     /// The answer is to another question, or was used before.

@@ -1,4 +1,4 @@
-//! Refuses a source whose plan would read this machine's files or run its programs.
+//! Refuses an assistant's forma or template if planning it would read this machine's files or run its programs.
 //!
 //! Confinement covers only the evaluation. Planning also configures plugins and reads data sources, with the user's
 //! rights. A provider cannot be confined, so this knows only the usual ways.

@@ -25,7 +25,7 @@ pub enum Nesting {
 
 /// The part of a type that a description is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Subject {
+pub enum DescribedPart {
     /// The class that was named.
     Class,
     /// A block at a path.
@@ -44,7 +44,7 @@ pub struct Description<'c> {
     pub entry: Option<&'c Entry>,
     /// The part that is described.
     #[serde(skip)]
-    pub subject: Subject,
+    pub subject: DescribedPart,
     /// The clause that imports the class's module.
     pub import: String,
     /// The class, as a forma with that import names it.
@@ -149,10 +149,12 @@ impl Catalog {
         };
         let (class, opened) = follow(&resolver, class.ok_or(DescribeError::UnknownType)?, path)?;
         let (subject, mut fields) = match opened {
-            None => (Subject::Class, resolver.fields(&class)),
-            Some(field) if field.shape.block().is_none() => (Subject::Property, vec![field]),
-            Some(field) if field.property.name == RES => (Subject::Attributes, attributes(&resolver, &class)),
-            Some(_) => (Subject::Block, resolver.fields(&class)),
+            None => (DescribedPart::Class, resolver.fields(&class)),
+            Some(field) if field.shape.block().is_none() => (DescribedPart::Property, vec![field]),
+            Some(field) if field.property.name == RES => {
+                (DescribedPart::Attributes, attributes(&resolver, &class))
+            }
+            Some(_) => (DescribedPart::Block, resolver.fields(&class)),
         };
         let res = fields.iter().position(|field| field.property.name == RES && field.shape.block().is_some());
         let res = res.map(|position| fields.remove(position));
@@ -172,7 +174,7 @@ impl Catalog {
             other_versions: Vec::new(),
             example: None,
         };
-        if let (Some(entry), Subject::Class) = (entry, subject) {
+        if let (Some(entry), DescribedPart::Class) = (entry, subject) {
             description.other_versions =
                 entry.older_modules.iter().filter(|uri| **uri != class.uri).cloned().collect();
             if entry.kind == TypeKind::TargetConfig {
@@ -365,8 +367,8 @@ class StorageBucket extends formae.Resource {
         let at = |path: &str| {
             catalog.describe("demo_storage_bucket", path, Nesting::Closed).map(|found| found.subject)
         };
-        assert_eq!(at("read_rule"), Ok(Subject::Block));
-        assert_eq!(at("readRule.maxAge"), Ok(Subject::Property));
+        assert_eq!(at("read_rule"), Ok(DescribedPart::Block));
+        assert_eq!(at("readRule.maxAge"), Ok(DescribedPart::Property));
         assert_eq!(at("name.length"), Err(DescribeError::NotABlock { name: "name".to_owned() }));
     }
 }

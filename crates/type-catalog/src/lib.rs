@@ -13,5 +13,5 @@ mod resolve;
 mod vocabulary;
 
 pub use catalog::{Catalog, Entry, Matches, Package, PackageFiles, TypeKind, module_addresses};
-pub use describe::{DescribeError, Description, Nesting, Note, PropertyDescription, Subject};
+pub use describe::{DescribeError, DescribedPart, Description, Nesting, Note, PropertyDescription};
 pub use rank::{key, nearest_module, search_modules};

@@ -2,7 +2,7 @@
 
 use super::diff::hunks;
 use super::style::Styles;
-use formwork_absorb::{Absorbed, Obstacle, Outcome, Refusal};
+use formwork_absorb::{Absorbed, ChangeOutcome, Obstacle, Refusal};
 use formwork_api::SourcePlace;
 use formwork_core_model::Path;
 use formwork_diagnostics::clean;
@@ -55,8 +55,8 @@ pub(crate) fn print_sharing(absorbed: &Absorbed<'_>, applied: &[String], changed
     }
 }
 
-fn format_outcome(outcome: &Outcome<'_>, style: Styles) -> String {
-    let Outcome { change, place, refusal } = outcome;
+fn format_outcome(outcome: &ChangeOutcome<'_>, style: Styles) -> String {
+    let ChangeOutcome { change, place, refusal } = outcome;
     let symbol = match (refusal, change.property) {
         (Some(_), _) => "!".style(style.error),
         (None, Some(_)) => "~".style(style.warning),
@@ -78,7 +78,7 @@ fn format_outcome(outcome: &Outcome<'_>, style: Styles) -> String {
     text
 }
 
-fn advice(Outcome { change, .. }: &Outcome<'_>, refusal: &Refusal) -> &'static str {
+fn advice(ChangeOutcome { change, .. }: &ChangeOutcome<'_>, refusal: &Refusal) -> &'static str {
     let stays = change.property.is_some_and(|property| change.wanted(&Path::of([&property.name])).is_some());
     match refusal.fragment {
         Some(_) => "the live value is:",
@@ -105,7 +105,7 @@ pub(crate) fn edits(file: &formwork_absorb::EditedFile) -> Vec<Value> {
 /// The report as machine output. `drifted` is whether drift remains that the source does not reflect, and
 /// `also_changed` the other stacks that the edits may change.
 pub(crate) fn document(absorbed: &Absorbed<'_>, drifted: bool, also_changed: &[String]) -> Value {
-    let change = |Outcome { change, place, refusal }: &Outcome<'_>| {
+    let change = |ChangeOutcome { change, place, refusal }: &ChangeOutcome<'_>| {
         json!({
             "stack": change.resource.stack,
             "logical_id": change.resource.label,

@@ -2,7 +2,7 @@
 
 use super::{table, text};
 use formwork_type_catalog::{
-    Catalog, Description, Entry, Note, PackageFiles, PropertyDescription, Subject, TypeKind,
+    Catalog, DescribedPart, Description, Entry, Note, PackageFiles, PropertyDescription, TypeKind,
 };
 use std::fmt::Write as _;
 
@@ -46,9 +46,9 @@ pub(crate) fn matches(entries: &[&Entry], most: usize) -> String {
 pub(crate) fn description(found: &Description<'_>, unused_package: Option<&str>) -> String {
     let mut page = String::new();
     match found.subject {
-        Subject::Property | Subject::Attributes => {
+        DescribedPart::Property | DescribedPart::Attributes => {
             for property in &found.properties {
-                let line = if found.subject == Subject::Property {
+                let line = if found.subject == DescribedPart::Property {
                     line(property, 0, 0)
                 } else {
                     property.name.clone()
@@ -57,8 +57,8 @@ pub(crate) fn description(found: &Description<'_>, unused_package: Option<&str>)
             }
             return text::lines(&page);
         }
-        Subject::Class => page.push_str(&heading(found)),
-        Subject::Block => {
+        DescribedPart::Class => page.push_str(&heading(found)),
+        DescribedPart::Block => {
             let _ = writeln!(page, "{}", found.class);
         }
     }
@@ -108,7 +108,7 @@ fn properties(found: &Description<'_>) -> String {
     flatten(&found.properties, 2, &mut rows);
     let widths = rows.iter().map(|(indent, property)| indent + text::columns(&declaration(property)));
     let column = widths.filter(|width| *width <= MAX_DECLARATION).max().unwrap_or(0);
-    let is_resource = found.subject == Subject::Class
+    let is_resource = found.subject == DescribedPart::Class
         && found.entry.is_some_and(|entry| entry.kind != TypeKind::TargetConfig);
     let common = if is_resource { ", besides `label`, `target` and `stack`" } else { "" };
     let mut section = format!("\nProperties of {}{common}\n", found.class);

@@ -1,7 +1,9 @@
 //! Checks that a forma uses only types and fields that exist in the API versions of its targets.
 
 use super::resolve::manifest_of;
-use super::{Configs, Narrowing, SchemaManifest, Speaker, VERSION_KEYS, VersionError, speaks};
+use super::{
+    Configs, Narrowing, SchemaManifest, VERSION_KEYS, VersionError, VersionedTarget, target_version,
+};
 use crate::desire::properties_path;
 use crate::extract::Fields;
 use crate::{Forma, Resource, Schemas};
@@ -37,7 +39,7 @@ pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<
     let mut known = FieldCache { schemas, fields: BTreeMap::new() };
     let mut found = Vec::new();
     for (target, (namespace, config)) in &configs {
-        match speaks(&Speaker { target, namespace, config }, &manifests) {
+        match target_version(&VersionedTarget { target, namespace, config }, &manifests) {
             Ok(Some((_, version))) => {
                 let is_checked =
                     is_own(namespace) && forma.targets.iter().any(|declared| declared.label == *target);

@@ -1,7 +1,7 @@
 //! Selects the schema modules that an extract reads, and the API version for each target.
 
 use super::resolve::manifest_of;
-use super::{Narrowing, SchemaManifest, Speaker, VersionError, Versions, resolve, speaks};
+use super::{Narrowing, SchemaManifest, VersionError, VersionedTarget, Versions, resolve, target_version};
 use formwork_core_model::{Expr, TargetName};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -36,21 +36,22 @@ impl Dispatch {
         manifests: &BTreeMap<String, SchemaManifest>,
         location: SchemaLocation,
     ) -> Result<Self, VersionError> {
-        let speakers: Vec<Speaker<'_>> = configs
+        let versioned_targets: Vec<VersionedTarget<'_>> = configs
             .iter()
-            .map(|(target, (namespace, config))| Speaker { target, namespace, config })
+            .map(|(target, (namespace, config))| VersionedTarget { target, namespace, config })
             .collect();
         let mut namespaces = match location {
-            SchemaLocation::Local => resolve(&speakers, manifests)?,
+            SchemaLocation::Local => resolve(&versioned_targets, manifests)?,
             SchemaLocation::Remote => Versions::new(),
         };
         let mut targets = BTreeMap::new();
-        for speaker in &speakers {
-            let Some((_, spoken)) = speaks(speaker, manifests)? else { continue };
-            // A target that says nothing conflicts with no other, but still needs the modules of the default.
-            namespaces
-                .retain(|name, version| *version == spoken || !name.eq_ignore_ascii_case(speaker.namespace));
-            targets.insert(speaker.target.clone(), spoken);
+        for versioned_target in &versioned_targets {
+            let Some((_, used_version)) = target_version(versioned_target, manifests)? else { continue };
+            // A target without a version conflicts with no other, but still needs the modules of the default.
+            namespaces.retain(|name, version| {
+                *version == used_version || !name.eq_ignore_ascii_case(versioned_target.namespace)
+            });
+            targets.insert(versioned_target.target.clone(), used_version);
         }
         Ok(Self { namespaces, targets })
     }
@@ -69,8 +70,8 @@ impl Dispatch {
     ) -> Configs {
         let mut configs = configs.clone();
         for (target, (namespace, config)) in &mut configs {
-            let spoken = speaks(&Speaker { target, namespace, config }, manifests);
-            if let Err(VersionError::Unknown { version, .. }) = spoken
+            let used_version = target_version(&VersionedTarget { target, namespace, config }, manifests);
+            if let Err(VersionError::Unknown { version, .. }) = used_version
                 && let Some(manifest) = manifest_of(namespace, manifests)
                 && is_extensible(namespace)
             {

@@ -21,7 +21,7 @@ pub use manifest::{SchemaManifest, is_version, version_order};
 pub use merge::merged;
 pub use narrow::Narrowing;
 pub use pitfalls::{Pitfall, pitfalls};
-pub use resolve::{Speaker, VERSION_KEYS, VersionError, Versions, resolve, speaks};
+pub use resolve::{VERSION_KEYS, VersionError, VersionedTarget, Versions, resolve, target_version};
 
 #[cfg(test)]
 mod tests;

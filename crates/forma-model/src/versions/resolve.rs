@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 /// The parts of a target that determine its API version.
 #[derive(Clone, Debug)]
-pub struct Speaker<'a> {
+pub struct VersionedTarget<'a> {
     /// The target.
     pub target: &'a TargetName,
     /// The namespace of its resource types.
@@ -33,7 +33,7 @@ pub enum VersionError {
         first: TargetName,
         /// Its version.
         first_version: String,
-        /// A target that says otherwise.
+        /// A target with another version.
         second: TargetName,
         /// Its version.
         second_version: String,
@@ -75,20 +75,20 @@ pub const VERSION_KEYS: [&str; 2] = ["ApiVersion", "apiVersion"];
 /// # Errors
 /// Two targets of a namespace set different versions, or one sets a version that its package lacks.
 pub fn resolve(
-    targets: &[Speaker<'_>],
+    targets: &[VersionedTarget<'_>],
     manifests: &BTreeMap<String, SchemaManifest>,
 ) -> Result<Versions, VersionError> {
     let mut configured: BTreeMap<String, (&TargetName, String)> = BTreeMap::new();
     let mut versions = Versions::new();
-    for speaker in targets {
-        let Speaker { target, namespace, config } = speaker;
+    for versioned_target in targets {
+        let VersionedTarget { target, namespace, config } = versioned_target;
         let namespace = namespace.to_uppercase();
         let Some(manifest) = manifest_of(&namespace, manifests) else { continue };
         if !matches!(version_setting(config), VersionSetting::Version(_)) {
             versions.entry(namespace).or_insert_with(|| manifest.default.clone());
             continue;
         }
-        let Some((_, version)) = speaks(speaker, manifests)? else { continue };
+        let Some((_, version)) = target_version(versioned_target, manifests)? else { continue };
         match configured.get(&namespace) {
             Some((_, known)) if *known == version => {}
             Some((first, known)) => {
@@ -114,20 +114,20 @@ pub fn resolve(
 ///
 /// # Errors
 /// The target sets a version that its package lacks.
-pub fn speaks<'m>(
-    speaker: &Speaker<'_>,
+pub fn target_version<'m>(
+    versioned_target: &VersionedTarget<'_>,
     manifests: &'m BTreeMap<String, SchemaManifest>,
 ) -> Result<Option<(&'m SchemaManifest, String)>, VersionError> {
-    let namespace = speaker.namespace.to_uppercase();
+    let namespace = versioned_target.namespace.to_uppercase();
     let Some(manifest) = manifest_of(&namespace, manifests) else { return Ok(None) };
-    match version_setting(speaker.config) {
+    match version_setting(versioned_target.config) {
         VersionSetting::Unset => Ok(Some((manifest, manifest.default.clone()))),
         VersionSetting::Deferred => Ok(None),
         VersionSetting::Version(version) => {
             if let Some(version) = manifest.find(&version) {
                 return Ok(Some((manifest, version.to_owned())));
             }
-            let target = speaker.target.clone();
+            let target = versioned_target.target.clone();
             let known = manifest.versions.clone();
             Err(VersionError::Unknown { namespace, target, version, known })
         }

@@ -21,9 +21,11 @@ fn resolved(targets: &[(&str, &str, Json)]) -> Result<Versions, VersionError> {
             (TargetName::from(*target), *namespace, Expr::from(config.clone()))
         })
         .collect();
-    let speakers: Vec<Speaker<'_>> =
-        owned.iter().map(|(target, namespace, config)| Speaker { target, namespace, config }).collect();
-    resolve(&speakers, &manifests())
+    let versioned_targets: Vec<VersionedTarget<'_>> = owned
+        .iter()
+        .map(|(target, namespace, config)| VersionedTarget { target, namespace, config })
+        .collect();
+    resolve(&versioned_targets, &manifests())
 }
 
 fn k8s(version: &str) -> Versions {

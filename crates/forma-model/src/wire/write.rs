@@ -1,4 +1,4 @@
-//! Writes a forma as JSON without losing information.
+//! Writes an evaluated forma in wire format: the JSON that the CLI sends to the server. No information is lost.
 //!
 //! The output of [`write()`] contains secrets in the clear. Send it only to the server that applies it.
 

@@ -28,7 +28,7 @@ pub(super) struct Object<'a> {
 }
 
 /// A member or an element of an object.
-struct Part<'a, 'o> {
+struct ChildValue<'a, 'o> {
     of: &'o Object<'a>,
     segment: &'o Segment,
     path: Path,
@@ -43,7 +43,7 @@ impl<'a> Editor<'a> {
             let mut path = object.path.clone();
             path.push(segment.clone());
             let slot = self.fragments.within(object.slot, self.declared(&object.path), segment);
-            edits.extend(self.step(&Part { of: object, segment, path, slot }, step)?);
+            edits.extend(self.step(&ChildValue { of: object, segment, path, slot }, step)?);
         }
         Ok(edits)
     }
@@ -52,7 +52,7 @@ impl<'a> Editor<'a> {
         path.get(&self.change.resource.declared).unwrap_or(&Json::Null)
     }
 
-    fn step(&self, part: &Part<'a, '_>, step: Step<'_>) -> Result<Vec<Edit>, Obstacle> {
+    fn step(&self, part: &ChildValue<'a, '_>, step: Step<'_>) -> Result<Vec<Edit>, Obstacle> {
         let edit = match (step, self.site(part)) {
             // The member exists in the source, with the value `null`.
             (Step::Add(new), Some(site)) if !site.is_element() => self.replaced(part, site, new),
@@ -71,7 +71,7 @@ impl<'a> Editor<'a> {
     }
 
     /// Finds the member that defines a part.
-    fn site(&self, part: &Part<'a, '_>) -> Option<BodyMember<'a>> {
+    fn site(&self, part: &ChildValue<'a, '_>) -> Option<BodyMember<'a>> {
         let Object { node, syntax, body, .. } = *part.of;
         let node = node.child(part.segment);
         match part.segment {
@@ -98,17 +98,22 @@ impl<'a> Editor<'a> {
     }
 
     /// The new value of a whole part, if all of it can be written as plain data.
-    fn whole(&self, part: &Part<'a, '_>) -> Result<Json, Obstacle> {
+    fn whole(&self, part: &ChildValue<'a, '_>) -> Result<Json, Obstacle> {
         self.modules.ensure_plain_data(self.change, |leaf| part.path.contains(leaf))?;
         let wanted = self.change.wanted(&part.path).unwrap_or_default();
         if has_mask(&wanted) { Err(Obstacle::Secret) } else { Ok(wanted) }
     }
 
-    fn written(&self, part: &Part<'a, '_>, new: &Json) -> Result<Fragment, Obstacle> {
+    fn written(&self, part: &ChildValue<'a, '_>, new: &Json) -> Result<Fragment, Obstacle> {
         self.fragments.write(part.slot, part.segment, new, part.of.infers).map_err(Obstacle::Unwritable)
     }
 
-    fn added(&self, part: &Part<'a, '_>, next: Option<BodyMember<'_>>, new: &Json) -> Result<Edit, Obstacle> {
+    fn added(
+        &self,
+        part: &ChildValue<'a, '_>,
+        next: Option<BodyMember<'_>>,
+        new: &Json,
+    ) -> Result<Edit, Obstacle> {
         let list = part.of.syntax.list(part.of.body);
         let code = self.written(part, new)?.member;
         let code =
@@ -117,7 +122,7 @@ impl<'a> Editor<'a> {
         Ok(Edit::Add(list, index, code))
     }
 
-    fn removed(part: &Part<'a, '_>, site: BodyMember<'_>) -> Result<Edit, Obstacle> {
+    fn removed(part: &ChildValue<'a, '_>, site: BodyMember<'_>) -> Result<Edit, Obstacle> {
         let value = site.value().ok_or(Obstacle::Generated)?;
         site.syntax.ensure_literal(site.syntax.followed(value))?;
         match part.slot {
@@ -129,7 +134,12 @@ impl<'a> Editor<'a> {
         }
     }
 
-    fn replaced(&self, part: &Part<'a, '_>, site: BodyMember<'_>, new: &Json) -> Result<Edit, Obstacle> {
+    fn replaced(
+        &self,
+        part: &ChildValue<'a, '_>,
+        site: BodyMember<'_>,
+        new: &Json,
+    ) -> Result<Edit, Obstacle> {
         let syntax = site.syntax;
         let old = syntax.followed(site.value().ok_or(Obstacle::Generated)?);
         syntax.ensure_literal(old)?;
@@ -151,7 +161,7 @@ impl<'a> Editor<'a> {
 }
 
 /// Views a part as an object whose members are sent unchanged; `None` if it has no body or is transformed.
-fn entered<'a>(part: &Part<'a, '_>, site: BodyMember<'a>) -> Option<Object<'a>> {
+fn entered<'a>(part: &ChildValue<'a, '_>, site: BodyMember<'a>) -> Option<Object<'a>> {
     if matches!(part.slot, Slot::Property(member) if member.sent != "same") {
         return None;
     }

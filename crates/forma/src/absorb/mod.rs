@@ -1,4 +1,4 @@
-//! Writes drift into a forma's modules.
+//! Absorbs drift (changes made outside Formwork) by editing the Pkl modules of a forma.
 
 mod drafts;
 mod edits;
@@ -207,7 +207,7 @@ impl Source for Modules<'_> {
     fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
         let BodyMember { syntax, body, .. } = self.label(change.resource).ok_or(Obstacle::Foreign)?;
         if change.property.is_none() {
-            return syntax.undeclared(body);
+            return syntax.removal_edits(body);
         }
         self.ensure_plain_data(change, |leaf| change.touches(leaf))?;
         let node = self.node(change.resource, "Properties").ok_or(Obstacle::Foreign)?;

@@ -189,7 +189,7 @@ impl Syntax {
 
     /// Returns the edits that remove the object with this body: its entry in the listing, and the `local`
     /// property that the entry names, if any.
-    pub(super) fn undeclared(&self, body: &Body) -> Result<Vec<Edit>, Obstacle> {
+    pub(super) fn removal_edits(&self, body: &Body) -> Result<Vec<Edit>, Obstacle> {
         let has_this_body =
             |value| self.body(self.followed(value)).is_some_and(|other| other.span == body.span);
         let mut sites = self.ast.bodies().iter().flat_map(|body| self.sites(body));

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// The role that instances of a class have in a forma.
 #[derive(Clone)]
-pub(super) enum Meaning {
+pub(super) enum ClassRole {
     /// A resource.
     Resource,
     /// A source of resources.
@@ -91,14 +91,14 @@ pub(super) struct Classes {
     known: FormaeClasses,
     catalog: Option<Handle>,
     contents: Handle,
-    meanings: HashMap<ClassHandle, Meaning>,
+    meanings: HashMap<ClassHandle, ClassRole>,
     plans: HashMap<ClassHandle, Rc<ClassPlan>>,
     schemas: HashMap<ClassHandle, Arc<TypeSchema>>,
 }
 
 /// The classes that `@formae` itself defines.
 struct FormaeClasses {
-    list: Vec<(ClassHandle, fn() -> Meaning)>,
+    list: Vec<(ClassHandle, fn() -> ClassRole)>,
     sub_resource: ClassHandle,
 }
 
@@ -132,23 +132,27 @@ impl Classes {
         &mut self,
         session: &mut DetailedSession<'_, '_>,
         class: ClassHandle,
-    ) -> Result<Meaning, Stop> {
+    ) -> Result<ClassRole, Stop> {
         if let Some(meaning) = self.meanings.get(&class) {
             return Ok(meaning.clone());
         }
         let meaning = match self.role(session, class) {
             Some(meaning) => meaning,
             None if session.is_subclass(class, self.known.sub_resource) => {
-                Meaning::SubResource(self.plan(session, class)?)
+                ClassRole::SubResource(self.plan(session, class)?)
             }
-            None => Meaning::Data,
+            None => ClassRole::Data,
         };
         self.meanings.insert(class, meaning.clone());
         Ok(meaning)
     }
 
     /// Like [`Self::meaning`], without evaluating anything: nested objects and data have no role.
-    pub(super) fn role(&self, session: &mut DetailedSession<'_, '_>, class: ClassHandle) -> Option<Meaning> {
+    pub(super) fn role(
+        &self,
+        session: &mut DetailedSession<'_, '_>,
+        class: ClassHandle,
+    ) -> Option<ClassRole> {
         self.known.list.iter().find(|(of, _)| session.is_subclass(class, *of)).map(|(_, meaning)| meaning())
     }
 
@@ -212,18 +216,18 @@ impl Classes {
 impl FormaeClasses {
     fn new(session: &mut DetailedSession<'_, '_>, contents: Handle) -> Result<Self, Stop> {
         // The first match wins, so a subclass must precede its superclass.
-        type Named = (&'static str, fn() -> Meaning);
-        const SOURCE: Named = ("source", || Meaning::Source);
+        type Named = (&'static str, fn() -> ClassRole);
+        const SOURCE: Named = ("source", || ClassRole::Source);
         const NAMES: [Named; 9] = [
-            ("resource", || Meaning::Resource),
-            ("stackResolvable", || Meaning::StackReference),
-            ("targetResolvable", || Meaning::TargetReference),
-            ("embedded", || Meaning::Embedded),
-            ("resolvable", || Meaning::Reference),
-            ("value", || Meaning::Value),
-            ("stack", || Meaning::Stack),
-            ("target", || Meaning::Target),
-            ("policy", || Meaning::Policy),
+            ("resource", || ClassRole::Resource),
+            ("stackResolvable", || ClassRole::StackReference),
+            ("targetResolvable", || ClassRole::TargetReference),
+            ("embedded", || ClassRole::Embedded),
+            ("resolvable", || ClassRole::Reference),
+            ("value", || ClassRole::Value),
+            ("stack", || ClassRole::Stack),
+            ("target", || ClassRole::Target),
+            ("policy", || ClassRole::Policy),
         ];
         let classes = session.property(contents, "classes")?;
         // A project's older copy of the `formae` package has no sources.

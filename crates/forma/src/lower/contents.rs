@@ -1,9 +1,9 @@
 //! The order in which a forma is read, and the dispatch on each item that it lists.
 
-use super::classes::{Classes, Meaning, text};
+use super::classes::{ClassRole, Classes, text};
 use super::hints::{DOCUMENT_MARK, Hints, WATCHED};
 use super::sources::Sources;
-use super::values::At;
+use super::values::ValueLocation;
 use super::{CONTENTS, FormaError, FormaRequest, Nodes, Stop, Walk, node, properties_of};
 use crate::{Description, Forma, Named};
 use formwork_core_model::{DiagnosticCode, Diagnostics, Json, Path, SourceMap, Span};
@@ -119,18 +119,18 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
     ) -> Result<(), Stop> {
         let class = self.session.class(value)?;
         match self.classes.meaning(self.session, class)? {
-            Meaning::Resource => resources.push((value, class, span)),
-            Meaning::Source => self.listed_sources.push((value, span)),
-            Meaning::Stack => {
+            ClassRole::Resource => resources.push((value, class, span)),
+            ClassRole::Source => self.listed_sources.push((value, span)),
+            ClassRole::Stack => {
                 let stack = self.stack(value, span, forma.stacks.len());
                 forma.stacks.extend(self.recovered(stack, span)?);
             }
-            Meaning::Target => self.pending_target(value, span, forma)?,
-            Meaning::Policy => {
+            ClassRole::Target => self.pending_target(value, span, forma)?,
+            ClassRole::Policy => {
                 let policy = self.policy(value, span, forma.policies.len());
                 forma.policies.extend(self.recovered(policy, span)?.flatten());
             }
-            meaning @ (Meaning::StackReference | Meaning::TargetReference) => {
+            meaning @ (ClassRole::StackReference | ClassRole::TargetReference) => {
                 let label = self.session.property(value, "label")?;
                 let View::String(label) = self.session.view(label)? else {
                     self.report(span, DiagnosticCode::InvalidValue, "This reference has no label");
@@ -139,7 +139,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
                 let path = Path::of(["Resolvables"]).index(self.nodes.resolvables.len());
                 self.nodes.resolvables.push(node(span));
                 let list = match meaning {
-                    Meaning::StackReference => &mut forma.known_stacks,
+                    ClassRole::StackReference => &mut forma.known_stacks,
                     _ => &mut forma.known_targets,
                 };
                 list.push(Named { label, path });
@@ -172,7 +172,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
 
     /// Reads a value that holds only plain data.
     pub(super) fn json(&mut self, value: Handle) -> Result<Json, Stop> {
-        let lowered = self.value(value, At::new(Span::default()))?;
+        let lowered = self.value(value, ValueLocation::new(Span::default()))?;
         Ok(lowered.value.into_plain().unwrap_or_default())
     }
 }

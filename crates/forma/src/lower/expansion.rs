@@ -1,8 +1,9 @@
-//! Reads the sources of a forma, and has the host expand each into resources.
+//! Reads the sources of a forma, and has the host expand each into resources. A source is one entry that stands for
+//! many resources, such as a Helm chart.
 
 use super::classes::text;
 use super::shared::Member;
-use super::values::{self, At, Lowered};
+use super::values::{self, Lowered, ValueLocation};
 use super::{ResourceHead, Stop, Walk, node};
 use crate::{Forma, Resource};
 use formwork_core_model::{
@@ -198,7 +199,7 @@ impl Walk<'_, '_, '_> {
             let plan = self.classes.plan(self.session, head.class)?;
             let found = std::mem::take(&mut self.found);
             let reported = std::mem::take(&mut self.reported);
-            let fields = self.fields(head.value, &plan, At::new(head.span));
+            let fields = self.fields(head.value, &plan, ValueLocation::new(head.span));
             self.found = found;
             self.reported = reported;
             all.push(values::object(fields?.0, head.span).value);
@@ -224,7 +225,7 @@ impl Walk<'_, '_, '_> {
         let target = self.label_of(value, "target")?;
         let target = target.or_else(|| self.only_target(namespace.as_deref()?, forma));
         let target = target.or_else(|| self.default_target.clone());
-        let settings = self.value(value, At::keeping_nulls(span))?;
+        let settings = self.value(value, ValueLocation::keeping_nulls(span))?;
         // A value that failed is missing from the settings, and no program should run without it.
         if self.found.has_errors() {
             return Ok(None);

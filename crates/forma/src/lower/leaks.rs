@@ -1,9 +1,9 @@
 //! Keeps the encoding of a reference out of everything that is sent or stored.
 //!
-//! During evaluation a reference in a string is only a frame, so a string operation sees the frame and not the value.
-//! An operation that destroys a frame, or cannot have the intended effect, fails where it is called. Operations that
-//! leave the encoding recognisable, such as renderers, are found in the final value, since their result may still be
-//! parsed again.
+//! During evaluation a reference in a string is only a frame (encoded JSON between two control characters), so a
+//! string operation sees the frame and not the value. An operation that destroys a frame, or cannot have the intended
+//! effect, fails where it is called. Operations that leave the encoding recognisable, such as renderers, are found in
+//! the final value, since their result may still be parsed again.
 
 use super::Walk;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Span};

@@ -1,8 +1,8 @@
 //! Reads a resource's `dependsOn` and `ignoreChanges`.
 
-use super::classes::{Meaning, text};
+use super::classes::{ClassRole, text};
 use super::options::OPTIONS;
-use super::values::{At, Lowered};
+use super::values::{Lowered, ValueLocation};
 use super::{Stop, Walk, node};
 use formwork_core_model::{
     Children, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Lifecycle, Path, PathPattern, Ref, RefTarget,
@@ -77,7 +77,7 @@ impl Walk<'_, '_, '_> {
     /// The resource that a dependency names, or all those of a source.
     fn depended_on(&mut self, value: Handle, span: Span) -> Result<Vec<RefTarget>, Stop> {
         let class = self.session.class(value)?;
-        if !matches!(self.classes.meaning(self.session, class)?, Meaning::Source) {
+        if !matches!(self.classes.meaning(self.session, class)?, ClassRole::Source) {
             return Ok(self.dependency(value, span)?.map(|reference| reference.to).into_iter().collect());
         }
         let label = self.optional_text(value, "label")?.unwrap_or_default();
@@ -90,7 +90,11 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Lowers a `dependsOn` that is a property of its type, as for a Terraform provider, to a list of references.
-    pub(super) fn dependencies_as_value(&mut self, value: Handle, at: At) -> Result<Option<Lowered>, Stop> {
+    pub(super) fn dependencies_as_value(
+        &mut self,
+        value: Handle,
+        at: ValueLocation,
+    ) -> Result<Option<Lowered>, Stop> {
         if matches!(self.session.view(value)?, View::Null) {
             return Ok(None);
         }
@@ -101,16 +105,16 @@ impl Walk<'_, '_, '_> {
         for (value, span) in listed {
             let class = self.session.class(value)?;
             let lowered: Vec<Expr> = match self.classes.meaning(self.session, class)? {
-                Meaning::Resource => self
+                ClassRole::Resource => self
                     .dependency(value, span)?
                     .map(|reference| Expr::Leaf(ExprLeaf::Ref(reference)))
                     .into_iter()
                     .collect(),
-                Meaning::Source => {
+                ClassRole::Source => {
                     let all = self.depended_on(value, span)?.into_iter();
                     all.map(|to| Expr::Leaf(ExprLeaf::Ref(Ref::to(to)))).collect()
                 }
-                _ => vec![self.value(value, At::new(span))?.value],
+                _ => vec![self.value(value, ValueLocation::new(span))?.value],
             };
             nodes.extend(lowered.iter().map(|_| node(span)));
             values.extend(lowered);
@@ -157,17 +161,18 @@ impl Walk<'_, '_, '_> {
     fn dependency(&mut self, value: Handle, span: Span) -> Result<Option<Ref>, Stop> {
         let class = self.session.class(value)?;
         let (type_name, stack) = match self.classes.meaning(self.session, class)? {
-            Meaning::Resource => {
+            ClassRole::Resource => {
                 let schema = self.classes.schema(self.session, class)?;
                 (Some(schema.type_name.as_str().into()), self.label_of(value, "stack")?)
             }
-            Meaning::Reference => (self.optional_text(value, "type")?, self.optional_text(value, "stack")?),
+            ClassRole::Reference => (self.optional_text(value, "type")?, self.optional_text(value, "stack")?),
             _ => (None, None),
         };
         let label = if type_name.is_some() { self.optional_text(value, "label")? } else { None };
         let envelope = Envelope { label, type_name, stack, ..Envelope::default() }.of_whole_resource();
-        let resolved =
-            envelope.ok_or_else(|| NOT_A_DEPENDENCY.to_owned()).and_then(|envelope| self.enveloped(envelope));
+        let resolved = envelope
+            .ok_or_else(|| NOT_A_DEPENDENCY.to_owned())
+            .and_then(|envelope| self.resolve_envelope(envelope));
         Ok(resolved.map_err(|message| self.report(span, DiagnosticCode::UnknownReference, message)).ok())
     }
 

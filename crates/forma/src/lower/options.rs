@@ -1,6 +1,6 @@
 //! Reads the settings that are for Formwork rather than a provider: safeguards, imports and outputs.
 
-use super::values::{At, Lowered, object};
+use super::values::{Lowered, ValueLocation, object};
 use super::{Stop, Walk, children, node};
 use crate::{Forma, Safeguards};
 use formwork_core_model::{
@@ -142,7 +142,7 @@ impl Walk<'_, '_, '_> {
             self.push(warning.at(self.place(span)).hint("write `outputs { name = value }`"));
             return Ok(nothing());
         }
-        self.value(outputs, At::new(span)).map(Some)
+        self.value(outputs, ValueLocation::new(span)).map(Some)
     }
 
     /// Warns of top-level members that Formwork does not read: a misspelt `forma` would declare nothing.

@@ -34,7 +34,7 @@ impl Walk<'_, '_, '_> {
             json,
             is_opaque: text(visibility)?.as_deref() == Some("Opaque"),
         };
-        match self.enveloped(envelope) {
+        match self.resolve_envelope(envelope) {
             Ok(reference) => Ok(Some(reference)),
             Err(message) => {
                 self.report(span, DiagnosticCode::UnknownReference, message);
@@ -44,7 +44,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Resolves a reference. If it names no stack, uses the stack of its resource in this forma.
-    pub(super) fn enveloped(&mut self, mut envelope: Envelope) -> Result<Ref, String> {
+    pub(super) fn resolve_envelope(&mut self, mut envelope: Envelope) -> Result<Ref, String> {
         if envelope.stack.is_none()
             && envelope.is_of_resource()
             && let (Some(label), Some(type_name)) = (envelope.label.clone(), envelope.type_name.clone())

@@ -2,7 +2,7 @@
 
 use super::classes::text;
 use super::options::{OPTIONS, ResourceOptions};
-use super::values::{self, At, Lowered};
+use super::values::{self, Lowered, ValueLocation};
 use super::{ResourceHead, Stop, Walk, children};
 use crate::{Forma, Resource};
 use formwork_core_model::generator::is_generator;
@@ -73,7 +73,7 @@ impl Walk<'_, '_, '_> {
     pub(super) fn resource(&mut self, found: &ResourceHead, index: usize) -> Result<Option<Resource>, Stop> {
         let schema = self.classes.schema(self.session, found.class)?;
         let plan = self.classes.plan(self.session, found.class)?;
-        let at = At::new(found.span);
+        let at = ValueLocation::new(found.span);
         let (members, _) = self.fields(found.value, &plan, at)?;
         let Lowered { value: properties, node: properties_node } = values::object(members, found.span);
         let mut nodes = vec![("Properties", properties_node)];

@@ -17,7 +17,8 @@ pub(super) struct Member {
 }
 
 impl Walk<'_, '_, '_> {
-    /// Removes each shared resource that another one stands for. That gets its safeguards and its dependents.
+    /// Merges each shared resource into the one that represents the same object, which inherits its safeguards and
+    /// its dependants.
     pub(super) fn merge_shared(&mut self, members: &[Member], forma: &mut Forma) {
         let mut merged = Vec::new();
         for member in members {

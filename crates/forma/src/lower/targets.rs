@@ -1,7 +1,7 @@
 //! Reads targets in two passes, because their configurations may refer to resources.
 
 use super::classes::text;
-use super::values::At;
+use super::values::ValueLocation;
 use super::{Stop, Walk, children, node};
 use crate::extract::ConfigSchema;
 use crate::{Forma, Target};
@@ -68,7 +68,7 @@ impl Walk<'_, '_, '_> {
             let code = self.session.code_of_property(value, "config");
             let own = code.and_then(|code| self.sources.own(self.session, code)).unwrap_or(span);
             let config = self.session.property(value, "config")?;
-            let lowered = self.value(config, At::new(own))?;
+            let lowered = self.value(config, ValueLocation::new(own))?;
             forma.targets[index].config = lowered.value;
             if !self.found.has_errors() {
                 let keys = self.session.call_method(self.contents, "secretKeysOf", &[config])?;

@@ -1,6 +1,6 @@
 //! Converts Pkl values to declared values, each with its source location.
 
-use super::classes::{ClassPlan, Meaning, Shaping, text};
+use super::classes::{ClassPlan, ClassRole, Shaping, text};
 use super::{Stop, Walk};
 use formwork_core_model::{Children, DiagnosticCode, Expr, ExprLeaf, Json, Members, SourceNode, Span};
 use formwork_forma_model::{references, secret};
@@ -38,7 +38,7 @@ impl Lowered {
 /// The location and depth of a value. Nested values have their own locations unless it is `pinned`, as the
 /// result of a transformation is.
 #[derive(Clone, Copy)]
-pub(super) struct At {
+pub(super) struct ValueLocation {
     pub(super) span: Span,
     pinned: bool,
     /// Whether the null properties of a `Dynamic` are kept. In a patch they have a meaning.
@@ -46,7 +46,7 @@ pub(super) struct At {
     depth: usize,
 }
 
-impl At {
+impl ValueLocation {
     /// The location of a top-level value.
     pub(super) fn new(span: Span) -> Self {
         Self { span, pinned: false, keeps_nulls: false, depth: 0 }
@@ -65,7 +65,7 @@ impl At {
 
 impl Walk<'_, '_, '_> {
     /// Lowers a value to its sent form. Parts that cannot be evaluated are reported and become null.
-    pub(super) fn value(&mut self, value: Handle, at: At) -> Result<Lowered, Stop> {
+    pub(super) fn value(&mut self, value: Handle, at: ValueLocation) -> Result<Lowered, Stop> {
         if self.is_too_deep(at.span, at.depth) {
             // Null would also be reported as missing.
             return Ok(Lowered::plain(false, at.span));
@@ -95,7 +95,7 @@ impl Walk<'_, '_, '_> {
         })
     }
 
-    fn float(&mut self, number: f64, at: At) -> Lowered {
+    fn float(&mut self, number: f64, at: ValueLocation) -> Lowered {
         if let Some(number) = serde_json::Number::from_f64(number) {
             return Lowered::plain(Json::Number(number), at.span);
         }
@@ -104,7 +104,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Lowers a string. A reference inside it is an error unless it was embedded.
-    fn text(&mut self, text: &str, at: At) -> Lowered {
+    fn text(&mut self, text: &str, at: ValueLocation) -> Lowered {
         if references::has_frame(text) {
             let message = "A reference is inside a string: use `formae.embed(…)`, for which the property \
                  must accept a `formae.Embedded`";
@@ -117,14 +117,14 @@ impl Walk<'_, '_, '_> {
         Lowered::plain(text, at.span)
     }
 
-    fn items(&mut self, items: &[Handle], at: At) -> Result<Lowered, Stop> {
-        let within = At { depth: at.depth + 1, ..at };
+    fn items(&mut self, items: &[Handle], at: ValueLocation) -> Result<Lowered, Stop> {
+        let within = ValueLocation { depth: at.depth + 1, ..at };
         let lowered = items.iter().map(|item| self.value(*item, within));
         Ok(array(lowered.collect::<Result<_, _>>()?, at.span))
     }
 
-    fn map(&mut self, entries: &[(Handle, Handle)], at: At) -> Result<Lowered, Stop> {
-        let within = At { depth: at.depth + 1, ..at };
+    fn map(&mut self, entries: &[(Handle, Handle)], at: ValueLocation) -> Result<Lowered, Stop> {
+        let within = ValueLocation { depth: at.depth + 1, ..at };
         let mut members = Vec::with_capacity(entries.len());
         for (key, value) in entries {
             let Some(key) = self.key(*key, at)? else { continue };
@@ -134,7 +134,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Reads the key of an entry, which must be a string.
-    fn key(&mut self, key: Handle, at: At) -> Result<Option<Arc<str>>, Stop> {
+    fn key(&mut self, key: Handle, at: ValueLocation) -> Result<Option<Arc<str>>, Stop> {
         let (text, is_string) = match self.session.view(key)? {
             View::String(text) => (text, true),
             _ => (self.session.text_of(key)?.into(), false),
@@ -149,13 +149,14 @@ impl Walk<'_, '_, '_> {
         Ok(None)
     }
 
-    fn object(&mut self, value: Handle, object: &ObjectView, at: At) -> Result<Lowered, Stop> {
+    fn object(&mut self, value: Handle, object: &ObjectView, at: ValueLocation) -> Result<Lowered, Stop> {
         match self.classes.meaning(self.session, object.class)? {
-            Meaning::SubResource(plan) => {
-                let (members, span) = self.fields(value, &plan, At { depth: at.depth + 1, ..at })?;
+            ClassRole::SubResource(plan) => {
+                let (members, span) =
+                    self.fields(value, &plan, ValueLocation { depth: at.depth + 1, ..at })?;
                 Ok(self::object(members, if at.pinned { at.span } else { span.unwrap_or(at.span) }))
             }
-            Meaning::Reference => {
+            ClassRole::Reference => {
                 let reference = self.reference(value, at.span);
                 let reference = self.recovered(reference, at.span)?.flatten();
                 Ok(reference.map_or_else(
@@ -163,13 +164,13 @@ impl Walk<'_, '_, '_> {
                     |reference| leaf(ExprLeaf::Ref(reference), at.span),
                 ))
             }
-            Meaning::StackReference | Meaning::TargetReference => {
+            ClassRole::StackReference | ClassRole::TargetReference => {
                 let label = self.session.property(value, "label")?;
                 self.value(label, at)
             }
-            Meaning::Embedded => self.embedded(value, at.span),
-            Meaning::Value => self.held(value, at),
-            Meaning::Resource => {
+            ClassRole::Embedded => self.embedded(value, at.span),
+            ClassRole::Value => self.held(value, at),
+            ClassRole::Resource => {
                 let label = self.session.property(value, "label")?;
                 let label = text(self.session, label)?;
                 let message =
@@ -177,7 +178,11 @@ impl Walk<'_, '_, '_> {
                 self.report(at.span, DiagnosticCode::MisplacedExpression, message);
                 Ok(Lowered::null(at.span))
             }
-            Meaning::Stack | Meaning::Target | Meaning::Policy | Meaning::Source | Meaning::Data => {
+            ClassRole::Stack
+            | ClassRole::Target
+            | ClassRole::Policy
+            | ClassRole::Source
+            | ClassRole::Data => {
                 if object.members.is_empty() {
                     self.check_empty_list(value);
                 }
@@ -187,7 +192,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Lowers an object whose class has no special role.
-    fn data(&mut self, object: &ObjectView, at: At) -> Result<Lowered, Stop> {
+    fn data(&mut self, object: &ObjectView, at: ValueLocation) -> Result<Lowered, Stop> {
         let elements = object.members.iter().filter(|member| matches!(member.key, Key::Element(_))).count();
         let is_array = object.kind == Kind::Elements || (elements > 0 && elements == object.members.len());
         if elements > 0 && !is_array {
@@ -219,7 +224,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Lowers a member of an object. One that cannot be evaluated is reported and becomes null.
-    fn member(&mut self, member: &Member, at: At) -> Result<Lowered, Stop> {
+    fn member(&mut self, member: &Member, at: ValueLocation) -> Result<Lowered, Stop> {
         let at = self.within(member.place, at);
         let value = self.session.value_of(member);
         match self.evaluated(value, at.span)? {
@@ -233,9 +238,9 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The location of a nested value that `code` defines, falling back to the enclosing value's.
-    fn within(&mut self, code: Option<CodeSpan>, at: At) -> At {
+    fn within(&mut self, code: Option<CodeSpan>, at: ValueLocation) -> ValueLocation {
         let own = if at.pinned { None } else { code.and_then(|code| self.sources.own(self.session, code)) };
-        At { span: own.unwrap_or(at.span), depth: at.depth + 1, ..at }
+        ValueLocation { span: own.unwrap_or(at.span), depth: at.depth + 1, ..at }
     }
 
     /// Lowers the fields of an object whose class has a plan. Also returns the earliest span among those that
@@ -245,7 +250,7 @@ impl Walk<'_, '_, '_> {
         &mut self,
         object: Handle,
         plan: &ClassPlan,
-        at: At,
+        at: ValueLocation,
     ) -> Result<(Vec<(Arc<str>, Lowered)>, Option<Span>), Stop> {
         let mut members = Vec::with_capacity(plan.fields.len());
         let mut first: Option<Span> = None;
@@ -286,7 +291,12 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The properties that an object's `keepStored` names, each with the span of its entry.
-    fn kept(&mut self, object: Handle, plan: &ClassPlan, at: At) -> Result<Vec<(Arc<str>, Span)>, Stop> {
+    fn kept(
+        &mut self,
+        object: Handle,
+        plan: &ClassPlan,
+        at: ValueLocation,
+    ) -> Result<Vec<(Arc<str>, Span)>, Stop> {
         if plan.fields.iter().any(|field| &*field.name == KEEP_STORED) {
             // The schema has a property of that name.
             return Ok(Vec::new());
@@ -320,13 +330,18 @@ impl Walk<'_, '_, '_> {
 
     /// Reports a missing property that its hint requires. One that its type requires fails to evaluate
     /// instead.
-    fn missing(&mut self, field: &super::classes::Field, at: At) {
+    fn missing(&mut self, field: &super::classes::Field, at: ValueLocation) {
         let message = format!("The property `{}` must have a value", field.name);
         self.report(at.span, DiagnosticCode::MissingProperty, message);
     }
 
     /// Lowers a property's value, applying its transformation; `None` if it is not sent.
-    fn shaped(&mut self, value: Handle, shaping: Option<Shaping>, at: At) -> Result<Option<Lowered>, Stop> {
+    fn shaped(
+        &mut self,
+        value: Handle,
+        shaping: Option<Shaping>,
+        at: ValueLocation,
+    ) -> Result<Option<Lowered>, Stop> {
         if matches!(self.session.view(value)?, View::Null) {
             return Ok(None);
         }
@@ -344,7 +359,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Lowers a `formae.Value`: a string that may be secret or set only once.
-    fn held(&mut self, value: Handle, at: At) -> Result<Lowered, Stop> {
+    fn held(&mut self, value: Handle, at: ValueLocation) -> Result<Lowered, Stop> {
         let mut property = |name| -> Result<Handle, Stop> { Ok(self.session.property(value, name)?) };
         let [held, visibility, strategy, hashed] =
             [property("value")?, property("visibility")?, property("strategy")?, property("isHashed")?];
@@ -369,7 +384,7 @@ impl Walk<'_, '_, '_> {
     fn embedded(&mut self, value: Handle, span: Span) -> Result<Lowered, Stop> {
         let template = self.session.property(value, "$template")?;
         let template = text(self.session, template)?;
-        let parts = references::parts(&template, &mut |envelope| self.enveloped(envelope));
+        let parts = references::parts(&template, &mut |envelope| self.resolve_envelope(envelope));
         Ok(match parts {
             Ok(value) => {
                 self.check_embedded(&value, span);

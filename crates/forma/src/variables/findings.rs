@@ -1,4 +1,4 @@
-//! Asks `@formae` what is wrong with each of a forma's variables.
+//! Collects the errors that the Pkl package `@formae` finds in a forma's input variables.
 
 use formwork_core_model::{Json, Path, Segment};
 use pkl_core::{Evaluator, ModuleSource, from_tree};

@@ -1,4 +1,5 @@
-//! Gives the evaluation with stand-ins the answers that the real one got, so that only the secrets differ.
+//! Replays the reads of the real evaluation in one with stand-ins (dummy values for secret variables), so that only
+//! the secrets differ.
 
 use pkl_core::host::{Listed, ReadError, Resource, ResourceReader};
 use std::collections::HashMap;

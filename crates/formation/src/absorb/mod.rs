@@ -92,7 +92,7 @@ impl Source for Template<'_> {
         &self.document.source.files
     }
 
-    /// Only the server knows all types, so a value is shown only if its plan shows it.
+    /// Only the server knows which properties are secret, so a value is shown only if its plan shows it.
     fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile> {
         let resource =
             |item: &Drifted| serde_json::json!({ "type": item.type_name, "properties": item.declared });

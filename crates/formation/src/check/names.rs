@@ -5,7 +5,7 @@ use super::properties::Types;
 use super::{Checker, Labels};
 use crate::report::Report;
 use crate::template::Parameter;
-use crate::walk::{ExpressionSite, Meaning, Names, Value, output_ref};
+use crate::walk::{ExpressionSite, NameBinding, NameResolver, Value, output_ref};
 use formwork_core_model::{Diagnostic, DiagnosticCode, Label, Path, Ref, Span, Suggest, TypeName};
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ impl CheckNames<'_, '_> {
     }
 }
 
-impl Names for CheckNames<'_, '_> {
+impl NameResolver for CheckNames<'_, '_> {
     fn parameter(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Value {
         if self.uses_parameter(name) {
             return Value::Unresolved;
@@ -124,7 +124,7 @@ impl Names for CheckNames<'_, '_> {
         None
     }
 
-    fn meaning(&mut self, name: &str, spot: &ExpressionSite<'_>) -> Meaning {
+    fn meaning(&mut self, name: &str, spot: &ExpressionSite<'_>) -> NameBinding {
         let is_resource = self.labels.contains_key(name);
         if self.uses_parameter(name) {
             if is_resource {
@@ -134,10 +134,10 @@ impl Names for CheckNames<'_, '_> {
                 let warning = Diagnostic::warning(code, self.site.clone(), message);
                 self.report.push(self.token_span(name, spot), warning);
             }
-            return Meaning::Parameter(Value::Unresolved);
+            return NameBinding::Parameter(Value::Unresolved);
         }
         if is_resource {
-            return Meaning::Resource(self.edge(name, spot));
+            return NameBinding::Resource(self.edge(name, spot));
         }
         let known = self.parameters.keys().map(|name| &**name);
         let hint = match name.trim() {
@@ -154,7 +154,7 @@ impl Names for CheckNames<'_, '_> {
         };
         let span = self.token_span(name, spot);
         self.unknown(span, format!("'{name}' is neither a parameter nor a resource logical id"), hint);
-        Meaning::Nothing
+        NameBinding::Nothing
     }
 
     fn stray(&mut self, spot: &ExpressionSite<'_>) {

@@ -6,7 +6,7 @@ mod write;
 pub(crate) use write::write;
 
 use crate::Limits;
-use crate::builder::{Builder, Built, Closed, Problem, TooLarge};
+use crate::builder::{Builder, Built, Closed, LimitExceeded, Problem};
 use crate::report::Report;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 
@@ -33,7 +33,7 @@ struct Reader<'t, 'r, 's> {
 }
 
 /// How a value began.
-enum Begun {
+enum ValueStart {
     /// An array or object with at least one member, the first of which comes next.
     Opened,
     /// It is already complete.
@@ -53,8 +53,8 @@ impl Reader<'_, '_, '_> {
         loop {
             self.skip_space();
             let mut built = match self.begin_value()? {
-                Begun::Opened => continue,
-                Begun::Complete(built) => built,
+                ValueStart::Opened => continue,
+                ValueStart::Complete(built) => built,
             };
             loop {
                 if self.builder.is_root() {
@@ -69,7 +69,7 @@ impl Reader<'_, '_, '_> {
         }
     }
 
-    fn begin_value(&mut self) -> Result<Begun, Stop> {
+    fn begin_value(&mut self) -> Result<ValueStart, Stop> {
         let Some(byte) = self.peek() else { return Err(self.unclosed()) };
         match byte {
             b'{' => self.begin_object(),
@@ -77,32 +77,32 @@ impl Reader<'_, '_, '_> {
             _ => {
                 let counted = self.builder.count(1);
                 self.within(counted)?;
-                self.scalar(byte).map(Begun::Complete)
+                self.scalar(byte).map(ValueStart::Complete)
             }
         }
     }
 
-    fn begin_object(&mut self) -> Result<Begun, Stop> {
+    fn begin_object(&mut self) -> Result<ValueStart, Stop> {
         let opened = self.builder.open_object(self.here());
         self.within(opened)?;
         self.at += 1;
         self.skip_space();
         if self.peek() == Some(b'}') {
-            return self.close().map(Begun::Complete);
+            return self.close().map(ValueStart::Complete);
         }
         self.key()?;
-        Ok(Begun::Opened)
+        Ok(ValueStart::Opened)
     }
 
-    fn begin_array(&mut self) -> Result<Begun, Stop> {
+    fn begin_array(&mut self) -> Result<ValueStart, Stop> {
         let opened = self.builder.open_array(self.here());
         self.within(opened)?;
         self.at += 1;
         self.skip_space();
         if self.peek() == Some(b']') {
-            return self.close().map(Begun::Complete);
+            return self.close().map(ValueStart::Complete);
         }
-        Ok(Begun::Opened)
+        Ok(ValueStart::Opened)
     }
 
     /// Closes the innermost array or object at its closing bracket, which comes next.
@@ -265,7 +265,7 @@ impl Reader<'_, '_, '_> {
         Stop
     }
 
-    fn within(&mut self, outcome: Result<(), TooLarge>) -> Result<(), Stop> {
+    fn within(&mut self, outcome: Result<(), LimitExceeded>) -> Result<(), Stop> {
         outcome.map_err(|over| {
             let span = self.here();
             self.report

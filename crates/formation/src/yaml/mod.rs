@@ -8,7 +8,7 @@ mod scalar;
 mod tabs;
 
 use crate::Limits;
-use crate::builder::{Builder, Built, Closed, NUL, Problem, TooLarge};
+use crate::builder::{Builder, Built, Closed, LimitExceeded, NUL, Problem};
 use crate::report::Report;
 use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Json, Path, Span};
 use formwork_rules::pasted_text_hint;
@@ -252,7 +252,7 @@ impl Reader<'_, '_, '_> {
         }
         self.anchored_nodes = self.anchored_nodes.saturating_add(built.nodes);
         if self.anchored_nodes > self.limits.max_nodes {
-            return self.within(Err(TooLarge::Nodes(self.limits.max_nodes)), span);
+            return self.within(Err(LimitExceeded::Nodes(self.limits.max_nodes)), span);
         }
         self.anchors.insert(anchor, built.clone());
         Ok(())
@@ -278,7 +278,7 @@ impl Reader<'_, '_, '_> {
         self.report.push(span, diagnostic);
     }
 
-    fn within(&mut self, outcome: Result<(), TooLarge>, span: Span) -> Result<(), Stop> {
+    fn within(&mut self, outcome: Result<(), LimitExceeded>, span: Span) -> Result<(), Stop> {
         outcome.map_err(|over| {
             self.report
                 .push(span, Diagnostic::error(DiagnosticCode::InputTooLarge, Path::root(), over.message()));
@@ -289,7 +289,7 @@ impl Reader<'_, '_, '_> {
     fn scan_error(&mut self, error: &ScanError) -> Stop {
         let span = self.positions.character(error.marker());
         let (code, message) = if error.info().contains("recursion limit") {
-            (DiagnosticCode::InputTooLarge, TooLarge::Depth(self.limits.max_depth).message())
+            (DiagnosticCode::InputTooLarge, LimitExceeded::Depth(self.limits.max_depth).message())
         } else {
             (DiagnosticCode::SyntaxError, format!("This is not YAML: {}", error.info()))
         };

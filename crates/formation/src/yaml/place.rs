@@ -1,4 +1,4 @@
-//! From the parser's character positions to bytes.
+//! Converts the YAML parser's character positions to byte offsets.
 
 use formwork_core_model::Span;
 use saphyr_parser::{Marker, ScalarStyle};

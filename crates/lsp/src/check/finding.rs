@@ -1,4 +1,4 @@
-//! Formwork's diagnostics, at the positions that an editor counts.
+//! Converts Formwork's diagnostics to findings with the editor's positions, severities and quick fixes.
 
 use crate::documents::range;
 use formwork_client::files::{self, normal};

@@ -1,4 +1,5 @@
-//! Live state: drift with absorb's edits as fixes, and edits that would replace a resource.
+//! Diagnostics from the stored state: drift (changes made outside Formwork) with quick fixes, and edits that would
+//! replace a resource.
 
 use super::finding::path_named;
 use super::{Check, Finding, Fix};
@@ -26,7 +27,7 @@ pub(super) struct Stacks {
 
 /// The fixes for one change, or the reason that there are none.
 #[derive(Clone, Default)]
-struct Remedy {
+struct DriftFixes {
     fixes: Vec<Arc<Fix>>,
     obstacle: Option<String>,
 }
@@ -118,7 +119,7 @@ impl Check<'_> {
         let mut remedies = remedies.unwrap_or_default().into_iter();
         let mut findings = Vec::new();
         for (source, change) in sources.into_iter().zip(&changes) {
-            let Remedy { fixes, obstacle } = remedies.next().unwrap_or_default();
+            let DriftFixes { fixes, obstacle } = remedies.next().unwrap_or_default();
             let Some(resource) = resource(forma, source) else { continue };
             let (path, mut message) = match &change.drift {
                 Unabsorbed::Gone => (None, format!("`{}` was deleted outside Formwork", resource.label)),
@@ -151,7 +152,7 @@ impl Check<'_> {
     }
 
     /// One for each change, as `drift --absorb --yes` would judge it.
-    fn remedies(&self, changes: &[Drifted], stacks: Stacks) -> Option<Vec<Remedy>> {
+    fn remedies(&self, changes: &[Drifted], stacks: Stacks) -> Option<Vec<DriftFixes>> {
         let (host, evaluated) = forma::evaluate(&self.confined, &self.input).ok()?;
         let neighbours = Neighbours::find(&host, &evaluated.forma, &self.input, stacks.applied).ok()?;
         let guard = |edited: &[SourceFile]| {
@@ -168,22 +169,22 @@ impl Check<'_> {
             None
         };
         let mut singles = 0;
-        let remedy = |(change, outcome): (&Drifted, &formwork_absorb::Outcome<'_>)| {
+        let remedy = |(change, outcome): (&Drifted, &formwork_absorb::ChangeOutcome<'_>)| {
             if let Some(refusal) = &outcome.refusal {
-                return Remedy { fixes: Vec::new(), obstacle: Some(refusal.obstacle.to_string()) };
+                return DriftFixes { fixes: Vec::new(), obstacle: Some(refusal.obstacle.to_string()) };
             }
             let title = match &change.drift {
                 Unabsorbed::Gone => format!("Remove the declaration of `{}`", change.label),
                 Unabsorbed::Changed(_) => format!("Absorb this change of `{}`", change.label),
             } + doubt.as_deref().unwrap_or_default();
             if accepted == 1 {
-                return Remedy { fixes: fix(&all, title).into_iter().collect(), obstacle: None };
+                return DriftFixes { fixes: fix(&all, title).into_iter().collect(), obstacle: None };
             }
             singles += 1;
             let alone = (singles <= MAX_SINGLE_FIXES)
                 .then(|| host.absorb(&evaluated.forma, std::slice::from_ref(change), &guard).ok())
                 .flatten();
-            Remedy {
+            DriftFixes {
                 fixes: alone
                     .and_then(|absorbed| fix(&absorbed, title))
                     .into_iter()

@@ -7,7 +7,7 @@ mod symbols;
 
 use crate::documents::{Document, Documents, offset, range};
 use crate::published::Published;
-use crate::settings::Abilities;
+use crate::settings::EditorCapabilities;
 use crate::wire::Failure;
 use crate::workspace::{View, Workspace};
 use gen_lsp_types::{Location, TextDocumentPositionParams, Uri};
@@ -20,7 +20,7 @@ pub(crate) struct Requests<'a> {
     pub(crate) documents: &'a Documents,
     pub(crate) workspace: &'a Workspace,
     pub(crate) published: &'a Published,
-    pub(crate) abilities: Abilities,
+    pub(crate) abilities: EditorCapabilities,
 }
 
 /// The server's capabilities.

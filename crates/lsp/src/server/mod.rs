@@ -7,7 +7,7 @@ use crate::check::Report;
 use crate::documents::{Documents, offset, path_of};
 use crate::published::Published;
 use crate::requests::{self, Requests, document_of, parse};
-use crate::settings::Abilities;
+use crate::settings::EditorCapabilities;
 use crate::wire::{self, Failure, Incoming, Output};
 use crate::workspace::Workspace;
 use checks::Checks;
@@ -64,7 +64,7 @@ struct Server {
     /// The settings of the command line.
     given: Settings,
     settings: Settings,
-    abilities: Abilities,
+    abilities: EditorCapabilities,
     documents: Documents,
     workspace: Workspace,
     published: Published,
@@ -98,7 +98,7 @@ pub fn serve(
             context,
             given: settings.clone(),
             settings,
-            abilities: Abilities::default(),
+            abilities: EditorCapabilities::default(),
             documents: Documents::default(),
             published: Published::default(),
             checks: Checks::default(),
@@ -144,12 +144,13 @@ impl Server {
                     return Ok(());
                 }
                 Ok(Event::Received(Incoming::Notification(notification))) => {
-                    guarded(|| self.notification(notification)).inspect_err(|_| self.documents.doubt_all())
+                    guarded(|| self.notification(notification))
+                        .inspect_err(|_| self.documents.mark_all_out_of_sync())
                 }
                 Ok(Event::Received(Incoming::Request(request))) => Ok(self.request(request)?),
                 Ok(Event::Received(Incoming::Unreadable(id, failure))) => {
                     if id.is_null() {
-                        self.documents.doubt_all();
+                        self.documents.mark_all_out_of_sync();
                     }
                     Ok(self.output.respond(id, Err(failure))?)
                 }
@@ -168,7 +169,7 @@ impl Server {
         let result = match (self.phase, method.as_str()) {
             (Phase::Starting, "initialize") => {
                 self.phase = Phase::Running;
-                self.abilities = Abilities::of(&params["capabilities"]);
+                self.abilities = EditorCapabilities::of(&params["capabilities"]);
                 self.configure(&params["initializationOptions"])?;
                 let about = json!({ "name": "formwork", "version": env!("CARGO_PKG_VERSION") });
                 Ok(json!({ "capabilities": requests::capabilities(), "serverInfo": about }))
@@ -255,12 +256,12 @@ impl Server {
         let uri = params.text_document.text_document_identifier.uri;
         let Some(document) = self.documents.get(&uri) else { return Ok(()) };
         let mut text = document.module.text().as_str().to_owned();
-        let mut is_doubtful = document.is_doubtful;
+        let mut may_be_out_of_sync = document.may_be_out_of_sync;
         for change in params.content_changes {
             match change {
                 TextDocumentContentChangeEvent::TextDocumentContentChangeWholeDocument(whole) => {
                     text = whole.text;
-                    is_doubtful = false;
+                    may_be_out_of_sync = false;
                 }
                 TextDocumentContentChangeEvent::TextDocumentContentChangePartial(part) => {
                     let before = Text::new(text.as_str());
@@ -271,8 +272,8 @@ impl Server {
             }
         }
         self.set_text(&uri, params.text_document.version, text)?;
-        if is_doubtful {
-            self.documents.doubt_all();
+        if may_be_out_of_sync {
+            self.documents.mark_all_out_of_sync();
         }
         Ok(())
     }

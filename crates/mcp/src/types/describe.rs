@@ -2,7 +2,7 @@
 
 use crate::{Failure, limit};
 use formwork_type_catalog::{
-    Catalog, DescribeError, Description, Nesting, Note, PropertyDescription, Subject,
+    Catalog, DescribeError, DescribedPart, Description, Nesting, Note, PropertyDescription,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -29,11 +29,11 @@ pub(crate) fn describe(
 ) -> Result<Value, Failure> {
     let mut found =
         catalog.describe(name, path, Nesting::Closed).map_err(|error| failure(catalog, name, error))?;
-    if found.subject == Subject::Property {
+    if found.subject == DescribedPart::Property {
         let properties: Vec<Value> = found.properties.iter().map(|only| property(only, 2_000)).collect();
         return Ok(json!({ "properties": properties }));
     }
-    let entry = if found.subject == Subject::Class { found.entry } else { None };
+    let entry = if found.subject == DescribedPart::Class { found.entry } else { None };
     if entry.is_some() {
         found.properties.retain(|property| !COMMON.contains(&property.name.as_str()));
     }
@@ -58,7 +58,7 @@ pub(crate) fn describe(
         add_references(&mut head, &found);
     }
     let item = |listed: &PropertyDescription| {
-        if found.subject == Subject::Attributes {
+        if found.subject == DescribedPart::Attributes {
             limit::without_empty(json!({ "name": listed.name, "doc": limit::cut(&listed.doc, DOC) }))
         } else {
             property(listed, DOC)

@@ -36,7 +36,8 @@ fn is_in_part(letter: char) -> bool {
     is_in_name(letter) || letter == HOLE
 }
 
-/// Reads the `scheme://user:HOLE@host/path` at the start of a text. Returns what follows the scheme, and the text after it.
+/// Reads the `scheme://user:HOLE@host/path` at the start of a text. Returns the part after the scheme, and the
+/// remaining text.
 fn url(text: &str) -> Option<(&str, &str)> {
     let address = text.trim_start_matches(is_in_name).strip_prefix("://")?;
     let rest = address.trim_start_matches(is_in_part).strip_prefix(':')?;

@@ -1,10 +1,11 @@
-//! Checks an extract by evaluating its text and comparing the result with the data that it was written from.
+//! Checks an extract, which is Pkl generated from existing resources, by evaluating it and comparing the result with
+//! them.
 //!
 //! If properties differ, the extract is written again, with those properties keeping their stored values. Any
 //! remaining difference is reported, with its consequence if applying the forma would replace or delete
 //! something.
 
-use super::declare::{Doubts, Key, sorted, target_key};
+use super::declare::{Key, MismatchedPaths, sorted, target_key};
 use super::differences::{Comparison, Difference, Kind};
 use super::index::Index;
 use super::resources::omission_report;
@@ -34,10 +35,10 @@ const MAX_ERRORS: usize = 10;
 ///
 /// `evaluator` must resolve what the forma imports, for modules under [`SCHEME`].
 pub fn write_checked(request: &ExtractRequest<'_>, evaluator: &dyn Fn() -> EvaluatorBuilder) -> Extracted {
-    let mut extracted = attempt(request, &Doubts::new());
+    let mut extracted = attempt(request, &MismatchedPaths::new());
     let mut findings = CheckResult::of(request, &extracted, evaluator());
-    if !findings.doubts.is_empty() {
-        extracted = attempt(request, &findings.doubts);
+    if !findings.mismatched_paths.is_empty() {
+        extracted = attempt(request, &findings.mismatched_paths);
         findings = CheckResult::of(request, &extracted, evaluator());
     }
     extracted.reports.extend(findings.reports);
@@ -81,7 +82,7 @@ fn evaluated(extracted: &Extracted, evaluator: EvaluatorBuilder) -> Result<(Form
 #[derive(Default)]
 struct CheckResult {
     reports: Vec<Report>,
-    doubts: Doubts,
+    mismatched_paths: MismatchedPaths,
 }
 
 impl CheckResult {
@@ -150,7 +151,7 @@ impl CheckResult {
             if !reported.iter().any(|report| {
                 report.type_name.is_none() && report.label == label && report.loss == Loss::LeftOut
             }) {
-                self.doubts.insert(target_key(label), vec![String::new()]);
+                self.mismatched_paths.insert(target_key(label), vec![String::new()]);
             }
             return;
         };
@@ -165,7 +166,7 @@ impl CheckResult {
             } else {
                 report_on(label, &path, Loss::Differs, message)
             });
-            self.doubts.entry(target_key(label)).or_default().push(path);
+            self.mismatched_paths.entry(target_key(label)).or_default().push(path);
         }
     }
 
@@ -218,7 +219,7 @@ impl CheckResult {
                 }
                 // An unmanaged resource has no stored value, and a value that is close is better than none.
                 if !is_read || has_errors && difference.kind == Kind::Missing {
-                    self.doubts.entry(resource.key()).or_default().push(difference.path);
+                    self.mismatched_paths.entry(resource.key()).or_default().push(difference.path);
                 }
             }
         }

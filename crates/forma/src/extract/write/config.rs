@@ -4,12 +4,12 @@
 use super::index::Class;
 use super::objects::{Members, value_of};
 use super::tree::{Code, Member, MemberKind};
-use super::values::{Context, Unwritable, Values, Written};
+use super::values::{Unwritable, ValueContext, ValueWriter, WrittenValue};
 use super::{FoundTarget, Loss, Observed};
 use crate::extract::{Alternative, Kind, SourceShape};
 use formwork_core_model::{Json, same};
 
-impl Values<'_, '_> {
+impl ValueWriter<'_, '_> {
     /// Writes a target.
     pub(super) fn target_of(&mut self, target: &FoundTarget) -> Result<Code, Unwritable> {
         let mut members = vec![Member::property("label", Code::text(target.label.as_str()))];
@@ -17,7 +17,8 @@ impl Values<'_, '_> {
         let config = config.into_iter().filter(|(_, value)| !matches!(value, Observed::Plain(Json::Null)));
         let config: Members = config.collect();
         // If an earlier attempt evaluated to other values, skip the classes and write the raw form.
-        let classes = if self.doubts.is_empty() { self.index.configs(&target.namespace) } else { &[] };
+        let classes =
+            if self.mismatched_paths.is_empty() { self.index.configs(&target.namespace) } else { &[] };
         let typed = classes.iter().copied().find_map(|class| {
             let mark = self.mark();
             let written = self.typed_config(&config, class);
@@ -53,8 +54,8 @@ impl Values<'_, '_> {
             members.push(Member::property("namespace", Code::text(&*target.namespace)));
         }
         let open = Alternative { kind: Kind::Dynamic, class: None, literal: None, element: None };
-        let Written { code, mut notes } =
-            self.within("Config", |values| values.entries(config, &open, false, Context::default()))?;
+        let WrittenValue { code, mut notes } =
+            self.within("Config", |values| values.entries(config, &open, false, ValueContext::default()))?;
         notes.push("This is the raw configuration: no known class produces the same values.".to_owned());
         self.record_loss(
             &["Config".to_owned()],
@@ -68,7 +69,7 @@ impl Values<'_, '_> {
     /// Writes a configuration as an instance of `class`; `None` if that class cannot express it.
     fn typed_config(&mut self, config: &Members, class: Class<'_>) -> Option<Code> {
         let shape = class.shape;
-        let is_said = |source: &SourceShape| {
+        let is_consistent = |source: &SourceShape| {
             // A key that depends on the inputs follows from them, as the check of the output confirms.
             !source.members.is_empty()
                 || value_of(config, &source.key).map_or(source.bare.is_null(), |value| {
@@ -76,11 +77,12 @@ impl Values<'_, '_> {
                 })
         };
         let knows = |key: &str| shape.members.iter().any(|member| member.key == key);
-        if !shape.sources.iter().all(is_said) || !config.iter().all(|(key, _)| knows(key)) {
+        if !shape.sources.iter().all(is_consistent) || !config.iter().all(|(key, _)| knows(key)) {
             return None;
         }
         let before = self.found.losses.len();
-        let body = self.within("Config", |values| values.body(config, class, Context::default())).ok()?;
+        let body =
+            self.within("Config", |values| values.body(config, class, ValueContext::default())).ok()?;
         let is_whole = self.found.losses[before..].iter().all(|(_, loss, _)| *loss != Loss::PropertyLeftOut);
         let name = self.class_name(class).ok()?;
         is_whole.then_some(Code::New(name, body))

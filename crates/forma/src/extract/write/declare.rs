@@ -1,4 +1,5 @@
-//! Builds all declarations of an extracted forma, in order.
+//! Builds the declarations of an extract (Pkl generated from existing resources): policies, stacks, targets and
+//! resources.
 
 use super::index::Index;
 use super::labels::{Resource, labelled};
@@ -6,7 +7,7 @@ use super::references::{Referents, ResourceReferent};
 use super::resources::{Head, NOT_EXTRACTABLE, omission_report};
 use super::symbols::Symbols;
 use super::tree::{Code, Symbol};
-use super::values::{Findings, Unwritable, Values};
+use super::values::{Unwritable, ValueWriter, WriteFindings};
 use super::{ExtractRequest, FoundResource, FoundStack, FoundTarget, Loss, Report, UNMANAGED};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -41,13 +42,13 @@ pub(super) struct DeclarationSet {
 pub(super) type Key = [String; 3];
 
 /// For each resource or target, the dotted paths at which an earlier attempt evaluated to other values.
-pub(super) type Doubts = BTreeMap<Key, Vec<String>>;
+pub(super) type MismatchedPaths = BTreeMap<Key, Vec<String>>;
 
 pub(super) fn target_key(label: &str) -> Key {
     [String::new(), String::new(), label.to_owned()]
 }
 
-pub(super) fn declared(request: &ExtractRequest<'_>, doubts: &Doubts) -> DeclarationSet {
+pub(super) fn declared(request: &ExtractRequest<'_>, mismatched_paths: &MismatchedPaths) -> DeclarationSet {
     let index = Index::new(request.packages);
     let mut reports = Vec::new();
     let resources = sorted(request, &index, &mut reports);
@@ -67,7 +68,8 @@ pub(super) fn declared(request: &ExtractRequest<'_>, doubts: &Doubts) -> Declara
             references: class.map(|class| class.shape.references.clone()).unwrap_or_default(),
         });
     }
-    let mut writing = DeclarationWriter { request, index, symbols, known, flags: BTreeSet::new(), doubts };
+    let mut writing =
+        DeclarationWriter { request, index, symbols, known, flags: BTreeSet::new(), mismatched_paths };
     let mut declarations = writing.policies(&mut reports);
     // First, because outputs and configurations refer only to resources that can be written.
     let written = writing.resources(&resources, &places);
@@ -172,7 +174,7 @@ impl StacksAndTargets {
     }
 }
 
-type WrittenResource = (Result<Code, Unwritable>, Findings);
+type WrittenResource = (Result<Code, Unwritable>, WriteFindings);
 
 /// The state that is shared while writing all declarations.
 struct DeclarationWriter<'w, 'a> {
@@ -181,7 +183,7 @@ struct DeclarationWriter<'w, 'a> {
     symbols: Symbols,
     known: Referents,
     flags: BTreeSet<String>,
-    doubts: &'w Doubts,
+    mismatched_paths: &'w MismatchedPaths,
 }
 
 impl DeclarationWriter<'_, '_> {
@@ -190,11 +192,11 @@ impl DeclarationWriter<'_, '_> {
         &mut self,
         label: &str,
         resource: Option<&Resource<'_>>,
-        write: impl FnOnce(&mut Values<'_, '_>) -> T,
-    ) -> (T, Findings) {
+        write: impl FnOnce(&mut ValueWriter<'_, '_>) -> T,
+    ) -> (T, WriteFindings) {
         let stack = resource.map(Resource::observed_stack);
         let key = resource.map_or_else(|| target_key(label), Resource::key);
-        let mut values = Values {
+        let mut values = ValueWriter {
             index: &self.index,
             symbols: &mut self.symbols,
             known: &self.known,
@@ -203,9 +205,9 @@ impl DeclarationWriter<'_, '_> {
             label,
             stack: stack.as_deref(),
             managed: resource.is_some_and(|resource| resource.found.managed_stack().is_some()),
-            doubts: self.doubts.get(&key).map_or(&[], Vec::as_slice),
+            mismatched_paths: self.mismatched_paths.get(&key).map_or(&[], Vec::as_slice),
             path: Vec::new(),
-            found: Findings::default(),
+            found: WriteFindings::default(),
             tries: MAX_TRIES,
         };
         let written = write(&mut values);
@@ -302,7 +304,7 @@ impl DeclarationWriter<'_, '_> {
         written
     }
 
-    fn forget_flags(&mut self, found: &Findings) {
+    fn forget_flags(&mut self, found: &WriteFindings) {
         for (_, loss, _) in &found.losses {
             if let Loss::Secret { flag: Some(flag) } = loss {
                 self.flags.remove(flag);
@@ -340,7 +342,7 @@ fn left_out_report(label: &str, error: Unwritable) -> Report {
 }
 
 /// The reports for the losses in a stack or target.
-fn loss_reports<'f>(label: &'f str, found: &'f Findings) -> impl Iterator<Item = Report> + 'f {
+fn loss_reports<'f>(label: &'f str, found: &'f WriteFindings) -> impl Iterator<Item = Report> + 'f {
     found.losses.iter().map(move |(path, loss, message)| Report {
         label: label.to_owned(),
         type_name: None,

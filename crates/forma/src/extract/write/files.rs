@@ -4,7 +4,7 @@ use super::aliases::aliases;
 use super::declare::{Declaration, Kind};
 use super::names::{RESERVED, free, from_label, numbered};
 use super::print::{Printer, quoted};
-use super::symbols::{Meaning, Symbols};
+use super::symbols::{SymbolKind, Symbols};
 use super::tree::{Code, MemberKind, Symbol, names_in};
 use super::{ExtractRequest, ExtractedFile, Loss, Report, Split};
 use crate::versions::Narrowing;
@@ -128,10 +128,10 @@ impl Layout<'_, '_> {
     /// The import that a file needs for a symbol; `None` if the file declares the symbol itself.
     fn imported(&self, symbol: Symbol, file: usize) -> Option<Imported> {
         match self.symbols.meaning(symbol) {
-            Meaning::Import(import) => {
+            SymbolKind::Import(import) => {
                 Some(Imported { path: import.path.clone(), written: import.written.clone() })
             }
-            Meaning::Declared { .. } => {
+            SymbolKind::Declared { .. } => {
                 let home = *self.homes.get(&symbol)?;
                 (home != file).then(|| self.file_import(home, &self.files[file].path))
             }
@@ -176,7 +176,7 @@ impl Layout<'_, '_> {
         let none = BTreeSet::new();
         let mut own = HashMap::new();
         for declaration in &self.files[file].declarations {
-            let Meaning::Declared { label, otherwise } = self.symbols.meaning(declaration.symbol) else {
+            let SymbolKind::Declared { label, otherwise } = self.symbols.meaning(declaration.symbol) else {
                 continue;
             };
             let hidden = hidden.get(&declaration.symbol).unwrap_or(&none);

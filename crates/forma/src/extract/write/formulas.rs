@@ -1,21 +1,21 @@
-//! Writes documents and operations on references.
+//! Writes formulas as Pkl. A formula is a value computed from references, such as `formae.json(…)` or `.split(…)`.
 
 use super::ObservedPart;
 use super::tree::{ClassName, Code, Member, MemberKind, Piece};
-use super::values::{Unwritable, Values, WriteResult, Written};
+use super::values::{Unwritable, ValueWriter, WriteResult, WrittenValue};
 use formwork_core_model::{Formula, Function, Json, Term};
 use std::sync::Arc;
 
-impl Values<'_, '_> {
+impl ValueWriter<'_, '_> {
     /// Writes a formula with its operands.
     pub(super) fn formula(&mut self, formula: &Formula, operands: &[ObservedPart]) -> WriteResult {
         let mut writer = Writer { values: self, operands, notes: Vec::new() };
-        writer.receiver(formula.term()).map(|code| Written { code, notes: writer.notes })
+        writer.receiver(formula.term()).map(|code| WrittenValue { code, notes: writer.notes })
     }
 }
 
 struct Writer<'w, 'v, 'a> {
-    values: &'w mut Values<'v, 'a>,
+    values: &'w mut ValueWriter<'v, 'a>,
     operands: &'w [ObservedPart],
     notes: Vec<String>,
 }

@@ -3,9 +3,9 @@
 use super::index::{ANYTHING, Class, Index};
 use super::print::{Printer, escape};
 use super::references::Referents;
-use super::symbols::{Meaning, Symbols};
+use super::symbols::{SymbolKind, Symbols};
 use super::tree::{ClassName, Code, Member, MemberKind};
-use super::values::{Context, Findings, Unwritable, Values};
+use super::values::{Unwritable, ValueContext, ValueWriter, WriteFindings};
 use super::{Observed, PackageShapes, SecretsAs};
 use crate::extract::{ClassShape, MemberShape, TypeShape};
 use formwork_core_model::{Json, Segment};
@@ -119,7 +119,7 @@ impl<'a> Fragments<'a> {
         infers: bool,
     ) -> Result<Fragment, String> {
         let mut symbols = Symbols::new(&self.imported.formae);
-        let mut values = Values {
+        let mut values = ValueWriter {
             index: &self.index,
             symbols: &mut symbols,
             known: &Referents::default(),
@@ -128,9 +128,9 @@ impl<'a> Fragments<'a> {
             label: "",
             stack: None,
             managed: false,
-            doubts: &[],
+            mismatched_paths: &[],
             path: Vec::new(),
-            found: Findings::default(),
+            found: WriteFindings::default(),
             tries: super::declare::MAX_TRIES,
         };
         let what = member(&mut values, slot, segment, value, infers).map_err(|error| error.message)?;
@@ -142,11 +142,11 @@ impl<'a> Fragments<'a> {
 
     fn printed(&self, what: MemberKind, symbols: &Symbols) -> Fragment {
         let name = |symbol| match symbols.meaning(symbol) {
-            Meaning::Import(import) => {
+            SymbolKind::Import(import) => {
                 let alias = self.imported.aliases.get(&import.written).map(String::as_str);
                 super::print::quoted(alias.unwrap_or(pkl_parser::import_name(&import.written))).into_owned()
             }
-            Meaning::Declared { label, .. } => label.clone(),
+            SymbolKind::Declared { label, .. } => label.clone(),
         };
         let mut printer = Printer { out: String::new(), name: &name, multiline: false };
         match &what {
@@ -168,7 +168,7 @@ impl<'a> Fragments<'a> {
 }
 
 fn member(
-    values: &mut Values<'_, '_>,
+    values: &mut ValueWriter<'_, '_>,
     slot: Slot<'_>,
     segment: &Segment,
     value: &Json,
@@ -176,7 +176,7 @@ fn member(
 ) -> Result<MemberKind, Unwritable> {
     let value = Observed::Plain(value.clone());
     let shape = match slot {
-        Slot::Property(member) => return Ok(values.member(member, &value, Context::default())?.what),
+        Slot::Property(member) => return Ok(values.member(member, &value, ValueContext::default())?.what),
         Slot::Item(shape) => shape,
         Slot::Resource(_) => &ANYTHING,
     };
@@ -184,7 +184,7 @@ fn member(
         .write(
             &value,
             shape,
-            Context { infers: infers && shape.alternatives.len() == 1, ..Context::default() },
+            ValueContext { infers: infers && shape.alternatives.len() == 1, ..ValueContext::default() },
         )?
         .code;
     Ok(match segment {

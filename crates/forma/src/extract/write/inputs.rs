@@ -5,17 +5,17 @@ use super::Observed;
 use super::index::Class;
 use super::objects::{Members, key_of, parse_scalar, value_of};
 use super::tree::{Code, Member, MemberKind};
-use super::values::{Context, Unwritable, Values};
+use super::values::{Unwritable, ValueContext, ValueWriter};
 use formwork_core_model::same;
 use std::collections::HashSet;
 
-impl Values<'_, '_> {
+impl ValueWriter<'_, '_> {
     /// Writes the hidden properties that an object's keys are computed from, each once.
     pub(super) fn inputs(
         &mut self,
         members: &Members,
         class: Class<'_>,
-        at: Context,
+        at: ValueContext,
     ) -> Result<Vec<Member>, Unwritable> {
         let shape = class.shape;
         let mut body = Vec::new();
@@ -53,12 +53,12 @@ impl Values<'_, '_> {
             if !secret && value.as_plain().is_some_and(|plain| same(plain, &source.bare)) {
                 continue;
             }
-            let within = Context {
+            let within = ValueContext {
                 secret,
                 write_only: at.write_only,
                 transformed: at.transformed,
                 depth: at.depth + 1,
-                ..Context::default()
+                ..ValueContext::default()
             };
             let written = self.within(&key, |values| {
                 let input = strip_affixes(value, prefix, suffix)

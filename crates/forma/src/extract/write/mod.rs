@@ -45,11 +45,11 @@ use formwork_forma_model::extract::elements;
 ///
 /// The same request gives the same text, whatever order its parts come in.
 pub fn write(request: &ExtractRequest<'_>) -> Extracted {
-    attempt(request, &declare::Doubts::new())
+    attempt(request, &declare::MismatchedPaths::new())
 }
 
-fn attempt(request: &ExtractRequest<'_>, doubts: &declare::Doubts) -> Extracted {
-    let DeclarationSet { symbols, declarations, mut reports } = declare::declared(request, doubts);
+fn attempt(request: &ExtractRequest<'_>, mismatched_paths: &declare::MismatchedPaths) -> Extracted {
+    let DeclarationSet { symbols, declarations, mut reports } = declare::declared(request, mismatched_paths);
     let files = files::laid_out(request, &symbols, &declarations, &mut reports);
     Extracted { files, reports }
 }

@@ -4,7 +4,7 @@ use super::elements;
 use super::index::Class;
 use super::tree::{ClassName, Code, Member, MemberKind};
 use super::values::{
-    Context, Keys, Unwritable, Values, WriteResult, Written, alternatives, has_one_kind, takes,
+    Keys, Unwritable, ValueContext, ValueWriter, WriteResult, WrittenValue, alternatives, has_one_kind, takes,
 };
 use super::{Loss, Observed};
 use crate::extract::{Alternative, Kind, MemberShape, TypeShape};
@@ -28,9 +28,9 @@ enum ObjectForm<'a> {
     Untyped(&'a Alternative),
 }
 
-impl Values<'_, '_> {
+impl ValueWriter<'_, '_> {
     /// Writes an object as one of the classes that `shape` accepts, trying the best fit first.
-    pub(super) fn object(&mut self, value: &Observed, shape: &TypeShape, at: Context) -> WriteResult {
+    pub(super) fn object(&mut self, value: &Observed, shape: &TypeShape, at: ValueContext) -> WriteResult {
         let members = value.members().unwrap_or_default();
         let is_only = has_one_kind(shape);
         let mut candidates: Vec<(Misfit, Class<'_>, bool)> = Vec::new();
@@ -60,7 +60,13 @@ impl Values<'_, '_> {
         written.unwrap_or_else(|| Err(Unwritable::new("its type does not accept an object with these keys")))
     }
 
-    fn of_class(&mut self, members: &Members, class: Class<'_>, infers: bool, at: Context) -> WriteResult {
+    fn of_class(
+        &mut self,
+        members: &Members,
+        class: Class<'_>,
+        infers: bool,
+        at: ValueContext,
+    ) -> WriteResult {
         let body = self.body(members, class, at)?;
         if infers {
             return Ok(Code::New(ClassName::Inferred, body).into());
@@ -89,7 +95,7 @@ impl Values<'_, '_> {
         &mut self,
         members: &Members,
         class: Class<'_>,
-        at: Context,
+        at: ValueContext,
     ) -> Result<Vec<Member>, Unwritable> {
         self.found.misses += misses(members, class, at.keys);
         let mut body = self.inputs(members, class, at)?;
@@ -109,7 +115,7 @@ impl Values<'_, '_> {
                 Some(value) if is_default(member, value) => continue,
                 Some(value) => self.within(&key, |values| {
                     let written = values.member(member, value, at)?;
-                    if values.is_doubted(mark) {
+                    if values.has_unhandled_mismatch(mark) {
                         return Err(Unwritable::new("no expression was found that evaluates to its value"));
                     }
                     Ok(Some(written))
@@ -167,8 +173,12 @@ impl Values<'_, '_> {
                     member.name
                 )));
             }
-            let at = Context { secret: member.opaque, write_only: member.write_only, ..Context::default() };
-            let Written { code, notes } = self.secret(&member.takes, false, at)?;
+            let at = ValueContext {
+                secret: member.opaque,
+                write_only: member.write_only,
+                ..ValueContext::default()
+            };
+            let WrittenValue { code, notes } = self.secret(&member.takes, false, at)?;
             return Ok(Some(Member { notes, what: MemberKind::Property(member.name.as_str().into(), code) }));
         }
         // If omitted, the property would have its class's default, or be undefined, as one of type `Any` is.
@@ -182,15 +192,15 @@ impl Values<'_, '_> {
         &mut self,
         member: &MemberShape,
         value: &Observed,
-        at: Context,
+        at: ValueContext,
     ) -> Result<Member, Unwritable> {
-        let mut within = Context {
+        let mut within = ValueContext {
             infers: member.amendable && member.takes.alternatives.len() == 1 || member.amends_union,
             secret: at.secret || member.opaque,
             write_only: at.write_only || member.write_only,
             transformed: at.transformed || member.sent != "same",
             depth: at.depth + 1,
-            ..Context::default()
+            ..ValueContext::default()
         };
         // Undo the transformation that the property's value goes through when it is sent.
         let mut words = member.sent.split(' ');
@@ -214,7 +224,7 @@ impl Values<'_, '_> {
             // The check of the output finds the others.
             _ => value.clone(),
         };
-        let Written { code, notes } = self.write(&value, &member.takes, within)?;
+        let WrittenValue { code, notes } = self.write(&value, &member.takes, within)?;
         let name: Arc<str> = member.name.as_str().into();
         let what = match code {
             Code::New(ClassName::Inferred, body) => MemberKind::Amended(name, body),

@@ -1,7 +1,7 @@
 //! Writes stacks, their policies and outputs, and the `reap` settings of targets.
 
 use super::tree::{ClassName, Code, Member, MemberKind};
-use super::values::{Context, Unwritable, Values};
+use super::values::{Unwritable, ValueContext, ValueWriter};
 use super::{FoundPolicy, FoundStack, from_declared};
 use crate::extract::{Alternative, Kind};
 use formwork_core_model::{Expr, Json};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// The prefix with which a stack refers to a named policy.
 const POLICY: &str = "policy://";
 
-impl Values<'_, '_> {
+impl ValueWriter<'_, '_> {
     pub(super) fn of_formae(&self, class: &str, members: Vec<Member>) -> Code {
         Code::New(ClassName::Of(self.symbols.formae(), class.into()), members)
     }
@@ -51,8 +51,12 @@ impl Values<'_, '_> {
     /// An output as a member of `outputs { }`, or a note that it is left out.
     fn output(&mut self, name: &Arc<str>, value: &Expr) -> Vec<Member> {
         let dynamic = Alternative { kind: Kind::Dynamic, class: None, literal: None, element: None };
-        let written =
-            self.entries(&[(Arc::clone(name), from_declared(value))], &dynamic, true, Context::default());
+        let written = self.entries(
+            &[(Arc::clone(name), from_declared(value))],
+            &dynamic,
+            true,
+            ValueContext::default(),
+        );
         match written.map(|written| written.code) {
             Ok(Code::New(_, members)) => members,
             Ok(_) => unreachable!("the entries of a `Dynamic` are written as an object"),

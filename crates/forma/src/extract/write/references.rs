@@ -1,7 +1,7 @@
 //! Writes references, both to declarations in the extract and to resources outside it.
 
 use super::tree::{ClassName, Code, Member, MemberKind, Piece, Symbol};
-use super::values::{Context, Unwritable, Values, WriteResult, Written, takes};
+use super::values::{Unwritable, ValueContext, ValueWriter, WriteResult, WrittenValue, takes};
 use super::{ObservedPart, UNMANAGED};
 use crate::extract::{Kind, ReferenceKind, ReferenceShape, TypeShape};
 use crate::platform;
@@ -57,7 +57,7 @@ impl Referents {
     }
 }
 
-impl Values<'_, '_> {
+impl ValueWriter<'_, '_> {
     /// Writes a reference, or its resolved value if the reference cannot be expressed.
     pub(super) fn reference(&mut self, to: &Ref, gave: Option<&Json>, shape: &TypeShape) -> WriteResult {
         let takes_references = takes(shape, &[Kind::Reference]);
@@ -72,7 +72,7 @@ impl Values<'_, '_> {
                 "it refers to `{to}`, which cannot be expressed, and its value is not known"
             )));
         };
-        let at = Context::default();
+        let at = ValueContext::default();
         let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
         written.notes.push(why);
         Ok(written)
@@ -85,7 +85,7 @@ impl Values<'_, '_> {
         parts: &[ObservedPart],
         gave: Option<&Json>,
         shape: &TypeShape,
-        at: Context,
+        at: ValueContext,
     ) -> WriteResult {
         match (self.template(formula, parts, shape), gave) {
             (Err(_), Some(gave)) => {
@@ -111,8 +111,8 @@ impl Values<'_, '_> {
                     "it is a string with references, which its type does not accept",
                 ));
             }
-            let Written { code, notes } = self.embedded(formula, parts)?;
-            return Ok(Written { code: self.formae("value", code), notes });
+            let WrittenValue { code, notes } = self.embedded(formula, parts)?;
+            return Ok(WrittenValue { code: self.formae("value", code), notes });
         }
         self.embedded(formula, parts)
     }
@@ -136,11 +136,11 @@ impl Values<'_, '_> {
                 }
             });
         }
-        Ok(Written { code: self.formae("embed", Code::Interpolated(pieces)), notes })
+        Ok(WrittenValue { code: self.formae("embed", Code::Interpolated(pieces)), notes })
     }
 
     /// Writes a reference as an expression, or returns the reason why it cannot be.
-    pub(super) fn referred(&mut self, to: &Ref) -> Result<Written, String> {
+    pub(super) fn referred(&mut self, to: &Ref) -> Result<WrittenValue, String> {
         let named = |found: Option<&Symbol>, known: &Referents| found.map(|symbol| known.reference(*symbol));
         let (stack, type_name, label) = match &to.to {
             RefTarget::Stack(stack) => {
@@ -189,7 +189,7 @@ impl Values<'_, '_> {
         };
         let code = self.resolvable(label.as_str(), type_name.as_str(), stack, path, to);
         let note = format!("`{label}` of the stack `{stack}` is not part of this extract.");
-        Ok(Written { code, notes: vec![note] })
+        Ok(WrittenValue { code, notes: vec![note] })
     }
 
     /// A reference to something that exists already.

@@ -2,7 +2,7 @@
 
 use super::index::Class;
 use super::tree::{Code, Member, MemberKind};
-use super::values::{Context, Findings, Unwritable, Values};
+use super::values::{Unwritable, ValueContext, ValueWriter, WriteFindings};
 use super::{FoundResource, Observed, Report};
 use crate::Safeguards;
 use formwork_core_model::{Json, Lifecycle, NativeId, Ref, ReplaceOrder};
@@ -21,7 +21,7 @@ pub(super) struct Head<'h> {
     pub(super) target: Option<Code>,
 }
 
-impl Values<'_, '_> {
+impl ValueWriter<'_, '_> {
     /// Writes a resource with the first of its type's classes that has all its keys, or else the nearest one.
     pub(super) fn resource_of(
         &mut self,
@@ -34,7 +34,7 @@ impl Values<'_, '_> {
         };
         let classes = self.index.of_resource(resource);
         let written = self.best_of(&classes, |values, class| {
-            let body = values.body(&properties, *class, Context::default())?;
+            let body = values.body(&properties, *class, ValueContext::default())?;
             Ok(values.declaration(resource, *class, head, body)?.into())
         });
         Ok(written.unwrap_or_else(|| Err(Unwritable::new(no_schema(resource))))?.code)
@@ -113,7 +113,7 @@ fn is_nothing(properties: &Observed) -> bool {
 }
 
 /// The reports for the losses in a resource.
-pub(super) fn reports(resource: &FoundResource, found: &Findings) -> Vec<Report> {
+pub(super) fn reports(resource: &FoundResource, found: &WriteFindings) -> Vec<Report> {
     let report = |(path, loss, message): &(String, super::Loss, String)| Report {
         path: path.clone(),
         loss: loss.clone(),

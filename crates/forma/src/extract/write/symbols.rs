@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 /// The import or declaration that a symbol represents.
 #[derive(Clone, Debug)]
-pub(super) enum Meaning {
+pub(super) enum SymbolKind {
     /// A module.
     Import(Import),
     /// A declaration: its label, and a fallback name in case the label cannot be converted to one.
@@ -24,7 +24,7 @@ pub(super) struct Import {
 
 /// All symbols.
 pub(super) struct Symbols {
-    all: Vec<Meaning>,
+    all: Vec<SymbolKind>,
     imports: HashMap<Import, Symbol>,
     formae: Symbol,
 }
@@ -47,7 +47,7 @@ impl Symbols {
             return *known;
         }
         let symbol = Symbol(self.all.len());
-        self.all.push(Meaning::Import(import.clone()));
+        self.all.push(SymbolKind::Import(import.clone()));
         self.imports.insert(import, symbol);
         symbol
     }
@@ -62,11 +62,11 @@ impl Symbols {
 
     pub(super) fn declare(&mut self, label: &str, otherwise: &str) -> Symbol {
         let symbol = Symbol(self.all.len());
-        self.all.push(Meaning::Declared { label: label.to_owned(), otherwise: otherwise.to_owned() });
+        self.all.push(SymbolKind::Declared { label: label.to_owned(), otherwise: otherwise.to_owned() });
         symbol
     }
 
-    pub(super) fn meaning(&self, symbol: Symbol) -> &Meaning {
+    pub(super) fn meaning(&self, symbol: Symbol) -> &SymbolKind {
         &self.all[symbol.0]
     }
 }

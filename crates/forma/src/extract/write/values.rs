@@ -1,4 +1,4 @@
-//! Writes values as expressions of the types that are expected for them.
+//! Converts the values of existing resources to Pkl expressions of the types that their schema expects.
 
 use super::elements;
 use super::index::{ANYTHING, Index};
@@ -37,18 +37,18 @@ impl Unwritable {
 }
 
 /// An expression, with the comments to put before it.
-pub(super) struct Written {
+pub(super) struct WrittenValue {
     pub(super) code: Code,
     pub(super) notes: Vec<String>,
 }
 
-impl From<Code> for Written {
+impl From<Code> for WrittenValue {
     fn from(code: Code) -> Self {
         Self { code, notes: Vec::new() }
     }
 }
 
-pub(super) type WriteResult = Result<Written, Unwritable>;
+pub(super) type WriteResult = Result<WrittenValue, Unwritable>;
 
 /// The naming of an object's properties in its sent form.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -63,7 +63,7 @@ pub(super) enum Keys {
 /// The context in which a value is written.
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts about a place")]
-pub(super) struct Context {
+pub(super) struct ValueContext {
     /// Whether an object's class can be inferred here, and so omitted.
     pub(super) infers: bool,
     /// Whether the value is a secret.
@@ -80,7 +80,7 @@ pub(super) struct Context {
 
 /// The side effects of writing a value, which are rolled back if the attempt is abandoned.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Findings {
+pub(super) struct WriteFindings {
     /// The values that are not written faithfully: the path, the kind of loss and the reason.
     pub(super) losses: Vec<(String, Loss, String)>,
     /// The resources that are referred to.
@@ -89,7 +89,7 @@ pub(super) struct Findings {
     pub(super) misses: usize,
 }
 
-/// A checkpoint to which [`Findings`] can be rolled back.
+/// A checkpoint to which [`WriteFindings`] can be rolled back.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mark {
     losses: usize,
@@ -98,7 +98,7 @@ pub(super) struct Mark {
 }
 
 /// Writes the values of one declaration.
-pub(super) struct Values<'v, 'a> {
+pub(super) struct ValueWriter<'v, 'a> {
     pub(super) index: &'v Index<'a>,
     pub(super) symbols: &'v mut Symbols,
     pub(super) known: &'v Referents,
@@ -112,9 +112,9 @@ pub(super) struct Values<'v, 'a> {
     /// Whether it is a managed resource, whose properties can keep their stored values.
     pub(super) managed: bool,
     /// The dotted paths at which an earlier attempt evaluated to other values.
-    pub(super) doubts: &'v [String],
+    pub(super) mismatched_paths: &'v [String],
     pub(super) path: Vec<String>,
-    pub(super) found: Findings,
+    pub(super) found: WriteFindings,
     /// The remaining number of failed attempts to match a class.
     pub(super) tries: usize,
 }
@@ -143,9 +143,9 @@ pub(super) fn alternatives(shape: &TypeShape) -> &[Alternative] {
     if shape.alternatives.is_empty() { &ANY } else { &shape.alternatives }
 }
 
-impl Values<'_, '_> {
+impl ValueWriter<'_, '_> {
     /// Writes a value as an expression that `shape` accepts.
-    pub(super) fn write(&mut self, value: &Observed, shape: &TypeShape, at: Context) -> WriteResult {
+    pub(super) fn write(&mut self, value: &Observed, shape: &TypeShape, at: ValueContext) -> WriteResult {
         if at.depth > MAX_DEPTH {
             return Err(Unwritable::new(format!("it is nested more than {MAX_DEPTH} levels deep")));
         }
@@ -237,14 +237,14 @@ impl Values<'_, '_> {
     }
 
     /// Whether an earlier attempt was wrong at or below the current path, and nothing since `mark` has made up for it.
-    pub(super) fn is_doubted(&self, mark: Mark) -> bool {
+    pub(super) fn has_unhandled_mismatch(&self, mark: Mark) -> bool {
         let is_handled = |doubt: &str| {
             let mut losses = self.found.losses[mark.losses..].iter();
             losses.any(|(path, loss, _)| {
                 matches!(loss, Loss::PropertyLeftOut | Loss::Secret { flag: None }) && is_below(doubt, path)
             })
         };
-        self.doubts.iter().any(|doubt| is_below(doubt, &self.path.join(".")) && !is_handled(doubt))
+        self.mismatched_paths.iter().any(|doubt| is_below(doubt, &self.path.join(".")) && !is_handled(doubt))
     }
 
     pub(super) fn formae(&self, function: &str, argument: Code) -> Code {
@@ -270,7 +270,7 @@ impl Values<'_, '_> {
     }
 
     /// Writes a placeholder for a secret, which either keeps the current value or reads a `-p` input.
-    pub(super) fn secret(&mut self, shape: &TypeShape, once: bool, at: Context) -> WriteResult {
+    pub(super) fn secret(&mut self, shape: &TypeShape, once: bool, at: ValueContext) -> WriteResult {
         let holds = takes(shape, &[Kind::Secret]);
         let is_text = takes(shape, &[Kind::Text]);
         // A `-p` input is a string, so it cannot supply a collection.
@@ -306,7 +306,7 @@ impl Values<'_, '_> {
             Loss::Secret { flag },
             "it is a secret, so a placeholder is written instead".to_owned(),
         );
-        Ok(Written { code, notes: vec![note] })
+        Ok(WrittenValue { code, notes: vec![note] })
     }
 
     /// Allocates a unique name for the `-p` input of the secret at the current path.
@@ -327,7 +327,7 @@ impl Values<'_, '_> {
     }
 
     /// Writes a `setOnce` value.
-    fn once(&mut self, inner: &Observed, shape: &TypeShape, at: Context) -> WriteResult {
+    fn once(&mut self, inner: &Observed, shape: &TypeShape, at: ValueContext) -> WriteResult {
         let holds =
             shape.alternatives.iter().any(|alternative| matches!(alternative.kind, Kind::Secret | Kind::Any));
         match inner {
@@ -340,7 +340,7 @@ impl Values<'_, '_> {
         }
     }
 
-    fn array(&mut self, value: &Observed, shape: &TypeShape, at: Context) -> WriteResult {
+    fn array(&mut self, value: &Observed, shape: &TypeShape, at: ValueContext) -> WriteResult {
         let items = elements(value).unwrap_or_default();
         let holds = |alternative: &&Alternative| match alternative.kind {
             Kind::Listing | Kind::List | Kind::Any => true,
@@ -350,7 +350,7 @@ impl Values<'_, '_> {
             _ => false,
         };
         let candidates: Vec<&Alternative> = alternatives(shape).iter().filter(holds).collect();
-        let at = Context { infers: at.infers && has_one_kind(shape), ..at };
+        let at = ValueContext { infers: at.infers && has_one_kind(shape), ..at };
         let has_listing = candidates.iter().any(|alternative| alternative.kind == Kind::Listing);
         let written = self.best_of(&candidates, |values, alternative| match alternative.kind {
             // A `Listing` would match the union's own listing type, whose elements are checked only when they
@@ -363,10 +363,10 @@ impl Values<'_, '_> {
         written.unwrap_or_else(|| Err(Unwritable::new("its type does not accept this list")))
     }
 
-    fn items(&mut self, items: &[Observed], alternative: &Alternative, at: Context) -> WriteResult {
+    fn items(&mut self, items: &[Observed], alternative: &Alternative, at: ValueContext) -> WriteResult {
         let infers = at.infers && alternative.kind == Kind::Listing;
         let element = alternative.element.as_ref().unwrap_or(&ANYTHING);
-        let within = Context {
+        let within = ValueContext {
             infers: infers && element.alternatives.len() == 1,
             keys: at.element_keys,
             element_keys: Keys::Wire,
@@ -385,11 +385,11 @@ impl Values<'_, '_> {
         members: &[(Arc<str>, Observed)],
         alternative: &Alternative,
         infers: bool,
-        at: Context,
+        at: ValueContext,
     ) -> WriteResult {
         let element = alternative.element.as_ref().unwrap_or(&ANYTHING);
         let is_mapping = matches!(alternative.kind, Kind::Mapping | Kind::Map);
-        let within = Context {
+        let within = ValueContext {
             infers: infers && alternative.kind == Kind::Mapping && element.alternatives.len() == 1,
             keys: at.element_keys,
             element_keys: Keys::Wire,
@@ -424,7 +424,7 @@ impl Values<'_, '_> {
             Kind::Mapping => Code::New(ClassName::BuiltIn("Mapping"), body),
             _ => Code::New(ClassName::BuiltIn("Dynamic"), body),
         };
-        Ok(Written { code, notes })
+        Ok(WrittenValue { code, notes })
     }
 }
 
@@ -433,16 +433,16 @@ fn is_property(key: &str) -> bool {
     key != "default" && super::print::is_name(key)
 }
 
-fn collected(written: Vec<Written>, kind: Kind, infers: bool) -> Written {
+fn collected(written: Vec<WrittenValue>, kind: Kind, infers: bool) -> WrittenValue {
     if matches!(kind, Kind::List | Kind::Set) {
         let function = if kind == Kind::Set { "Set" } else { "List" };
         let notes = written.iter().flat_map(|item| item.notes.clone()).collect();
         let arguments = written.into_iter().map(|item| item.code).collect();
-        return Written { code: Code::Call(None, function.into(), arguments), notes };
+        return WrittenValue { code: Code::Call(None, function.into(), arguments), notes };
     }
     let name = if kind == Kind::Dynamic { "Dynamic" } else { "Listing" };
     let class = if infers { ClassName::Inferred } else { ClassName::BuiltIn(name) };
-    let member = |item: Written| Member { notes: item.notes, what: MemberKind::Element(item.code) };
+    let member = |item: WrittenValue| Member { notes: item.notes, what: MemberKind::Element(item.code) };
     Code::New(class, written.into_iter().map(member).collect()).into()
 }
 

@@ -3,7 +3,7 @@
 use super::conversions::{SCALARS, alternatives, simple_name};
 use super::{code_at, hinted, value_place};
 use crate::lower::Walk;
-use crate::lower::classes::Meaning;
+use crate::lower::classes::ClassRole;
 use pkl_core::{Detail, DetailedError, ErrorCode, MemberKind, SourcePlace};
 
 /// The properties of every resource that a provider's type may have too, with an underscore at the end.
@@ -61,7 +61,7 @@ impl Walk<'_, '_, '_> {
         let is_named = match detail {
             Detail::MisplacedMember { class, kind: MemberKind::Element } => {
                 let is_single =
-                    code.starts_with("new {") && !matches!(self.role_named(class), Some(Meaning::Resource));
+                    code.starts_with("new {") && !matches!(self.role_named(class), Some(ClassRole::Resource));
                 let hint =
                     format!("`{block}` is one block, not a list: write `{block} {{ … }}`, without `new`");
                 return (is_single && &**class != "Mapping").then(|| hinted(error, &hint));
@@ -97,7 +97,7 @@ impl Walk<'_, '_, '_> {
     /// Explains a value that is meant for a provider's property, but is given to Formwork's own of that name.
     pub(super) fn reserved_property(&mut self, error: &DetailedError) -> Option<DetailedError> {
         let Detail::WrongType { actual, .. } = error.detail()? else { return None };
-        if matches!(self.role_named(actual), Some(Meaning::Stack | Meaning::Target)) {
+        if matches!(self.role_named(actual), Some(ClassRole::Stack | ClassRole::Target)) {
             return None;
         }
         let place = value_place(error)?;

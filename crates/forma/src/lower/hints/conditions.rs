@@ -22,7 +22,7 @@ const TEST: &str = "test the value that the forma declares, without `.res`";
 const FALLBACK: &str = "for a fallback during the apply, write `.orElse(FALLBACK)` after the reference";
 
 /// Whether a text may have such a test, so that it is worth parsing.
-pub(super) fn is_suspect(text: &str) -> bool {
+pub(super) fn may_test_reference(text: &str) -> bool {
     text.contains(".res.") && ["==", "!=", "??", " is "].iter().any(|operator| text.contains(operator))
 }
 

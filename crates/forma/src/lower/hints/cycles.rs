@@ -79,7 +79,7 @@ impl PropertyUse {
 
     /// The way out for a name that other properties read too. `outer.` is not offered: in a nested block it would mean
     /// this property again, without an error.
-    fn shared_way_out(&self, hidden: Binding, lines: &[usize]) -> String {
+    fn fix_for_shared_name(&self, hidden: Binding, lines: &[usize]) -> String {
         let name = self.text();
         let numbers: Vec<String> = lines.iter().map(ToString::to_string).collect();
         let places =
@@ -97,9 +97,10 @@ impl PropertyUse {
     }
 
     /// The edit that makes the name mean the hidden declaration, and a note that locates that one.
-    fn way_out(&self, hidden: Binding) -> String {
+    fn suggested_fix(&self, hidden: Binding) -> String {
         let lines = if self.is_of_itself() { self.other_lines() } else { Vec::new() };
-        let edit = if lines.is_empty() { self.edit(hidden) } else { self.shared_way_out(hidden, &lines) };
+        let edit =
+            if lines.is_empty() { self.edit(hidden) } else { self.fix_for_shared_name(hidden, &lines) };
         format!("{edit}\nthe outer `{}` is on line {}", self.text(), self.module.line(hidden.at))
     }
 
@@ -219,7 +220,7 @@ impl Walk<'_, '_, '_> {
         let name = found.text();
         let is_amendment = matches!(found.property.kind, Kind::Property { holder: Holder::Amendment, .. });
         let hint = match found.hidden {
-            Some(hidden) => found.way_out(hidden),
+            Some(hidden) => found.suggested_fix(hidden),
             None if through.is_some() || shown != name => {
                 "give one of them a value that does not depend on the other".to_owned()
             }

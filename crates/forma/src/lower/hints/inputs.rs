@@ -5,7 +5,7 @@ use super::members::contains;
 use super::scopes::Module;
 use super::{code_at, is_path, own_place, span_of, value_place};
 use crate::lower::Walk;
-use crate::lower::classes::Meaning;
+use crate::lower::classes::ClassRole;
 use crate::lower::sources::is_foreign;
 use pkl_core::{Detail, DetailedError, Handle, View};
 use pkl_parser::ast::{Type, TypeKind};
@@ -159,7 +159,7 @@ impl Walk<'_, '_, '_> {
     }
 
     fn is_resource(&mut self, value: Handle) -> bool {
-        matches!(self.role_of(value), Some(Meaning::Resource | Meaning::Source))
+        matches!(self.role_of(value), Some(ClassRole::Resource | ClassRole::Source))
     }
 
     /// The values in a collection or an object, as far as they can be evaluated.

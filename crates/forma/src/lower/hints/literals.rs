@@ -1,6 +1,6 @@
 //! Warns of code that is valid Pkl but does not do what it does in HCL: `"${name}"`, and comparing a reference.
 
-use super::conditions::{Conditions, is_suspect};
+use super::conditions::{Conditions, may_test_reference};
 use super::is_path;
 use super::scopes::{Holder, Kind, Module, Reach};
 use crate::lower::Walk;
@@ -23,7 +23,7 @@ impl Walk<'_, '_, '_> {
             let Some(source) = self.sources.file(whole) else { return };
             let name = Arc::clone(&source.name);
             let text = Arc::clone(&source.text);
-            if is_foreign(&name) || placeholders(&text).next().is_none() && !is_suspect(&text) {
+            if is_foreign(&name) || placeholders(&text).next().is_none() && !may_test_reference(&text) {
                 continue;
             }
             let module = self.parsed(&name, &text);

@@ -6,7 +6,7 @@
 use super::scopes::{Holder, Kind, Reach};
 use super::{code_at, hinted, misspelt, noted, suggesting};
 use crate::lower::Walk;
-use crate::lower::classes::Meaning;
+use crate::lower::classes::ClassRole;
 use formwork_core_model::Suggest;
 use pkl_core::{ClassHandle, Detail, DetailedError, ErrorCode, Handle, Key, SourcePlace, View};
 use pkl_parser::ast::ObjectMemberKind;
@@ -64,9 +64,9 @@ impl Walk<'_, '_, '_> {
         let blank = self.session.blank(class);
         self.note_secret_inputs(blank);
         match role {
-            Meaning::Resource if is_assigned => Some(self.unknown_assigned(error, name, class)),
-            Meaning::Resource => Some(self.unknown_of_resource(error, name, blank)),
-            Meaning::Reference | Meaning::Embedded if !is_assigned => {
+            ClassRole::Resource if is_assigned => Some(self.unknown_assigned(error, name, class)),
+            ClassRole::Resource => Some(self.unknown_of_resource(error, name, blank)),
+            ClassRole::Reference | ClassRole::Embedded if !is_assigned => {
                 Some(self.unknown_of_reference(error, name, blank))
             }
             _ if is_assigned => self.unknown_in_block(error, name, class),
@@ -283,7 +283,7 @@ impl Walk<'_, '_, '_> {
         let base = self.session.class_named("formae#Resolvable");
         let inherited = base.map(|base| self.session.property_names(base)).unwrap_or_default();
         let mut names = self.session.property_names(class);
-        if matches!(self.classes.role(self.session, class), Some(Meaning::Embedded)) {
+        if matches!(self.classes.role(self.session, class), Some(ClassRole::Embedded)) {
             names.clear();
         }
         names.retain(|name| {

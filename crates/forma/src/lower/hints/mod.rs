@@ -28,7 +28,7 @@ pub(super) use empty_lists::DOCUMENT_MARK;
 pub(super) use reads::WATCHED;
 pub(super) use top_level::{unread_detail, unread_hint};
 
-use super::classes::Meaning;
+use super::classes::ClassRole;
 use super::sources::is_foreign;
 use super::{Stop, Walk};
 use crate::Forma;
@@ -118,13 +118,13 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The role of a value, if its class is one of `@formae`'s or extends one.
-    fn role_of(&mut self, value: Handle) -> Option<Meaning> {
+    fn role_of(&mut self, value: Handle) -> Option<ClassRole> {
         let class = self.session.class(value).ok()?;
         self.classes.role(self.session, class)
     }
 
     /// The role of the class that an error names.
-    fn role_named(&mut self, name: &str) -> Option<Meaning> {
+    fn role_named(&mut self, name: &str) -> Option<ClassRole> {
         let class = self.session.class_named(name)?;
         self.classes.role(self.session, class)
     }

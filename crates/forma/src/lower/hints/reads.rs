@@ -2,7 +2,7 @@
 
 use super::members::contains;
 use crate::lower::Walk;
-use crate::lower::classes::Meaning;
+use crate::lower::classes::ClassRole;
 use crate::lower::sources::is_foreign;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path};
 use pkl_core::{ClassHandle, PropertyRead, View};
@@ -28,11 +28,13 @@ impl Walk<'_, '_, '_> {
             let is_interpolated = text.get(..start).is_some_and(|before| before.ends_with("\\("))
                 && text.get(end..).is_some_and(|after| after.starts_with(')'));
             let found = match self.classes.role(self.session, read.receiver) {
-                Some(role @ (Meaning::Resource | Meaning::Reference)) if &*read.name == VALUE_PROPERTY => {
+                Some(role @ (ClassRole::Resource | ClassRole::Reference))
+                    if &*read.name == VALUE_PROPERTY =>
+                {
                     self.value_property(read.receiver, &role)
                 }
-                Some(Meaning::Reference) => self.bookkeeping(&read, code),
-                Some(Meaning::Resource) if read.is_null && code.contains('.') => {
+                Some(ClassRole::Reference) => self.bookkeeping(&read, code),
+                Some(ClassRole::Resource) if read.is_null && code.contains('.') => {
                     self.unset(&read, is_interpolated)
                 }
                 _ => None,
@@ -48,16 +50,16 @@ impl Walk<'_, '_, '_> {
     fn is_of_schema(&mut self, read: &PropertyRead) -> bool {
         let Some(this) = read.this else { return false };
         match self.classes.role(self.session, this) {
-            Some(Meaning::Reference) => true,
-            Some(Meaning::Resource) if &*read.name == VALUE_PROPERTY => {
+            Some(ClassRole::Reference) => true,
+            Some(ClassRole::Resource) if &*read.name == VALUE_PROPERTY => {
                 read.is_in_class && contains(&self.session.property_names(this), VALUE_PROPERTY)
             }
-            Some(Meaning::Resource) => read.is_in_class,
+            Some(ClassRole::Resource) => read.is_in_class,
             _ => self.session.class_named("formae#SecretMapAccessor") == Some(this),
         }
     }
 
-    fn value_property(&mut self, class: ClassHandle, role: &Meaning) -> Option<Diagnostic> {
+    fn value_property(&mut self, class: ClassHandle, role: &ClassRole) -> Option<Diagnostic> {
         let blank = self.session.blank(class);
         // A type may have a real property of this name.
         let value = self.session.probe_property(blank, VALUE_PROPERTY).ok();
@@ -67,7 +69,7 @@ impl Walk<'_, '_, '_> {
             return None;
         }
         let hint = match role {
-            Meaning::Resource => {
+            ClassRole::Resource => {
                 let reference = self.session.probe_property(blank, "res").unwrap_or(blank);
                 format!("for the secret, write `res.{}`", self.secret_of(reference))
             }

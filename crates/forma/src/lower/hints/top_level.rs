@@ -1,7 +1,7 @@
 //! Explains the top-level members that a forma cannot have, or that Formwork does not read.
 
 use super::{code_at, split_line};
-use crate::lower::classes::Meaning;
+use crate::lower::classes::ClassRole;
 use crate::lower::{Stop, Walk};
 use formwork_core_model::{Diagnostic, DiagnosticCode, DiagnosticDetail, Path, Suggest};
 use pkl_core::{Detail, SourcePlace};
@@ -86,7 +86,7 @@ impl Walk<'_, '_, '_> {
             Ok(output) => {
                 let value = self.session.probe_property(output, "value").ok();
                 let role = value.and_then(|value| self.role_of(value));
-                matches!(role, Some(Meaning::Reference | Meaning::Embedded))
+                matches!(role, Some(ClassRole::Reference | ClassRole::Embedded))
             }
             Err(error) => error.detail().is_some_and(is_about_output),
         };

@@ -4,7 +4,7 @@ use super::conversions::is_listed;
 use super::members::{contains, list};
 use super::{code_at, hinted, is_path, value_place};
 use crate::lower::Walk;
-use crate::lower::classes::Meaning;
+use crate::lower::classes::ClassRole;
 use formwork_core_model::{Diagnostic, DiagnosticCode, Path, Span};
 use pkl_core::{Detail, DetailedError, Handle, View};
 
@@ -21,7 +21,9 @@ impl Walk<'_, '_, '_> {
             }
             Detail::WrongType { expected, actual } => self.mismatch(error, expected, actual)?,
             Detail::WrongKeyType { actual } => self.mismatch(error, "Int", actual)?,
-            Detail::NotIterable { actual } if self.is_reference(actual) => self.not_yet(error, actual),
+            Detail::NotIterable { actual } if self.is_reference(actual) => {
+                self.unresolved_reference_hint(error, actual)
+            }
             Detail::NotIterable { actual } => self.listed_object(error, actual)?,
             Detail::WrongOperands { operator, operands } => {
                 let class = operands.iter().find(|class| self.is_reference(class))?;
@@ -30,7 +32,7 @@ impl Walk<'_, '_, '_> {
                         r#"to join strings, write `formae.embed("\(NAME.res.PROPERTY) and more")`"#.to_owned()
                     }
                     "[]" => "write `.at(…)` in place of `[…]`".to_owned(),
-                    _ => self.not_yet(error, class),
+                    _ => self.unresolved_reference_hint(error, class),
                 }
             }
             _ => return None,
@@ -39,11 +41,11 @@ impl Walk<'_, '_, '_> {
     }
 
     fn is_reference(&mut self, class: &str) -> bool {
-        matches!(self.role_named(class), Some(Meaning::Reference | Meaning::Embedded))
+        matches!(self.role_named(class), Some(ClassRole::Reference | ClassRole::Embedded))
     }
 
     /// The hint for a reference of the class `given` where Pkl needs the value itself.
-    fn not_yet(&mut self, error: &DetailedError, given: &str) -> String {
+    fn unresolved_reference_hint(&mut self, error: &DetailedError, given: &str) -> String {
         let mut codes = error.trace.iter().map(|frame| code_at(&frame.place)).filter(|code| is_path(code));
         let name = codes.find_map(|code| Some(code.split_once(".res.")?.1.to_owned()));
         let resource = given.strip_suffix("Resolvable").and_then(|class| self.session.class_named(class));
@@ -61,14 +63,14 @@ impl Walk<'_, '_, '_> {
     fn mismatch(&mut self, error: &DetailedError, wanted: &str, given: &str) -> Option<String> {
         let takes_reference = wanted.contains(".Resolvable") || wanted.contains("#Resolvable");
         let role = self.role_named(given)?;
-        let addition = if matches!(role, Meaning::Value) { "formae.Value" } else { "formae.Resolvable" };
+        let addition = if matches!(role, ClassRole::Value) { "formae.Value" } else { "formae.Resolvable" };
         let widened = self.widened(error, wanted, addition);
         match role {
-            Meaning::Reference | Meaning::Embedded if widened.is_some() => {
+            ClassRole::Reference | ClassRole::Embedded if widened.is_some() => {
                 Some(format!("to accept a reference, {}", widened?))
             }
-            Meaning::Value => Some(format!("to accept a secret, {}", widened?)),
-            Meaning::Resource if takes_reference || widened.is_some() => {
+            ClassRole::Value => Some(format!("to accept a secret, {}", widened?)),
+            ClassRole::Resource if takes_reference || widened.is_some() => {
                 let class = self.session.class_named(given)?;
                 let resource = self.session.blank(class);
                 let reference = self.session.probe_property(resource, "res").ok()?;
@@ -78,10 +80,10 @@ impl Walk<'_, '_, '_> {
                 }
                 Some(format!("add `.res` and the property to refer to\n{}", list("`.res` has", &offered)))
             }
-            Meaning::Reference if ["Boolean", "String", "Int", "Number"].contains(&wanted) => {
-                Some(self.not_yet(error, given))
+            ClassRole::Reference if ["Boolean", "String", "Int", "Number"].contains(&wanted) => {
+                Some(self.unresolved_reference_hint(error, given))
             }
-            Meaning::Embedded if wanted == "String" => Some(format!(
+            ClassRole::Embedded if wanted == "String" => Some(format!(
                 "this must be known before the apply: build it from values that the forma declares, without `.res` \
                  and `formae.embed`\n{LOOKUP}"
             )),
@@ -91,7 +93,7 @@ impl Walk<'_, '_, '_> {
 
     /// Warns of a secret property that is set to a whole resource, and so gets the resource's id.
     pub(in crate::lower) fn check_secret(&mut self, value: Handle, span: Span) {
-        if !matches!(self.role_of(value), Some(Meaning::Reference)) {
+        if !matches!(self.role_of(value), Some(ClassRole::Reference)) {
             return;
         }
         let is_null = |name| matches!(self.optional(value, name), Ok(View::Null));

@@ -9,7 +9,7 @@ mod nested;
 
 use super::top_level::DECLARING;
 use crate::Forma;
-use crate::lower::classes::Meaning;
+use crate::lower::classes::ClassRole;
 use crate::lower::sources::is_foreign;
 use crate::lower::{Stop, Walk};
 use formwork_core_model::{Diagnostic, DiagnosticCode, ErrorCode, Path, Span, Suggest};
@@ -33,7 +33,7 @@ struct UnlistedDeclaration {
     code: CodeSpan,
     value: Handle,
     /// The role of the declaration.
-    role: Meaning,
+    role: ClassRole,
     held: Option<Held>,
 }
 
@@ -138,7 +138,7 @@ impl Walk<'_, '_, '_> {
         };
         let message = format!("{subject} is ignored, because it is not listed");
         let mut warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message).hint(hint);
-        if matches!(declared.role, Meaning::Resource) {
+        if matches!(declared.role, ClassRole::Resource) {
             warning = warning.note("if it was applied before, a reconcile of its stack deletes it");
         }
         let warning = self.located(warning.refined(ErrorCode::UnlistedDeclaration), span, declared.value);
@@ -160,7 +160,7 @@ impl Walk<'_, '_, '_> {
     /// Whether a line only sets properties of a declaration that are not secret.
     fn sets_no_secret(&mut self, value: Handle, line: &str) -> Option<bool> {
         let is_flat = line.matches('{').count() == 1 && !line.contains('(');
-        if !matches!(self.role_of(value)?, Meaning::Resource) {
+        if !matches!(self.role_of(value)?, ClassRole::Resource) {
             return Some(is_flat);
         }
         let class = self.session.class(value).ok()?;
@@ -215,7 +215,7 @@ impl Walk<'_, '_, '_> {
             Some(_) if self.is_listed(value, search) => None,
             Some(role) => {
                 let is_whole =
-                    kind_of(&role).is_some() && (matches!(role, Meaning::Policy) || self.has_label(value));
+                    kind_of(&role).is_some() && (matches!(role, ClassRole::Policy) || self.has_label(value));
                 is_whole.then_some(UnlistedDeclaration { code, value, role, held: None })
             }
             // A collection that the forma has read is in use.
@@ -239,13 +239,13 @@ impl Walk<'_, '_, '_> {
     /// The properties whose reads do not make use of a declaration as a whole.
     fn passive_reads(&mut self, value: Handle) -> Vec<Arc<str>> {
         match self.role_of(value) {
-            Some(Meaning::Resource) => {
+            Some(ClassRole::Resource) => {
                 let mut names = self.settable(value);
                 // These two build a reference by hand.
                 names.retain(|name| !matches!(&**name, "label" | "stack"));
                 names
             }
-            Some(Meaning::Policy) => vec![Arc::from("res")],
+            Some(ClassRole::Policy) => vec![Arc::from("res")],
             _ => Vec::new(),
         }
     }
@@ -264,7 +264,7 @@ impl Walk<'_, '_, '_> {
         value: Handle,
         depth: usize,
         search: &mut Search,
-    ) -> Option<(Meaning, usize)> {
+    ) -> Option<(ClassRole, usize)> {
         if depth > MAX_DEPTH || self.session.is_module(value) {
             return None;
         }
@@ -326,7 +326,7 @@ impl Walk<'_, '_, '_> {
     pub(super) fn check_listed_references(&mut self, forma: &Forma) {
         for index in 0..self.hints.listed.len() {
             let (value, span) = self.hints.listed[index];
-            if !matches!(self.role_of(value), Some(Meaning::Reference)) {
+            if !matches!(self.role_of(value), Some(ClassRole::Reference)) {
                 continue;
             }
             let [Some(type_name), Some(label), stack] = ["type", "label", "stack"].map(|name| {
@@ -349,13 +349,13 @@ impl Walk<'_, '_, '_> {
     }
 }
 
-fn kind_of(role: &Meaning) -> Option<&'static str> {
+fn kind_of(role: &ClassRole) -> Option<&'static str> {
     match role {
-        Meaning::Resource => Some("resource"),
-        Meaning::Source => Some("source"),
-        Meaning::Stack => Some("stack"),
-        Meaning::Target => Some("target"),
-        Meaning::Policy => Some("policy"),
+        ClassRole::Resource => Some("resource"),
+        ClassRole::Source => Some("source"),
+        ClassRole::Stack => Some("stack"),
+        ClassRole::Target => Some("target"),
+        ClassRole::Policy => Some("policy"),
         _ => None,
     }
 }
