@@ -178,13 +178,20 @@ fn misplaced(
             format!("`{target}` is a target of `{has}`")
         }
     };
-    let hint = match namespaces.iter().find(|(_, has)| has.eq_ignore_ascii_case(needs)) {
-        Some((fitting, _)) => {
-            format!("set its `target` to `{fitting}`")
-        }
-        None => format!("declare a target of `{needs}`"),
-    };
+    let hint = target_hint(needs, namespaces);
     Some(error(format!("`{label}` needs a target of `{needs}`, but {but}")).hint(hint))
+}
+
+/// Says how a resource gets a target of a namespace. The code works whether or not the target is a `local`.
+fn target_hint(needs: &str, namespaces: &BTreeMap<&str, String>) -> String {
+    let fitting = namespaces.iter().filter(|(_, has)| has.eq_ignore_ascii_case(needs));
+    let labels: Vec<&str> = fitting.map(|(label, _)| *label).collect();
+    let code = |label: &str| format!("`target = new formae.TargetResolvable {{ label = \"{label}\" }}`");
+    match labels.as_slice() {
+        [] => format!("declare a target of `{needs}`"),
+        [only] => format!("write {}", code(only)),
+        [first, ..] => format!("choose one of `{}`, as in {}", labels.join("`, `"), code(first)),
+    }
 }
 
 /// Errors for resources that declare the same object: their type has user-chosen ids, and they have the same id on the
@@ -217,4 +224,24 @@ fn declared_twice(desired: &Desired, catalog: &dyn Catalog) -> Vec<Diagnostic> {
         found.push(twice.at(place(resource)).related(format!("`{}` has it here", other.label), place(other)));
     }
     found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hint_for_a_wrong_target_names_each_that_fits() {
+        let targets = [("a", "LOCAL"), ("b", "local"), ("c", "NET")];
+        let namespaces = BTreeMap::from(targets.map(|(label, namespace)| (label, namespace.to_owned())));
+        assert_eq!(
+            target_hint("LOCAL", &namespaces),
+            "choose one of `a`, `b`, as in `target = new formae.TargetResolvable { label = \"a\" }`"
+        );
+        assert_eq!(
+            target_hint("NET", &namespaces),
+            "write `target = new formae.TargetResolvable { label = \"c\" }`"
+        );
+        assert_eq!(target_hint("K8S", &namespaces), "declare a target of `K8S`");
+    }
 }
