@@ -117,10 +117,8 @@ fn explain(host: &Host, diagnostic: &mut Diagnostic) {
         }
     } else {
         let importer = diagnostic.place.as_ref().and_then(|place| std::path::absolute(&*place.file).ok());
-        Advice {
-            meant: importer.and_then(|importer| own_module(host, &normal(&importer), &address)),
-            step: None,
-        }
+        let own = importer.and_then(|importer| own_module(host, &normal(&importer), &address));
+        Advice { meant: own.or_else(|| in_formae(&address)), step: None }
     };
     let Some(meant) = advice.meant.filter(|meant| meant.as_str() != &*address) else {
         diagnostic.hint = advice.step.or(diagnostic.hint.take());
@@ -250,6 +248,12 @@ fn own_module(host: &Host, importer: &Path, address: &str) -> Option<String> {
     Some(format!("{}{}", "../".repeat(steps), meant.strip_prefix(shared).ok()?.to_str()?))
 }
 
+/// The module of `@formae` whose path is written without the package.
+fn in_formae(address: &str) -> Option<String> {
+    let path = address.strip_prefix("formae/").unwrap_or(address);
+    formwork_forma::package::file(path).map(|_| format!("@{FORMAE}/{path}"))
+}
+
 fn stem(file: &Path) -> Option<&str> {
     file.file_stem()?.to_str()
 }
@@ -257,6 +261,13 @@ fn stem(file: &Path) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_module_of_formae_is_found_without_its_package() {
+        assert_eq!(in_formae("formae.pkl").as_deref(), Some("@formae/formae.pkl"));
+        assert_eq!(in_formae("formae/ext/paths.pkl").as_deref(), Some("@formae/ext/paths.pkl"));
+        assert_eq!(in_formae("queue.pkl"), None);
+    }
 
     #[test]
     fn a_providers_name_stands_for_its_package() {

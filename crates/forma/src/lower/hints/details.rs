@@ -1,6 +1,6 @@
 //! The hints that need only an error's detail and its line, and so also serve a module that cannot be loaded.
 
-use super::{code_at, conversions, hinted, misspelt, own_place, syntax, top_level};
+use super::{code_at, conversions, hinted, misspelt, own_place, split_line, syntax, top_level};
 use pkl_core::{Detail, DetailedError, ErrorCode, MemberKind, SourcePlace};
 
 /// Terraform's functions, and the code that does the same.
@@ -57,8 +57,12 @@ pub(in crate::lower) fn by_detail(error: &DetailedError) -> Option<DetailedError
             "map" => return Some(hinted(error, "write the type as `Mapping<String, String>`")),
             _ => {}
         }
-        let (_, meant) = TYPES.iter().find(|(known, _)| *known == &**name)?;
-        return Some(misspelt(error, meant));
+        if let Some((_, meant)) = TYPES.iter().find(|(known, _)| *known == &**name) {
+            return Some(misspelt(error, meant));
+        }
+        let is_bare_class = split_line(place).0.ends_with("new ") && code_at(place) == **name;
+        let hint = format!("a plugin's class is named with its module: see `formwork types {name}`");
+        return is_bare_class.then(|| hinted(error, &hint));
     }
     let hint = if error.code == ErrorCode::Syntax {
         syntax::hint(error.detail(), place)?
@@ -83,6 +87,9 @@ fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
         }
         Detail::UnknownMember { name, owner: None, .. } if kind == ErrorCode::UnknownMethod => {
             format!("write `{}`", FUNCTIONS.iter().find(|(known, _)| *known == &**name)?.1)
+        }
+        Detail::UnknownMember { owner: None, .. } if split_line(place).1.starts_with("count.index") => {
+            "use the index of a loop: `for (index, item in items) { … }`".to_owned()
         }
         Detail::UnknownMember { name, owner: None, .. } => unknown_name(name)?,
         Detail::UnknownMember { name, owner: Some(owner), similar }
@@ -121,7 +128,7 @@ fn hint(error: &DetailedError, place: &SourcePlace) -> Option<String> {
                 .to_owned()
         }
         Detail::UnknownImport { name } => import(name).unwrap_or_else(|| {
-            format!("import it at the top of the file, as in `import \"@PLUGIN/{name}.pkl\"`")
+            format!("import it at the top of the file; for a plugin's module, see `formwork types {name}`")
         }),
         Detail::UnknownDependency { name } if &**name == "modules" => {
             "add the Terraform module with `formwork module add SOURCE`".to_owned()

@@ -4,7 +4,7 @@
 //! reads one of those gets a constant in place of the resource's value, so they are never suggested.
 
 use super::scopes::{Holder, Kind, Reach};
-use super::{code_at, hinted, misspelt, noted, suggesting};
+use super::{code_at, hinted, misspelt, noted, split_line, suggesting};
 use crate::lower::Walk;
 use crate::lower::classes::Meaning;
 use formwork_core_model::Suggest;
@@ -135,7 +135,13 @@ impl Walk<'_, '_, '_> {
             if self.has_variable(name) {
                 return Some(hinted(error, &format!("for the input variable, write `properties.{name}`")));
             }
-            if self.session.source_at(&place.uri)?.contains(&format!("label = \"{name}\"")) {
+            let source = self.session.source_at(&place.uri)?;
+            let is_label = |label: &str| source.contains(&format!("label = \"{label}\""));
+            if let Some(label) = label_after_type(name, place).filter(|label| is_label(label)) {
+                let hint = format!("write `{label}.res.PROPERTY`, where `{label}` is the resource's `local`");
+                return Some(hinted(error, &hint));
+            }
+            if is_label(name) {
                 let hint = format!(
                     "a label is not a name: declare it as `local {name} = new …`, and list `{name}` in `forma {{ }}`"
                 );
@@ -299,6 +305,12 @@ impl Walk<'_, '_, '_> {
         names.sort_by_key(|name| inherited.contains(name));
         names
     }
+}
+
+/// The label in what looks like one of Terraform's references: `p` in `random_pet.p.id`.
+fn label_after_type<'p>(name: &str, place: &'p SourcePlace) -> Option<&'p str> {
+    let (label, _) = split_line(place).1.strip_prefix(name)?.strip_prefix('.')?.split_once('.')?;
+    (name.contains('_') && label != "res" && super::is_path(label)).then_some(label)
 }
 
 pub(super) fn contains(names: &[Arc<str>], name: &str) -> bool {

@@ -27,6 +27,9 @@ pub(super) fn hint(detail: Option<&Detail>, place: &SourcePlace) -> Option<Strin
         _ if matches!(detail, Some(Detail::DuplicateMember { name }) if is_block(rest, name)) => {
             "write the block once; if it is a list, give it several items: `name { new { … }; new { … } }`"
         }
+        _ if before.ends_with("path.") && rest.starts_with("module") => {
+            "for the project's directory, write `paths.directoryOf(read(\"PklProject\"))`"
+        }
         _ if rest.starts_with("local.") => "write the name alone, without `local.`",
         _ if rest.starts_with("<<") => "a string of several lines is written between two lines with `\"\"\"`",
         _ if expected == Some("else") && rest.starts_with('{') => {
