@@ -20,7 +20,8 @@ const FOLDERS: &[(&str, &[&str])] = &[
 ];
 
 /// The modules that connect the folders and may use all of them. Any other module may use none.
-const CONNECTORS: &[&str] = &["lib", "control", "conventions", "finish", "gate", "instance", "services"];
+const CONNECTORS: &[&str] =
+    &["lib", "control", "conventions", "finish", "gate", "instance", "selection", "services"];
 
 /// A source file without its comments.
 struct Source {

@@ -51,8 +51,20 @@ pub(super) fn is_listed(wanted: &str) -> bool {
     wanted == "formae#Resource" || wanted.starts_with("formae.Resource | formae.Resolvable | formae.Stack")
 }
 
+/// Whether the type that was not met is that of a mapping's keys.
+fn is_key_type(error: &DetailedError) -> bool {
+    error.trace.first().is_some_and(|frame| {
+        let before = split_line(&frame.place).0.trim_end();
+        before.ends_with("Mapping<") || before.ends_with("Map<")
+    })
+}
+
 /// The hint for a value of the class `given`, where the type `wanted` is declared.
 pub(super) fn mismatch(error: &DetailedError, wanted: &str, given: &str) -> Option<String> {
+    // Pkl points at the whole mapping, so converting the code at that place would not help.
+    if is_key_type(error) {
+        return Some("a key of this mapping has the wrong type".to_owned());
+    }
     let classes: Vec<&str> = alternatives(wanted).into_iter().map(simple_name).collect();
     let code = value_place(error).map(code_at).unwrap_or_default();
     let takes = |class: &str| classes.contains(&class);
