@@ -60,10 +60,11 @@ fn the_editor_and_an_assistant_get_the_hints_of_the_command_line() {
         let shown = editor.checked(&main);
         let answer = client.call("validate", &json!({}), &Value::Null);
 
-        // The editor names files by their whole paths, and repeats an error of another file after a lead-in.
+        // The editor names files by their whole paths or from its own directory, and repeats an error of another file after a lead-in.
         let folder = format!("{}/", home.path().join("p").display());
         let messages = shown.iter().filter_map(|found| found["message"].as_str());
-        let messages: Vec<String> = messages.map(|message| message.replace(&folder, "")).collect();
+        let messages: Vec<String> =
+            messages.map(|message| message.replace(&folder, "").replace("at: p/", "at: ")).collect();
         let expected = &case.steps[0].1;
         let mut problems =
             ["errors", "warnings"].into_iter().filter_map(|kind| answer[kind].as_array()).flatten();

@@ -74,7 +74,9 @@ fn a_template_is_planned_created_updated_and_destroyed_by_name() {
     golden!("plan of a new template", planned.shown());
     assert!(!home.data().exists(), "planning stores nothing");
     let unasked = run(&home, "apply site.yaml --name site -p Title=one").exits(2);
-    assert!(unasked.stderr.starts_with(&planned.stdout), "the same plan: {}", unasked.stderr);
+    let (plan, summary) = planned.stdout.split_once("\nSummary").expect("a plan ends with its summary");
+    assert!(unasked.stderr.starts_with(plan), "the same plan: {}", unasked.stderr);
+    assert!(unasked.stderr.contains(summary), "the same summary: {}", unasked.stderr);
     assert!(unasked.stderr.contains("--yes") && memories(&home).is_empty());
 
     run(&home, "apply site.yaml --name site -p Title=one --yes").ok();

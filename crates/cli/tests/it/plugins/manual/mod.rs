@@ -119,7 +119,7 @@ fn shell_for(page: &Page, site: &Site<'_>) -> Option<Command> {
                 let mirror = or_skip(Terraform::locate())?.mirror();
                 let mut add = site.home.command(&["provider", "add", provider, "--mirror"]);
                 close_environment(&mut add, home).arg(mirror);
-                finish_within(add.spawn().expect("it starts"), PATIENCE).ok();
+                finish_within(add.spawn().expect("it starts"), PATIENCE * 4).ok();
             }
         }
     }
@@ -203,7 +203,22 @@ fn every_command_of_the_readme_the_tutorials_and_the_examples_works() {
 fn the_aws_tutorials_work_against_the_emulator() {
     let pages: Vec<PathBuf> = walkthroughs().into_iter().filter(|file| needs_emulator(file)).collect();
     assert!(!pages.is_empty());
-    assert_none(pages.iter().filter_map(|file| run_alone(file, None)));
+    let mut failures = Vec::new();
+    let mut previous: Option<Home> = None;
+    for file in &pages {
+        let home = Home::called("formwork");
+        // Installing the provider takes a minute of processor time, so each home hands it on to the next.
+        if let Some(installed) = previous.as_ref().map(|home| home.data().join("plugins"))
+            && installed.exists()
+        {
+            fs::create_dir_all(home.data()).expect("created");
+            fs::rename(installed, home.data().join("plugins")).expect("moved");
+        }
+        let site = Site { home: &home, directory: home.path(), handler: HANDLER, postgres: None };
+        failures.extend(run_page(file, &site));
+        previous = Some(home);
+    }
+    assert_none(failures.into_iter());
 }
 
 #[test]

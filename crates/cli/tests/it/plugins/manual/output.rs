@@ -9,12 +9,15 @@ use std::sync::LazyLock;
 
 static DIFFERS_BETWEEN_RUNS: LazyLock<Regex> = LazyLock::new(|| {
     let time = r"\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?Z?)?";
-    let duration = r"\b(\d+m ?)?\d+(\.\d+)? ?(ms|s)\b";
     let id = r"\b[a-z]+_[0-9A-Za-z]{16,}\b";
     let hash = r"\b[0-9a-f]{8,}\b";
     let address = r"127\.0\.0\.1:\d+";
-    Regex::new(&[time, duration, id, hash, address].join("|")).expect("the patterns are valid")
+    Regex::new(&[time, id, hash, address].join("|")).expect("the patterns are valid")
 });
+
+/// A step's line has its duration only if the step was slow, so durations are removed and not masked.
+static DURATION: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"\b(\d+m ?)?\d+(\.\d+)? ?(ms|s)\b").expect("the pattern is valid"));
 
 /// The first shown line that its step did not print. `printed` is the output of the whole script.
 pub(super) fn first_missing<'a>(shown: &'a ShownOutput, printed: &str) -> Option<&'a str> {
@@ -32,7 +35,8 @@ pub(super) fn first_missing<'a>(shown: &'a ShownOutput, printed: &str) -> Option
 }
 
 fn normalise(line: &str) -> String {
-    DIFFERS_BETWEEN_RUNS.replace_all(line, "#").split_whitespace().collect::<Vec<_>>().join(" ")
+    let masked = DIFFERS_BETWEEN_RUNS.replace_all(line, "#");
+    DURATION.replace_all(&masked, "").split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]
@@ -43,6 +47,7 @@ fn shown_lines_are_printed_in_order_by_their_own_step() {
         first_missing(&shown, printed).map(str::to_owned)
     };
     assert_eq!(missing(&["+ create page (…)", "…", "", "done in 0.1s"]), None);
+    assert_eq!(missing(&["noise  0.3s"]), None);
     assert_eq!(missing(&["done in 0.1s", "noise"]).as_deref(), Some("noise"));
     assert_eq!(missing(&["+ create page"]).as_deref(), Some("+ create page"));
     assert_eq!(missing(&["No changes"]).as_deref(), Some("No changes"));
