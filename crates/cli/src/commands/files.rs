@@ -87,7 +87,7 @@ pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Res
 fn open_regular_file(path: &Path) -> Result<File, CommandError> {
     let unread = |source| CommandError::Read { path: path.to_owned(), source };
     if !std::fs::metadata(path).map_err(unread)?.is_file() {
-        return Err(CommandError::NoFile { path: path.to_owned() });
+        return Err(CommandError::NoFile { path: path.to_owned(), stdin_flag: Some("--path") });
     }
     File::open(path).map_err(unread)
 }

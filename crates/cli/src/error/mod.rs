@@ -62,9 +62,9 @@ pub(crate) enum CommandError {
     /// A file can't be written.
     #[error("cannot write `{}`", path.display())]
     Write { path: PathBuf, source: io::Error },
-    /// A path that must be read in full is not a regular file.
+    /// A path that must be read in full is not a regular file. `stdin_flag` is the flag that reads a pipe, if any.
     #[error("`{}` is not a regular file", path.display())]
-    NoFile { path: PathBuf },
+    NoFile { path: PathBuf, stdin_flag: Option<&'static str> },
     /// A file would be overwritten. `flag` is the command's flag that allows it.
     #[error("`{}` already exists", path.display())]
     Exists { path: PathBuf, flag: &'static str },
@@ -237,7 +237,9 @@ impl CommandError {
             Self::UnknownCode { near: None, .. } => {
                 Some("to list all codes, run `formwork explain`".to_owned())
             }
-            Self::NoFile { .. } => Some("to read from a pipe, pass `--path -`".to_owned()),
+            Self::NoFile { stdin_flag: Some(flag), .. } => {
+                Some(format!("to read from a pipe, pass `{flag} -`"))
+            }
             #[cfg(feature = "kubernetes")]
             Self::Edited(_) => Some("move them away, or pass `--yes` to overwrite them".to_owned()),
             Self::Exists { flag, .. } => Some(format!("to overwrite it, pass `{flag}`")),

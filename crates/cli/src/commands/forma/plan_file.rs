@@ -31,7 +31,7 @@ pub(super) fn read(path: &Path) -> Result<String, CommandError> {
     let unread = |source| CommandError::Read { path: path.to_owned(), source };
     // A pipe may never end, and even opening it may block forever.
     if !fs::metadata(path).map_err(unread)?.is_file() {
-        return Err(CommandError::NoFile { path: path.to_owned() });
+        return Err(CommandError::NoFile { path: path.to_owned(), stdin_flag: None });
     }
     Ok(read_text(path, LIMIT)?)
 }
@@ -39,6 +39,14 @@ pub(super) fn read(path: &Path) -> Result<String, CommandError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_plan_that_is_no_file_gets_no_hint_for_another_command() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let error = read(directory.path()).expect_err("not a file");
+        assert!(matches!(error, CommandError::NoFile { .. }), "{error}");
+        assert_eq!(error.hint(), None);
+    }
 
     #[test]
     fn a_plan_that_could_not_be_applied_is_not_saved() {

@@ -37,7 +37,9 @@ impl Generated {
         match self.path.symlink_metadata() {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Found::Nothing),
             Err(source) => return Err(CommandError::Read { path: self.path.clone(), source }),
-            Ok(found) if !found.is_file() => return Err(CommandError::NoFile { path: self.path.clone() }),
+            Ok(found) if !found.is_file() => {
+                return Err(CommandError::NoFile { path: self.path.clone(), stdin_flag: None });
+            }
             Ok(_) => {}
         }
         let Some((first, body)) = parts(&self.path) else { return Ok(Found::Foreign) };

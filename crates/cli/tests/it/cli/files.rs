@@ -55,6 +55,7 @@ fn a_pipe_is_not_waited_for_and_a_file_is_not_overwritten_unasked() {
     for path in ["pipe", "."] {
         let refused = home.run(&["upload-file", "--path", path]).exits(1);
         assert!(refused.stderr.contains(&format!("`{path}` is not a regular file")), "{}", refused.stderr);
+        assert!(refused.stderr.contains("pass `--path -`"), "{}", refused.stderr);
     }
     home.write("small.bin", "new");
     let file = home.json(&["upload-file", "--path", "small.bin"]);
