@@ -52,11 +52,11 @@ fn has_longest(name: &str) -> bool {
 /// `timestamp(3) with time zone`.
 fn parts(text: &str) -> (String, Vec<i64>) {
     let whole = || (text.to_owned(), Vec::new());
-    let (Some(open), Some(close)) = (text.find('('), text.find(')')) else { return whole() };
-    let numbers: Option<Vec<i64>> =
-        text[open + 1..close].split(',').map(|number| number.trim().parse().ok()).collect();
+    let Some((before, rest)) = text.split_once('(') else { return whole() };
+    let Some((limits, after)) = rest.split_once(')') else { return whole() };
+    let numbers: Option<Vec<i64>> = limits.split(',').map(|number| number.trim().parse().ok()).collect();
     match numbers {
-        Some(numbers) => (format!("{}{}", &text[..open], &text[close + 1..]), numbers),
+        Some(numbers) => (format!("{before}{after}"), numbers),
         None => whole(),
     }
 }
@@ -79,6 +79,13 @@ mod tests {
             ("timestamp(3) with time zone", "timestamp with time zone"),
         ] {
             assert!(is_widening(from, to), "{from} to {to}");
+        }
+    }
+
+    #[test]
+    fn a_quoted_name_may_have_parentheses_in_any_order() {
+        for name in [r#""a)b(c""#, r#"")(""#, r#""a)b"(3)"#] {
+            assert!(!is_widening(name, "text") && !is_widening("text", name), "{name}");
         }
     }
 
