@@ -12,12 +12,15 @@ use std::time::Duration;
 pub use formwork_control::PausedWork;
 
 /// Each kind of paused work, with its name for one and for several.
-const KINDS: [(&str, &str, &str); 7] = [
+const KINDS: [(&str, &str, &str); 10] = [
     (PausedWork::STACK_POLICY, "stack with policies", "stacks with policies"),
     ("trigger", "schedule", "schedules"),
     ("trigger_firing", "trigger firing", "trigger firings"),
     ("orchestration_run", "orchestration run", "orchestration runs"),
     ("eval_run", "eval run", "eval runs"),
+    ("task", "task", "tasks"),
+    ("document", "document ingestion", "document ingestions"),
+    ("webhook", "audit feed", "audit feeds"),
     ("webhook_delivery", "webhook delivery", "webhook deliveries"),
     ("approval", "approval", "approvals"),
 ];
@@ -92,4 +95,20 @@ pub fn count_of_agent(settings: &Settings) -> BoxFuture<'_, Option<usize>> {
         let count = body["paused"].as_array()?.iter().filter(|work| work["paused_by"] == "restore").count();
         (count > 0).then_some(count)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{PausedWork, summary};
+
+    #[test]
+    fn tasks_ingestions_and_audit_feeds_are_counted() {
+        let paused = ["task", "webhook", "task", "document", "trigger"].map(|kind| PausedWork {
+            kind: kind.to_owned(),
+            id: String::new(),
+            project_id: None,
+            details: serde_json::Map::new(),
+        });
+        assert_eq!(summary(&paused), "1 schedule, 2 tasks, 1 document ingestion, 1 audit feed");
+    }
 }
