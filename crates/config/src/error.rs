@@ -200,7 +200,8 @@ impl ConfigError {
                     .to_owned(),
             ),
             Self::UnknownPluginKey { nearest: None, .. } => {
-                Some("a plugin has `enabled`, `environment`, `rateLimit`, `discoveryFilters`, `resourceTypesToDiscover` and `labelConfig`".to_owned())
+                let [others @ .., last] = crate::plugins::KEYS;
+                Some(format!("a plugin has `{}` and `{last}`", others.join("`, `")))
             }
             Self::UnknownPluginKey { nearest: Some(nearest), .. }
             | Self::UnknownProfileKey { nearest: Some(nearest), .. } => {

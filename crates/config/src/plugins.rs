@@ -18,7 +18,7 @@ use std::time::Duration;
 const USUAL: [&str; 4] = ["PATH", "HOME", "TMPDIR", "LANG"];
 
 /// The settings of a plugin, as the file spells them.
-const KEYS: [&str; 11] = [
+pub(crate) const KEYS: [&str; 11] = [
     "enabled",
     "environment",
     "rateLimit",
@@ -277,6 +277,15 @@ mod tests {
         assert_eq!(passed("*").expect("valid"), "CLOUD_TOKEN HOME PATH");
         assert_eq!(passed("JWT_*").expect("valid"), "");
         assert!(passed("FORMWORK_*").is_err() && passed("*_TOKEN").is_err());
+    }
+
+    #[test]
+    fn the_hint_for_an_unknown_key_lists_every_key() {
+        let error = settings(r#"{"cloud": {"zzzzzz": 1}}"#).expect_err("not valid");
+        let hint = error.hint().expect("a hint");
+        for key in KEYS {
+            assert!(hint.contains(&format!("`{key}`")), "{key}: {hint}");
+        }
     }
 
     #[test]
