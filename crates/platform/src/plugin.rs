@@ -229,11 +229,11 @@ impl Platform {
 fn failure(operation: Operation, failed: Failed) -> Result<ProgressResult, PluginError> {
     let (code, refusal) = match failed {
         Failed::NotFound(refusal) => (OperationErrorCode::NotFound, refusal),
-        // A taken key is an invalid request too: the protocol's ALREADY_EXISTS would say that an
-        // earlier attempt may have made the object, and here the token has ruled that out.
         Failed::Refused(refusal) if refusal.code == WireCode::SecretNotDecryptable => {
             (OperationErrorCode::InternalFailure, refusal)
         }
+        // A taken key is an invalid request too: the protocol's ALREADY_EXISTS would say that an
+        // earlier attempt may have made the object, and here the token has ruled that out.
         Failed::Refused(refusal) => (OperationErrorCode::InvalidRequest, refusal),
         other => return Err(unexpected(other)),
     };
