@@ -162,7 +162,7 @@ impl Arriving {
     }
 }
 
-/// Sends requests, but only to public addresses and to those on the operator's allow list.
+/// Sends requests. Unless one is `trusted`, it may reach only public addresses and those on the operator's allow list.
 #[derive(Clone)]
 pub struct Egress {
     client: Client,
