@@ -21,6 +21,8 @@ use std::time::Instant;
 
 /// The widest column of names; a longer name pushes its own value to the right.
 const NAME_WIDTH: usize = 28;
+/// Follows the name of a string of JSON whose content stays the same.
+const WHITE_SPACE_NOTE: &str = "(same JSON, only white space differs)";
 
 /// The role of a line in a diff, which determines its colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,6 +105,15 @@ pub(super) fn changed(entry: Entry<'_>, (indent, width): (usize, usize), extent:
 
 fn padded(name: &str, width: usize) -> String {
     format!("{name}{}  ", " ".repeat(width.saturating_sub(columns(name))))
+}
+
+/// Whether two strings are the same JSON, apart from the white space between its tokens.
+fn differs_only_in_white_space(old: &Value, new: &Value) -> bool {
+    let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
+    let [was, is] = [old, new].map(|text| text.bytes().filter(|byte| !byte.is_ascii_whitespace()));
+    // White space inside a JSON string is content, so the values must be equal too.
+    let parsed = |text: &str| serde_json::from_str::<Value>(text).ok();
+    was.eq(is) && parsed(old).is_some_and(|value| Some(value) == parsed(new))
 }
 
 /// Runs of equal and of differing items, as ranges of the old and the new list.
@@ -193,6 +204,8 @@ impl Lines {
         let secret = serde_json::json!({ PropertyChange::SECRET: null });
         // The old value may have the same secret in it, not yet marked as one.
         let before = before.map(|old| if after.is_some_and(holds_secret) { &secret } else { old });
+        let is_respaced = before.zip(after).is_some_and(|(old, new)| differs_only_in_white_space(old, new));
+        let heading = if is_respaced { format!("{lead}{WHITE_SPACE_NOTE}") } else { name.to_owned() };
         match (before, after) {
             (_, Some(new)) if is_secret(new) => {
                 return self.push(Tone::Plain, indent, &format!("{lead}(secret)"));
@@ -201,7 +214,7 @@ impl Lines {
                 return self.push(Tone::Plain, indent, &format!("{lead}(unchanged, sent again)"));
             }
             (Some(old), Some(new)) if self.is_nested(old, new) => {
-                self.push(Tone::Plain, indent, name);
+                self.push(Tone::Plain, indent, &heading);
                 return self.nested(old, new, unordered, indent + 2);
             }
             _ => {}
@@ -209,12 +222,13 @@ impl Lines {
         let room = WIDTH.saturating_sub(indent + columns(&lead));
         let side = |value: Option<&Value>| value.map_or(Some("(not set)".to_owned()), |it| fitting(it, room));
         if let (Some(old), Some(new)) = (side(before), side(after))
+            && !is_respaced
             && columns(&old) + columns(&new) + 3 <= room
         {
             let note = lookalikes(&old, &new).unwrap_or_default();
             return self.push(Tone::Plain, indent, &format!("{lead}{old} → {new}   {note}"));
         }
-        self.push(Tone::Plain, indent, name);
+        self.push(Tone::Plain, indent, &heading);
         let room = WIDTH.saturating_sub(indent + 4);
         let [old, new] =
             [before, after].map(|value| value.map(|it| block("", it, room, self.extent)).unwrap_or_default());

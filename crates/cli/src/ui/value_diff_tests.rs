@@ -90,6 +90,20 @@ fn long_values_show_each_difference_and_count_the_rest() {
 }
 
 #[test]
+fn json_that_differs_only_in_white_space_says_so() {
+    for text in ["a b".to_owned(), "a b".repeat(40)] {
+        let compact = json!(format!(r#"{{"arn":"{text}","count":5}}"#));
+        let spaced = |text: &str, count: u8| json!(format!(r#"{{"arn": "{text}", "count": {count}}}"#));
+        let said = diff(&spaced(&text, 5), &compact);
+        assert_eq!(said.lines().next(), Some("p  (same JSON, only white space differs)"), "{said}");
+        for other in [spaced(&text, 6), spaced(&text.replace(' ', ""), 5)] {
+            assert!(!diff(&other, &compact).contains(WHITE_SPACE_NOTE), "{other}");
+        }
+    }
+    assert!(!diff(&json!("{a b}"), &json!("{ab}")).contains(WHITE_SPACE_NOTE));
+}
+
+#[test]
 fn too_many_differences_are_counted_and_still_tell_values_apart() {
     let numbered = |word: &str, last: &str| {
         let line = |at: usize| if at.is_multiple_of(2) { format!("{word} {at}") } else { at.to_string() };
