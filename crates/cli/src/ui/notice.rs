@@ -11,7 +11,7 @@ pub(crate) fn print(notice: Notice<'_>) {
     let line = match notice {
         Notice::Warnings { diagnostics, map } => return error::print_diagnostics(diagnostics, map),
         Notice::Recovering(operation) => format!("recovering operation {operation}, which was interrupted"),
-        Notice::Waiting(line) => line.to_owned(),
+        Notice::Waiting(line) => hint::with_profile(line),
         Notice::Recovered(operation) => format!("recovered operation {operation}"),
         Notice::RecoveredAsFailed { operation, reason } => {
             format!("recovered operation {operation}, which did not complete: {}", text::lines(reason))

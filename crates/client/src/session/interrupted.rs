@@ -327,7 +327,7 @@ impl Resumer {
             if let Ok(finished) = tokio::time::timeout(WAIT_REPORT_INTERVAL, handle.finished()).await {
                 break finished;
             }
-            for line in reporter.new_lines(&handle.waiting(), SystemClock.now()) {
+            for line in reporter.new_lines(handle.id().as_str(), &handle.waiting(), SystemClock.now()) {
                 self.context.notify(Notice::Waiting(&line));
             }
         };

@@ -8,14 +8,16 @@ use std::collections::BTreeSet;
 
 /// Shorter waits are not reported.
 const MIN_WAIT_MILLIS: u64 = 1_500;
+/// Longer waits are reported with the command that ends them.
+const LONG_WAIT_MILLIS: u64 = 60_000;
 
 /// The waits that have been reported, by step, rollback flag and deadline.
 #[derive(Debug, Default)]
 pub(super) struct WaitReporter(BTreeSet<(StepId, bool, Timestamp)>);
 
 impl WaitReporter {
-    /// Returns a line for each long wait that has not been reported yet.
-    pub(super) fn new_lines(&mut self, waiting: &[Waiting], now: Timestamp) -> Vec<String> {
+    /// Returns a line for each long wait of the operation with this id that has not been reported yet.
+    pub(super) fn new_lines(&mut self, operation: &str, waiting: &[Waiting], now: Timestamp) -> Vec<String> {
         let long = waiting.iter().filter_map(|step| {
             let (until, for_what) = awaited(step.on)?;
             let left = until.since(now);
@@ -26,7 +28,14 @@ impl WaitReporter {
             let what = if step.undo { "rollback" } else { step.action.name() };
             let subject = clean(&format!("{what} {} {}", step.type_name, step.label));
             let seconds = left.div_ceil(1_000);
-            format!("… {subject}: waiting until {}, {seconds} s at most, {for_what}", Time(until))
+            let line = format!("… {subject}: waiting until {}, {seconds} s at most, {for_what}", Time(until));
+            if left <= LONG_WAIT_MILLIS {
+                return line;
+            }
+            format!(
+                "{line}; to stop waiting, run `formwork cancel {operation} --force` in another terminal \
+                 (the call may still take effect)"
+            )
         })
         .collect()
     }
@@ -69,12 +78,19 @@ mod tests {
         let doubt = waiting(1, WaitsFor::Resolution(Timestamp(60_000)));
         let all = [doubt, waiting(2, WaitsFor::Read), waiting(3, WaitsFor::Retry(Timestamp(1_000)))];
         assert_eq!(
-            awaited.new_lines(&all, Timestamp(400)),
+            awaited.new_lines("op_1", &all, Timestamp(400)),
             ["… update FAKE::Storage::Bucket One␊: waiting until 1970-01-01T00:01:00.000Z, 60 s at most, \
                  for the interrupted call to expire before checking whether it took effect"]
         );
-        assert_eq!(awaited.new_lines(&all, Timestamp(500)), Vec::<String>::new());
+        assert_eq!(awaited.new_lines("op_1", &all, Timestamp(500)), Vec::<String>::new());
         let later = [waiting(3, WaitsFor::Provider(Timestamp(9_000)))];
-        assert_eq!(awaited.new_lines(&later, Timestamp(500)).len(), 1);
+        assert_eq!(awaited.new_lines("op_1", &later, Timestamp(500)).len(), 1);
+    }
+
+    #[test]
+    fn a_wait_of_more_than_a_minute_names_the_way_out() {
+        let slow = [waiting(1, WaitsFor::Provider(Timestamp(600_000)))];
+        let lines = WaitReporter::default().new_lines("op_1", &slow, Timestamp(0));
+        assert!(lines[0].contains("; to stop waiting, run `formwork cancel op_1 --force` "), "{lines:?}");
     }
 }
