@@ -206,7 +206,7 @@ fn find_masks(value: &Expr, is_secret: bool, path: &mut Path, found: &mut Vec<Pa
         Expr::Plain(data) => find_in_data(data, is_secret, path, found),
         Expr::Array(items) => items.iter().enumerate().for_each(|(at, item)| below(Segment::Index(at), item)),
         Expr::Object(members) => {
-            members.iter().for_each(|(key, child)| below(Segment::Key(key.clone()), child))
+            members.iter().for_each(|(key, child)| below(Segment::Key(key.clone()), child));
         }
     }
 }

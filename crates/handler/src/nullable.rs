@@ -34,10 +34,10 @@ pub(crate) fn spell_out(schema: &mut Json) {
         let keyword = keyword.as_str();
         match value {
             Json::Array(items) if SCHEMA_LIST_KEYWORDS.contains(&keyword) => {
-                items.iter_mut().for_each(spell_out)
+                items.iter_mut().for_each(spell_out);
             }
             Json::Object(named) if SCHEMA_MAP_KEYWORDS.contains(&keyword) => {
-                named.values_mut().for_each(spell_out)
+                named.values_mut().for_each(spell_out);
             }
             Json::Object(_) if SCHEMA_KEYWORDS.contains(&keyword) => spell_out(value),
             _ => {}

@@ -113,7 +113,7 @@ impl Node {
                 all.extend([Self::Type(ty)].into_iter().chain(body.map(Self::Body)));
             }
             Self::Member(..) => {
-                all.extend(self.member(ast).into_iter().flat_map(|member| member_children(ast, member)))
+                all.extend(self.member(ast).into_iter().flat_map(|member| member_children(ast, member)));
             }
             Self::Expr(id) => all.extend(expression_children(ast, ast[id].kind)),
             Self::Type(id) => all.extend(type_children(ast, ast[id].kind)),

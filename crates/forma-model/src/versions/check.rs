@@ -56,7 +56,7 @@ pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<
             }
             Ok(None) => {}
             Err(error) => {
-                found.push(unknown_version_error(forma, target, &error, schemas.adding_command(namespace)))
+                found.push(unknown_version_error(forma, target, &error, schemas.adding_command(namespace)));
             }
         }
     }

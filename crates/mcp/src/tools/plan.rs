@@ -69,7 +69,7 @@ pub(super) async fn make(call: &Call<'_>, arguments: Make) -> Result<Value, Fail
     let shows_command = !may_apply && plan.submission.is_none() && plans::has_work(result);
     let command = if shows_command { plan.command.as_ref() } else { None };
     let head = json!({
-            "plan_id": plan.id,
+        "plan_id": plan.id,
         "counts": plans::counts(result),
         "targets_in_counts": targets(result),
         "stacks": plans::stacks(result),

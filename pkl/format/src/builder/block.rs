@@ -80,10 +80,10 @@ impl Builder<'_> {
         match position {
             GapPosition::AfterHeader if last_comment.is_none() => self.push(Piece::BlankLine),
             GapPosition::AfterHeader => {
-                self.before_member(block, GapPosition::Between, last, may_be_blank, newlines)
+                self.before_member(block, GapPosition::Between, last, may_be_blank, newlines);
             }
             GapPosition::First | GapPosition::Between => {
-                self.before_member(block, position, last, may_be_blank, newlines)
+                self.before_member(block, position, last, may_be_blank, newlines);
             }
             GapPosition::Last | GapPosition::Only => {}
         }
