@@ -7,6 +7,9 @@
 //! one closure for [`Store::domain`]: one transaction that checks the fence, answers a repeated
 //! token with the stored outcome, changes objects and stores the outcome. Nothing here knows of
 //! templates, stacks or plans.
+//!
+//! `catalog` lists the types, and a type's rules look other types up in it, to follow references and to delete
+//! dependants. So `types`, `catalog` and the modules that read or write objects for them import each other.
 
 mod bag;
 mod catalog;

@@ -5,10 +5,10 @@
 //! `crates/agent-runtime/tests/it/approval.rs` checks.
 
 use crate::Extensions;
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
-use crate::router::App;
 use axum::extract::{FromRequestParts, RawPathParams, Request, State};
 use axum::http::Method;
 use axum::middleware::Next;

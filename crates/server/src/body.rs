@@ -142,6 +142,22 @@ fn read_error(error: &axum::Error, limit: usize) -> ApiFailure {
     ApiFailure::rejected(StatusCode::BAD_REQUEST, "The body could not be read")
 }
 
+/// The members of a body that may have these fields and must have some.
+pub(crate) fn fields(
+    body: Json,
+    known: &[&str],
+    required: &[&str],
+) -> Result<serde_json::Map<String, Json>, ApiFailure> {
+    let Json::Object(members) = body else {
+        return Err(ApiFailure::validation("The request body must be a JSON object"));
+    };
+    let unknown: Vec<&str> =
+        members.keys().map(String::as_str).filter(|name| !known.contains(name)).collect();
+    let lacks = |name: &&str| members.get(*name).is_none_or(Json::is_null);
+    let missing: Vec<&str> = required.iter().copied().filter(lacks).collect();
+    ApiFailure::of_fields(&unknown, &missing).map_or(Ok(members), Err)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 //! The outer middleware: gives each request an id and a tracing span, adds security headers, and catches panics.
 
 use crate::failure::ApiFailure;
+use crate::request_context::{CURRENT, RequestContext};
 use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::middleware::Next;
@@ -15,38 +16,6 @@ use tracing::Instrument;
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// The header of W3C trace context.
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
-
-tokio::task_local! {
-    static CURRENT: RequestContext;
-}
-
-/// The request that a task answers.
-#[derive(Clone, Debug, Default)]
-struct RequestContext {
-    id: String,
-    /// The trace context, as it is passed on.
-    traceparent: String,
-}
-
-fn current() -> RequestContext {
-    CURRENT.try_with(Clone::clone).unwrap_or_default()
-}
-
-/// The id of the request that this task answers.
-pub(crate) fn request_id() -> String {
-    current().id
-}
-
-/// The trace context of the request that this task answers: the client's, or one of its own.
-pub(crate) fn traceparent() -> Option<String> {
-    Some(current().traceparent).filter(|parent| !parent.is_empty())
-}
-
-/// Wraps a future so that it keeps the current request's context when it is spawned as a task.
-pub(crate) fn carried<F: Future>(part: F) -> impl Future<Output = F::Output> {
-    let part = formwork_control::Requester::current().scope(VersionChoice::current().scope(part));
-    CURRENT.scope(current(), formwork_control::progress::carried(part)).in_current_span()
-}
 
 /// Runs a request within its context. Logs its method, route, ids, status and duration, and never a path's values,
 /// a query, a header or a body.

@@ -1,8 +1,7 @@
-//! The table of all routes.
+//! The description of one route, from which the router and the OpenAPI document are made.
 
-use crate::guard::Pace;
-use crate::router::App;
-use crate::routes;
+use crate::app::App;
+use crate::parameter::Parameter;
 use axum::http::Method;
 use axum::routing::MethodRouter;
 use formwork_core_model::Json;
@@ -40,11 +39,16 @@ pub(crate) struct Endpoint {
     pub(crate) handler: MethodRouter<App>,
 }
 
-const EMERGENCY: Parameter = Parameter {
-    name: formwork_api::EMERGENCY,
-    kind: "string",
-    doc: "The reason for applying the plan without the approval that it needs: one line of up to 500 characters. It needs a person's login and `stacks:EmergencyApply`. A saved plan does not keep it.",
-};
+/// Which concurrency pool and which timeout apply to a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pace {
+    /// It answers soon: bounded in time.
+    Prompt,
+    /// It may wait for an operation: bounded in number, and by the life of its credential.
+    Patient,
+    /// It accepts unauthenticated writes: bounded in time, and in number by a pool of its own.
+    Stranger,
+}
 
 /// The schema of a body.
 pub(crate) enum Body {
@@ -63,101 +67,11 @@ impl Body {
     }
 }
 
-/// A query parameter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Parameter {
-    /// Its name.
-    pub name: &'static str,
-    /// Its JSON Schema type.
-    pub kind: &'static str,
-    /// Its description in the OpenAPI document.
-    pub doc: &'static str,
-}
-
 /// The query parameters that select a page of a list.
 pub(crate) const PAGING: [Parameter; 2] = [
     Parameter { name: "limit", kind: "integer", doc: "How many items: 1 to 100, 50 if not given." },
     Parameter { name: "offset", kind: "integer", doc: "How many items to pass over." },
 ];
-
-/// A route as a list shows it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EndpointInfo {
-    /// The HTTP method.
-    pub method: String,
-    /// The whole path, with its parameters in braces.
-    pub path: String,
-    /// The operation's id (`createFormation`); the command is the same in kebab-case.
-    pub operation_id: String,
-    /// The action that authorises it; `None` where authentication is enough.
-    pub permission: Option<String>,
-    /// Whether it needs no credential.
-    pub open: bool,
-    /// The names of its query parameters.
-    pub query: Vec<&'static str>,
-}
-
-/// All routes, in the order of the OpenAPI document.
-pub fn endpoints() -> Vec<EndpointInfo> {
-    table()
-        .into_iter()
-        .filter(|endpoint| endpoint.documented)
-        .map(|endpoint| EndpointInfo {
-            path: endpoint.full_path(),
-            method: endpoint.method.to_string(),
-            query: endpoint.query.iter().map(|parameter| parameter.name).collect(),
-            operation_id: endpoint.operation_id,
-            open: endpoint.open,
-            permission: endpoint.permission,
-        })
-        .collect()
-}
-
-/// All routes, with their handlers.
-pub(crate) fn table() -> Vec<Endpoint> {
-    let mut all = routes::formations::endpoints();
-    all.extend(routes::drift::endpoints());
-    all.extend(routes::formae::endpoints());
-    all.extend(routes::inventory::endpoints());
-    all.extend(routes::state::endpoints());
-    all.extend(routes::terraform::endpoints());
-    all.extend(routes::lookups::endpoints());
-    all.extend(routes::upkeep::endpoints());
-    all.extend(routes::commands::endpoints());
-    all.extend(routes::history::endpoints());
-    all.extend(routes::reviews::endpoints());
-    all.extend(routes::rules::endpoints());
-    all.extend(routes::overview::endpoints());
-    all.extend(routes::revisions::endpoints());
-    all.extend(routes::purge::endpoints());
-    all.extend(routes::plans::endpoints());
-    all.extend(routes::operations::endpoints());
-    all.extend(routes::projects::endpoints());
-    all.extend(routes::tokens::endpoints());
-    all.extend(routes::users::endpoints());
-    all.extend(routes::logins::endpoints());
-    all.extend(routes::sign_on::endpoints());
-    all.extend(routes::console::endpoints());
-    all.extend(routes::audit::endpoints());
-    all.extend(routes::prices::endpoints());
-    all.extend(routes::orchestrations::endpoints());
-    all.extend(routes::files::endpoints());
-    all.extend(routes::resources::endpoints());
-    all.extend(routes::progress::endpoints());
-    all.extend(routes::system::endpoints());
-    for endpoint in all
-        .iter_mut()
-        .filter(|endpoint| formwork_api::accepts_project_rules(endpoint.method.as_str(), &endpoint.path))
-    {
-        endpoint.query.extend([crate::project_rules::PARAMETER, crate::parallelism::PARAMETER]);
-    }
-    for endpoint in &mut all {
-        if formwork_api::accepts_emergency(endpoint.method.as_str(), &endpoint.path) {
-            endpoint.query.push(EMERGENCY);
-        }
-    }
-    all
-}
 
 impl Endpoint {
     /// A prompt route without query or body.

@@ -1,13 +1,11 @@
-//! The list of a server's extensions, and the checks that let their routes share one router.
+//! Builds the list of a server's extensions, with the checks that let their routes share one router.
 
-use crate::endpoint::{Endpoint, table};
-use crate::extension::{self, Admission, Extension, RouteSpec};
+use crate::endpoint::Endpoint;
+use crate::extension::{Admission, Extension, Extensions, RouteSpec};
+use crate::extension_routes;
+use crate::routes::table::table;
 use axum::http::Method;
 use std::sync::Arc;
-
-/// The extensions of a server, in order. Their routes conflict neither with each other nor with the server's.
-#[derive(Clone, Debug, Default)]
-pub struct Extensions(Vec<Arc<dyn Extension>>);
 
 /// The reason that an extension's route cannot be served.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -69,21 +67,13 @@ impl Extensions {
         Self::new(self.0.into_iter().chain([extension]))
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<dyn Extension>> {
-        self.0.iter()
-    }
-
     /// Returns the server's routes together with the added ones.
     pub(crate) fn table(&self) -> Vec<Endpoint> {
         let mut table = table();
         for (position, extension) in self.0.iter().enumerate() {
-            extension::extend(&mut table, position, extension.routes());
+            extension_routes::extend(&mut table, position, extension.routes());
         }
         table
-    }
-
-    pub(crate) fn at(&self, position: usize) -> Option<&Arc<dyn Extension>> {
-        self.0.get(position)
     }
 }
 
@@ -146,7 +136,7 @@ impl Claim {
     fn replaces(&self, other: &Self) -> bool {
         self.method == other.method
             && self.has_prefix_of(other)
-            && extension::same_path(&self.path, &other.path)
+            && extension_routes::same_path(&self.path, &other.path)
     }
 
     /// Returns whether one router cannot hold both.
@@ -166,7 +156,7 @@ impl Claim {
                 return false;
             }
         }
-        extension::same_path(&self.path, &other.path)
+        extension_routes::same_path(&self.path, &other.path)
     }
 }
 

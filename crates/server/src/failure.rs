@@ -1,7 +1,7 @@
 //! The error type of all routes, and its conversion to an HTTP response with the standard error body.
 
 use crate::status::{status_of_name, status_of_registered};
-use crate::{context, status_of};
+use crate::{request_context, status_of};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
@@ -102,8 +102,8 @@ impl From<ControlError> for ApiFailure {
         } else if std::error::Error::source(&error).is_some() {
             tracing::warn!(error = &error as &dyn std::error::Error, "a request cannot be served now");
         }
-        let details = (!error.diagnostics.is_empty())
-            .then(|| error.diagnostics.iter().map(crate::views::detail).collect::<Vec<_>>());
+        let details =
+            (!error.diagnostics.is_empty()).then(|| error.diagnostics.iter().map(detail).collect::<Vec<_>>());
         let meta = with_details(error.meta, details);
         if let Some(code) = error.registered {
             return Self::of(code, error.message, meta);
@@ -151,7 +151,7 @@ impl ApiFailure {
         let Self { status, mut body, .. } = self;
         if body.code == WireCode::InternalError.as_str() {
             // Internal details are not sent to the client. They are logged under this id.
-            let id = context::request_id();
+            let id = request_context::request_id();
             tracing::error!(message = body.message, meta = ?body.meta, "internal error");
             "Internal error. The server's log has it under the request id.".clone_into(&mut body.message);
             body.meta = Some(json!({ "request_id": id }));
@@ -185,4 +185,9 @@ impl IntoResponse for ApiFailure {
         }
         response
     }
+}
+
+/// Converts a diagnostic to its form in a response.
+pub(crate) fn detail(diagnostic: &formwork_core_model::Diagnostic) -> Detail {
+    Detail::from(&diagnostic.to_released())
 }

@@ -1,23 +1,20 @@
 //! The middleware before every route: authentication, parsing of the query, and limits on concurrency and time.
 
+use crate::app::App;
+use crate::authentication::bearer_or_cookie;
+use crate::caller::Caller;
+use crate::endpoint::Pace;
 use crate::failure::ApiFailure;
 use crate::query::Query;
-use crate::router::App;
+use crate::request_context;
 use crate::watch::Watch;
-use crate::{context, cookies, site};
-use axum::extract::{FromRequestParts, MatchedPath, Request, State};
-use axum::http::header::AUTHORIZATION;
-use axum::http::request::Parts;
-use axum::http::{HeaderMap, Method, StatusCode, Uri};
+use axum::extract::{MatchedPath, Request, State};
+use axum::http::{StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use formwork_control::Principal;
 use formwork_core_model::WireCode;
-use formwork_secret::Secret;
 use std::time::Duration;
-
-/// The most bytes of a bearer token.
-const MAX_TOKEN: usize = 4096;
 
 /// The query parameter of the routes that read in a project.
 const PROJECT_ID: &str = "project_id";
@@ -27,30 +24,6 @@ pub(crate) const KEY_ROTATED: &str = "The instance key was rotated; restart the 
 
 /// The routes that a server with a retired instance key still answers.
 const PROBES: [&str; 3] = ["/health", "/api/v1/health", "/ready"];
-
-/// Which concurrency pool and which timeout apply to a route.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pace {
-    /// It answers soon: bounded in time.
-    Prompt,
-    /// It may wait for an operation: bounded in number, and by the life of its credential.
-    Patient,
-    /// It accepts unauthenticated writes: bounded in time, and in number by a pool of its own.
-    Stranger,
-}
-
-/// Who makes the request.
-#[derive(Clone, Debug)]
-pub(crate) struct Caller(pub(crate) Principal);
-
-impl<S: Sync> FromRequestParts<S> for Caller {
-    type Rejection = ApiFailure;
-
-    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiFailure> {
-        let known = parts.extensions.get::<Self>().cloned();
-        known.ok_or_else(|| ApiFailure::internal("a route without authentication"))
-    }
-}
 
 /// Returns whether a request needs a token: every route does unless it is declared open, and so does every unknown
 /// path below `/api`.
@@ -114,42 +87,6 @@ async fn require_current_key(app: &App) -> Result<(), ApiFailure> {
         return Ok(());
     }
     Err(ApiFailure::rejected(StatusCode::SERVICE_UNAVAILABLE, KEY_ROTATED))
-}
-
-/// The caller of a request. The cookie of a browser counts only without a header `Authorization`.
-pub(crate) async fn bearer_or_cookie(
-    app: &App,
-    method: &Method,
-    headers: &HeaderMap,
-) -> Result<Caller, ApiFailure> {
-    if !headers.contains_key(AUTHORIZATION)
-        && let Ok(site) = site::of(&app.options, headers)
-        && let Some(person) = cookies::person(&app.control, &site, method, headers).await?
-    {
-        return Ok(Caller(Principal { trace: context::traceparent(), ..person }));
-    }
-    caller(app, headers).await
-}
-
-/// Who bears the token of a request.
-///
-/// # Errors
-/// There is none, or not exactly one that is valid.
-pub(crate) async fn caller(app: &App, headers: &HeaderMap) -> Result<Caller, ApiFailure> {
-    let refused = || {
-        let hint = "Send one header `Authorization: Bearer <token>`";
-        ApiFailure::new(WireCode::Unauthorized, "Unauthorized").meta(serde_json::json!({ "hint": hint }))
-    };
-    let mut given = headers.get_all(AUTHORIZATION).iter();
-    let header = given.next().and_then(|value| value.to_str().ok()).ok_or_else(refused)?;
-    let (scheme, token) = header.split_once(' ').ok_or_else(refused)?;
-    let token = token.trim();
-    let is_bearer = scheme.eq_ignore_ascii_case("bearer") && (1..=MAX_TOKEN).contains(&token.len());
-    if !is_bearer || given.next().is_some() {
-        return Err(refused());
-    }
-    let principal = app.control.authentication().authenticate(&Secret::new(token.to_owned())).await?;
-    Ok(Caller(Principal { trace: context::traceparent(), ..principal }))
 }
 
 /// Reads the query of a route, which may have the `known` names or else any, and runs it at its pace.
@@ -235,7 +172,7 @@ where
         if !writes {
             return answer.await;
         }
-        let done = tokio::spawn(context::carried(answer)).await;
+        let done = tokio::spawn(request_context::carried(answer)).await;
         done.unwrap_or_else(|_| ApiFailure::internal("the handler panicked").into_response())
     };
     tokio::time::timeout(within, answered).await.unwrap_or_else(|_| {

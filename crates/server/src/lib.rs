@@ -7,9 +7,15 @@
 //! a use case of [`Control`](formwork_control::Control) and shows the answer.
 //!
 //! `soat` serves the same routes below `/soat`. It only renames a path and reshapes an answer, outside all guards.
+//!
+//! Imports point downwards: `router`, `routes`, the middleware and `endpoint`, `app`, `options`, `failure`. The one cycle
+//! is that a route serves the OpenAPI document, which `openapi` makes from the table of `routes` and `extensions`.
 
+mod app;
 mod approval;
+mod authentication;
 mod body;
+mod caller;
 mod client_report;
 mod context;
 mod cookies;
@@ -17,14 +23,17 @@ mod credential_views;
 mod endpoint;
 mod environment_selection;
 mod extension;
+mod extension_routes;
 mod extensions;
 mod failure;
 mod forwarded;
 mod guard;
+mod listening;
 mod monitor;
 mod openapi;
 mod options;
 mod parallelism;
+mod parameter;
 mod peer;
 mod plan_views;
 mod progress;
@@ -33,6 +42,7 @@ mod protocol_errors;
 mod provider_versions;
 mod query;
 mod refusals;
+mod request_context;
 mod request_options;
 mod router;
 mod routes;
@@ -48,17 +58,19 @@ mod views;
 mod watch;
 
 pub use approval::{WritingRoute, writing_routes};
-pub use endpoint::{EndpointInfo, Parameter, endpoints};
-pub use extension::{Admission, Call, Carried, Extension, File, Inner, Refusal, Reply, RouteSpec, dispatch};
-pub use extensions::{Extensions, RouteError};
+pub use extension::{Admission, Call, Carried, Extension, Extensions, File, Refusal, Reply, RouteSpec};
+pub use extension_routes::{Inner, dispatch};
+pub use extensions::RouteError;
 pub use formwork_forma_model::export::Exporter;
+pub use listening::Listening;
 pub use monitor::{OpenRequest, RequestMonitor};
 pub use openapi::{openapi_document, openapi_document_with};
 pub use options::{ConsoleFiles, SchemaSource, ServerOptions};
+pub use parameter::Parameter;
 pub use router::{local_router, router};
 pub use routes::formae::shown as plan_document;
+pub use routes::table::{EndpointInfo, endpoints};
 pub use serve::{Exposure, ListenError, Listeners, run, serve};
 pub use shutdown::Shutdown;
-pub use site::Listening;
 pub use status::status_of;
 pub use tls::{Tls, TlsError};

@@ -1,6 +1,8 @@
 //! The OpenAPI document, from the table of routes and the schemas of what they take and answer.
 
-use crate::endpoint::{Endpoint, Parameter, table};
+use crate::endpoint::Endpoint;
+use crate::parameter::Parameter;
+use crate::routes::table::table;
 use formwork_api as wire;
 use formwork_core_model::Json;
 use formwork_platform::{RestRoute, UpdateMode, openapi_schemas, rest_routes};
@@ -15,7 +17,7 @@ pub fn openapi_document() -> Json {
 /// The document of a server with these added routes.
 pub fn openapi_document_with(added: &[crate::RouteSpec]) -> Json {
     let mut table = table();
-    crate::extension::extend(&mut table, 0, added);
+    crate::extension_routes::extend(&mut table, 0, added);
     document_of(&table)
 }
 

@@ -1,7 +1,7 @@
 //! Bounds the calls that a request makes to plugins, for all routes that plan or start operations.
 
-use crate::endpoint::Parameter;
 use crate::failure::ApiFailure;
+use crate::parameter::Parameter;
 use crate::query::Query;
 use axum::extract::Request;
 use axum::middleware::Next;

@@ -1,8 +1,8 @@
 //! Where a request comes from.
 
+use crate::app::App;
 use crate::failure::ApiFailure;
 use crate::forwarded;
-use crate::router::App;
 use axum::Router;
 use axum::extract::{FromRequestParts, Request};
 use axum::http::request::Parts;

@@ -5,6 +5,7 @@ use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::restore::RestoreRole;
 use formwork_core_model::{Action, CauseKind, Failure, Hook, Json, Plan, Step, Undo};
+use formwork_forma_model::Lookup;
 use serde::Serialize;
 
 /// The plan of a formation.
@@ -67,7 +68,7 @@ fn with_details(mut refusal: Failure) -> Failure {
         && let Some(found) = meta.shift_remove(control::REFUSAL_DIAGNOSTICS)
     {
         let found: Vec<formwork_core_model::Diagnostic> = serde_json::from_value(found).unwrap_or_default();
-        let details: Vec<wire::Detail> = found.iter().map(views::detail).collect();
+        let details: Vec<wire::Detail> = found.iter().map(crate::failure::detail).collect();
         meta.insert("details".to_owned(), serde_json::json!(details));
     }
     refusal
@@ -81,7 +82,7 @@ pub(crate) fn forma(
     let details = planned.changes.iter().map(AddedMembers::of).collect();
     let mut further = refusing(&planned.refusals);
     further.settings = planned.settings.iter().map(setting).collect();
-    further.lookups = planned.lookups.iter().map(crate::routes::lookups::view).collect();
+    further.lookups = planned.lookups.iter().map(lookup_view).collect();
     further.refresh = planned.refresh.as_ref().map(refresh);
     further.rule_checks = planned.rule_checks.map(rule_checks);
     further.hooks = hooks(&planned.plan);
@@ -276,5 +277,17 @@ fn setting(change: &control::SettingChange) -> wire::SettingChange {
         }
     }
     view.change.place = change.place.as_ref().map(Into::into);
+    view
+}
+
+/// Converts a lookup to its form in a response.
+pub(crate) fn lookup_view(lookup: &Lookup) -> wire::Lookup {
+    let mut view = wire::Lookup::default();
+    lookup.kind.as_str().clone_into(&mut view.kind);
+    view.name.clone_from(&lookup.name);
+    view.target.clone_from(&lookup.target);
+    view.arguments.clone_from(&lookup.arguments);
+    view.values.clone_from(&lookup.values);
+    view.references.clone_from(&lookup.references);
     view
 }

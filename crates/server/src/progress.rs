@@ -2,7 +2,7 @@
 //!
 //! A record is in memory only while its request holds a place among the running ones, so those limit their number.
 
-use crate::guard::Caller;
+use crate::caller::Caller;
 use axum::extract::{MatchedPath, Request};
 use axum::http::HeaderValue;
 use axum::middleware::Next;

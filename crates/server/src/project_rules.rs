@@ -1,11 +1,11 @@
 //! Moves the rules that a request brings from its body to its query, for all routes that plan or start operations.
 
 use crate::body;
-use crate::endpoint::Parameter;
 use crate::failure::ApiFailure;
+use crate::parameter::Parameter;
 
+use crate::app::App;
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::{Request, State};
 use axum::http::header::CONTENT_LENGTH;
 use axum::middleware::Next;

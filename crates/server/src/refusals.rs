@@ -1,6 +1,6 @@
 //! Audits the refusals of reads. Use cases audit refused writes themselves, and leave these in their errors.
 
-use crate::router::App;
+use crate::app::App;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;

@@ -1,33 +1,18 @@
 //! From the table of routes to a router.
 
+use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::progress::RecordedRequests;
 use crate::{ServerOptions, approval, context, guard, monitor, parallelism, peer, project_rules};
 use axum::Router;
 use axum::extract::Request;
-use axum::http::{Method, StatusCode, Uri};
+use axum::http::{StatusCode, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use formwork_control::Control;
 use formwork_core_model::WireCode;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
-
-/// The state that all handlers share. Each semaphore limits one kind of concurrent request.
-#[derive(Clone)]
-pub(crate) struct App {
-    pub(crate) control: Arc<Control>,
-    pub(crate) options: Arc<ServerOptions>,
-    pub(crate) prompt: Arc<Semaphore>,
-    pub(crate) patient: Arc<Semaphore>,
-    pub(crate) strangers: Arc<Semaphore>,
-    pub(crate) streams: Arc<Semaphore>,
-    pub(crate) recorded: RecordedRequests,
-    /// The routes that need no credential.
-    pub(crate) open: Arc<[(Method, String)]>,
-    /// The paths outside `/api` that have a route that requires a token.
-    pub(crate) guarded: Arc<[String]>,
-}
 
 /// The whole API for clients in the same process, which act for the data directory's owner.
 pub fn local_router(control: Arc<Control>, options: ServerOptions) -> Router {

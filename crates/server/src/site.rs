@@ -6,32 +6,7 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
 use formwork_control::PublicUrl;
 use formwork_core_model::WireCode;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-
-/// The TCP address on which a server listens.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Listening {
-    /// The address.
-    pub address: SocketAddr,
-    /// Whether it serves HTTPS.
-    pub is_tls: bool,
-}
-
-impl Listening {
-    fn scheme(self) -> &'static str {
-        if self.is_tls { "https" } else { "http" }
-    }
-
-    /// The URL at which a browser on this machine reaches it.
-    pub(crate) fn local_url(self) -> String {
-        let ip = match self.address.ip() {
-            IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
-            IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),
-            other => other,
-        };
-        format!("{}://{}", self.scheme(), SocketAddr::new(ip, self.address.port()))
-    }
-}
+use std::net::IpAddr;
 
 /// The configured public URL.
 pub(crate) fn public(options: &ServerOptions) -> Option<&PublicUrl> {
@@ -76,6 +51,7 @@ pub(crate) fn not_listening() -> ApiFailure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Listening;
 
     fn listening(address: &str, is_tls: bool) -> Listening {
         Listening { address: address.parse().expect("an address"), is_tls }

@@ -1,7 +1,7 @@
 //! Adds `source_lines` to the errors and warnings about a template: the lines that its sender cannot mask alone.
 
+use crate::app::App;
 use crate::failure::ApiFailure;
-use crate::router::App;
 use formwork_control::MaskedSource;
 use formwork_core_model::Json;
 use serde_json::json;

@@ -3,15 +3,14 @@
 //! The stream is pulled: it reads the next events only once the connection took the last ones, so
 //! a slow client costs no memory.
 
+use crate::app::App;
 use crate::failure::ApiFailure;
-use crate::router::App;
-use crate::routes::operations::is_end;
 use crate::views;
 use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use formwork_api::OperationEnd;
 use formwork_control::{ControlError, Principal};
-use formwork_core_model::OperationId;
+use formwork_core_model::{EventAction, EventStatus, OperationId};
 use serde::Serialize;
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -154,4 +153,9 @@ fn encoded(event: Event, data: &impl Serialize) -> Option<Event> {
         tracing::error!("an event cannot be written");
     }
     encoded.ok()
+}
+
+/// Whether an event says that its operation is over.
+fn is_end(action: EventAction, status: EventStatus) -> bool {
+    action == EventAction::Operation && matches!(status, EventStatus::Succeeded | EventStatus::Failed)
 }

@@ -1,7 +1,7 @@
 //! Converts between the types of `formwork-control` and the API's request and response types (`wire`). Each function
 //! only renames and omits fields.
 
-use crate::failure::ApiFailure;
+use crate::failure::{ApiFailure, detail};
 use formwork_api as wire;
 use formwork_control as control;
 use formwork_core_model::{
@@ -94,10 +94,6 @@ pub(crate) fn update(
 /// The user's decisions on unknown outcomes, by logical id: the object to adopt, if any.
 pub(crate) fn decisions(named: impl IntoIterator<Item = (String, Option<String>)>) -> control::Decisions {
     named.into_iter().map(|(label, adopt)| (label, adopt.map(NativeId::new))).collect()
-}
-
-pub(crate) fn detail(diagnostic: &formwork_core_model::Diagnostic) -> wire::Detail {
-    wire::Detail::from(&diagnostic.to_released())
 }
 
 pub(crate) fn validation(found: &control::Validation) -> wire::Validation {

@@ -2,9 +2,9 @@
 //!
 //! The credential is checked against the store again and again, so a change through any server counts.
 
+use crate::app::App;
+use crate::authentication;
 use crate::failure::ApiFailure;
-use crate::guard;
-use crate::router::App;
 use axum::body::Body;
 use axum::http::{HeaderMap, Method, header};
 use axum::response::{IntoResponse, Response};
@@ -80,7 +80,7 @@ impl Watch {
     /// Fails if the credential has ended or has lost a permission. A fault of the store shows neither.
     async fn check(&self) -> Result<(), ApiFailure> {
         let Watched { app, method, headers, admitted } = &*self.0;
-        let (code, what) = match guard::bearer_or_cookie(app, method, headers).await {
+        let (code, what) = match authentication::bearer_or_cookie(app, method, headers).await {
             Ok(now) if !now.0.retains_rights_of(admitted) => (WireCode::Forbidden, "lost a permission"),
             Err(failure) if failure.is_unauthorized() => (WireCode::Unauthorized, "expired or was revoked"),
             Ok(_) | Err(_) => return Ok(()),

@@ -1,12 +1,13 @@
 //! `/audit`, `/audit/events` and SOAT's `/audit-log`: the decisions on writes.
 
 use super::{RouteResult, json, page};
-use crate::endpoint::{Endpoint, PAGING, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
 use crate::views;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};

@@ -1,10 +1,10 @@
 //! `POST /commands` as `multipart/form-data`, the way formae's clients send it.
 
 use super::{BodyReader, RouteResult, formae, json};
+use crate::app::App;
 use crate::body::{self, RejectedBody};
 use crate::failure::ApiFailure;
 use crate::query::Query;
-use crate::router::App;
 use axum::body::Bytes;
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, header};

@@ -1,12 +1,13 @@
 //! `/commands/…`: list commands, show their progress and cancel them.
 
 use super::{BodyReader, Id, RouteResult, json};
-use crate::endpoint::{Endpoint, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::reference;
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
 use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};

@@ -2,11 +2,11 @@
 
 use super::formae::PROJECT;
 use super::{Id, RouteResult, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
-use crate::guard::Caller;
 use crate::openapi::reference;
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::routing::get;

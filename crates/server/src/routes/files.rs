@@ -1,10 +1,10 @@
 //! The bytes of files: `/files/upload/base64`, `/files/{file_id}/download` and `…/download/base64`.
 
 use super::{BodyReader, Id, RouteResult, detached, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
-use crate::guard::Caller;
 use crate::openapi::reference;
-use crate::router::App;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::IntoResponse;

@@ -3,12 +3,16 @@
 //! A *forma* is a Pkl file that declares stacks, targets and resources. Clients evaluate it and send it as JSON.
 
 use super::{BodyReader, RouteResult, command_form, detached, json, large_answer};
-use crate::endpoint::{Endpoint, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::reference;
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
+use crate::request_options::{
+    ON_FAILURE, REFRESH, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES,
+};
 use crate::{request_options, routes, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
@@ -81,48 +85,6 @@ const SECRETS: Parameter = Parameter {
     name: "secrets",
     kind: "string",
     doc: "Whether a forma in Pkl is to `ask` for each secret (if not given), or to `keep` the one that is there.",
-};
-
-pub(crate) const UNKNOWN_OUTCOMES: Parameter = Parameter {
-    name: "unknown_outcomes",
-    kind: "string",
-    doc: "Decisions about creates whose outcome is unknown, as a JSON object: for each label, the native id of the object to adopt, or null if nothing was created. In an apply, an id for `CALL/ADDRESS` imports that object into a module; a plan file or a review can include only those.",
-};
-
-pub(crate) const SOURCE_PROJECT: Parameter = Parameter {
-    name: "source_project",
-    kind: "string",
-    doc: "The id in the caller's `formwork.json`. A stack that another such project owns is not reconciled or destroyed. The forma's member `SourceFile` may name its file.",
-};
-
-pub(crate) const SOURCE_ENVIRONMENT: Parameter = Parameter {
-    name: "source_environment",
-    kind: "string",
-    doc: "The environment in the caller's `formwork.json`. A stack or formation of another environment is not changed without `take_over`.",
-};
-
-pub(crate) const TAKE_OVER: Parameter = Parameter {
-    name: "take_over",
-    kind: "boolean",
-    doc: "Whether to change stacks that another `source_project` owns.",
-};
-
-pub(crate) const REFRESH: Parameter = Parameter {
-    name: "refresh",
-    kind: "string",
-    doc: "The objects that an apply reads: `all` (if not given), those that are `changed` and those that the changes refer to, or `none`. A plan with `none` cannot be applied, saved or submitted.",
-};
-
-pub(crate) const REFRESH_RESOURCES: Parameter = Parameter {
-    name: "refresh_resources",
-    kind: "string",
-    doc: "With `refresh=changed`: the logical ids of a template's resources to read in any case, separated by commas. `*` stands for those with known drift.",
-};
-
-pub(crate) const ON_FAILURE: Parameter = Parameter {
-    name: "on_failure",
-    kind: "string",
-    doc: "`restore`: if the apply of a forma fails, undo it. The operation's member `restore` then has the result. A plan file or a review keeps the choice.",
 };
 
 const AS_SAVED: Parameter = Parameter {

@@ -2,14 +2,16 @@
 //!
 //! A *formation* is one named deployment of a *template*, which is a YAML or JSON document.
 
-use super::formae::{PROVIDERS, SOURCE_ENVIRONMENT};
+use super::formae::PROVIDERS;
 use super::{BodyReader, Id, RouteResult, detached, json, page};
-use crate::endpoint::{Endpoint, PAGING, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
+use crate::request_options::{REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, UNKNOWN_OUTCOMES};
 use crate::source_lines::SentTemplate;
 use crate::{request_options, views};
 use axum::extract::{Request, State};
@@ -117,8 +119,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::POST, "/formations/plan", "PlanFormation", "Plan a deploy", post(plan)),
             "PlanFormation",
         )
-        .query([STRICT, DESTROY, super::formae::UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, TAKE_OVER])
-        .query([super::formae::REFRESH, super::formae::REFRESH_RESOURCES])
+        .query([STRICT, DESTROY, UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, TAKE_OVER])
+        .query([REFRESH, REFRESH_RESOURCES])
         .body(reference("PlanFormation"))
         .answers(200, reference("PlanResult"))
         .refuses(&[400, 404, 409, 413, 502])
@@ -149,7 +151,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "UpdateFormation",
         )
         .query([WAIT, SOURCE_ENVIRONMENT, TAKE_OVER])
-        .query([super::formae::REFRESH, super::formae::REFRESH_RESOURCES])
+        .query([REFRESH, REFRESH_RESOURCES])
         .body(reference("UpdateFormation"))
         .answers(200, reference("Formation"))
         .answers(202, reference("OperationAccepted"))

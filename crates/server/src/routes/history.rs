@@ -1,16 +1,16 @@
 //! The plan of a past command, `/blame`, `/rollback` and `/rotate`.
 
-use super::formae::{
-    PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES, applied, shown,
-};
+use super::formae::{PROJECT, applied, shown};
 use super::{BodyReader, Id, RouteResult, detached, json, large_answer};
-use crate::endpoint::{Endpoint, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::reference;
+use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options;
-use crate::router::App;
+use crate::request_options::{SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES};
 use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};

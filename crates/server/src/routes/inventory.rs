@@ -2,12 +2,13 @@
 
 use super::formae::{PROJECT, QUERY, asked};
 use super::{Id, RouteResult, json};
-use crate::endpoint::{Endpoint, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::{list_of, reference};
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::routing::get;

@@ -1,12 +1,13 @@
 //! `/logins` and `/whoami`. No response here contains a token (INV-9).
 
 use super::{Id, RouteResult, json, page};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::credential_views as views;
-use crate::endpoint::{Endpoint, PAGING, Parameter};
-use crate::guard::Caller;
+use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;

@@ -1,11 +1,12 @@
 //! `/lookups`: reads a data source or outputs for a forma that is being evaluated.
 
 use super::{BodyReader, RouteResult, detached, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::reference;
-use crate::router::App;
+use crate::plan_views::lookup_view;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::post;
@@ -47,24 +48,13 @@ async fn look_up(State(app): State<App>, Caller(principal): Caller, request: Req
             for (stack, lookup) in control.lookups().recorded(&principal, &request).await? {
                 let mut one = wire::RecordedLookup::default();
                 one.stack = stack;
-                one.lookup = view(&lookup);
+                one.lookup = lookup_view(&lookup);
                 answer.recorded.push(one);
             }
         } else {
-            answer.lookup = Some(view(&control.lookups().read(&principal, &request).await?));
+            answer.lookup = Some(lookup_view(&control.lookups().read(&principal, &request).await?));
         }
         Ok(answer)
     });
     json(StatusCode::OK, &answer.await?)
-}
-
-pub(crate) fn view(lookup: &Lookup) -> wire::Lookup {
-    let mut view = wire::Lookup::default();
-    lookup.kind.as_str().clone_into(&mut view.kind);
-    view.name.clone_from(&lookup.name);
-    view.target.clone_from(&lookup.target);
-    view.arguments.clone_from(&lookup.arguments);
-    view.values.clone_from(&lookup.values);
-    view.references.clone_from(&lookup.references);
-    view
 }

@@ -2,8 +2,8 @@
 //! changed it outside that formation.
 
 use super::{RouteResult, json};
+use crate::app::App;
 use crate::failure::ApiFailure;
-use crate::router::App;
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use formwork_api::{MANAGED_BY, ManagedBy, WARNING};

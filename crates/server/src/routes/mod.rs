@@ -29,16 +29,17 @@ pub(crate) mod rules;
 pub(crate) mod sign_on;
 pub(crate) mod state;
 pub(crate) mod system;
+pub(crate) mod table;
 pub(crate) mod terraform;
 pub(crate) mod tokens;
 pub(crate) mod upkeep;
 pub(crate) mod users;
 
+use crate::app::App;
 use crate::body::{self, RejectedBody};
-use crate::context;
 use crate::failure::ApiFailure;
 use crate::query::Slice;
-use crate::router::App;
+use crate::request_context;
 use axum::extract::{FromRequestParts, Path, Request};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
@@ -125,7 +126,7 @@ impl BodyReader {
         required: &[&str],
     ) -> Result<serde_json::Map<String, Json>, ApiFailure> {
         let body = self.read_any(app, principal, request).await?;
-        match fields(body, known, required) {
+        match body::fields(body, known, required) {
             Ok(members) => Ok(members),
             Err(failure) => Err(self.refusal(app, principal, failure.into()).await),
         }
@@ -160,22 +161,6 @@ impl BodyReader {
     }
 }
 
-/// The members of a body that may have these fields and must have some.
-pub(crate) fn fields(
-    body: Json,
-    known: &[&str],
-    required: &[&str],
-) -> Result<serde_json::Map<String, Json>, ApiFailure> {
-    let Json::Object(members) = body else {
-        return Err(ApiFailure::validation("The request body must be a JSON object"));
-    };
-    let unknown: Vec<&str> =
-        members.keys().map(String::as_str).filter(|name| !known.contains(name)).collect();
-    let lacks = |name: &&str| members.get(*name).is_none_or(Json::is_null);
-    let missing: Vec<&str> = required.iter().copied().filter(lacks).collect();
-    ApiFailure::of_fields(&unknown, &missing).map_or(Ok(members), Err)
-}
-
 /// The id in a path. One that is not even text names nothing.
 struct Id(String);
 
@@ -195,7 +180,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Id {
 async fn detached<T: Send + 'static>(
     use_case: impl Future<Output = Result<T, ControlError>> + Send + 'static,
 ) -> Result<T, ApiFailure> {
-    let done = tokio::spawn(context::carried(use_case)).await;
+    let done = tokio::spawn(request_context::carried(use_case)).await;
     Ok(done.map_err(|_| ApiFailure::internal("a use case panicked"))??)
 }
 

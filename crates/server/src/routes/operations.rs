@@ -1,18 +1,19 @@
 //! `/operations`: following and stopping what runs.
 
 use super::{BodyReader, Id, RouteResult, json};
-use crate::endpoint::{Endpoint, PAGING, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::reference;
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
 use crate::{stream, views};
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::routing::{get, post};
 use formwork_api::{CancelOperation, EventPage};
-use formwork_core_model::{EventAction, EventStatus, OperationId};
+use formwork_core_model::OperationId;
 
 const AFTER: Parameter = Parameter {
     name: "after",
@@ -125,9 +126,4 @@ fn wants_stream(headers: &HeaderMap) -> bool {
         .flat_map(|value| value.split(','))
         .filter_map(|kind| kind.split(';').next())
         .any(|kind| kind.trim().eq_ignore_ascii_case("text/event-stream"))
-}
-
-/// Whether an event says that its operation is over.
-pub(crate) fn is_end(action: EventAction, status: EventStatus) -> bool {
-    action == EventAction::Operation && matches!(status, EventStatus::Succeeded | EventStatus::Failed)
 }

@@ -1,10 +1,10 @@
 //! `/orchestrations/validate`: checking a graph without making an orchestration.
 
 use super::{BodyReader, RouteResult, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
-use crate::guard::Caller;
 use crate::openapi::reference;
-use crate::router::App;
 use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};

@@ -2,11 +2,12 @@
 
 use super::formae::PROJECT;
 use super::{Id, RouteResult, drift, json, page, state};
-use crate::endpoint::{Endpoint, PAGING, Parameter};
-use crate::guard::Caller;
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::{Endpoint, PAGING};
 use crate::openapi::{page_of, reference};
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::routing::get;

@@ -1,14 +1,15 @@
 //! `/plans`: plans that were kept, by their hash.
 
-use super::formae::SOURCE_ENVIRONMENT;
 use super::formations::{WAIT, deployed};
 use super::{BodyReader, Id, RouteResult, detached, json};
-use crate::endpoint::{Endpoint, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::{list_of, reference};
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
+use crate::request_options::SOURCE_ENVIRONMENT;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
@@ -89,7 +90,7 @@ async fn check(
     let saved =
         app.control.formations().saved_plan(&principal, hash, ObservePolicy::Live, name, &options).await?;
     let mut answer = crate::plan_views::saved(&saved);
-    let warnings: Vec<_> = saved.warnings.iter().map(crate::views::detail).collect();
+    let warnings: Vec<_> = saved.warnings.iter().map(crate::failure::detail).collect();
     answer["warnings"] = serde_json::json!(warnings);
     json(StatusCode::OK, &answer)
 }

@@ -1,12 +1,12 @@
 //! `/projects/{project_id}/prices`: a project's whole price list.
 
 use super::{BodyReader, Id, RouteResult, detached, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, put};

@@ -1,11 +1,11 @@
 //! `/progress`: how far a request of the caller is.
 
 use super::{Id, RouteResult, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::reference;
-use crate::router::App;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::routing::get;

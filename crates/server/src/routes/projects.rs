@@ -1,11 +1,11 @@
 //! `/projects`: create, read, update and delete projects.
 
 use super::{BodyReader, Id, RouteResult, json, page};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::{Endpoint, PAGING};
-use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
-use crate::router::App;
 use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};

@@ -1,11 +1,12 @@
 //! `/formations/purge-secret-outputs`: credentials that old records hold, for admins.
 
 use super::{RouteResult, detached, json};
-use crate::endpoint::{Endpoint, Parameter};
-use crate::guard::Caller;
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::Endpoint;
 use crate::openapi::reference;
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::routing::post;

@@ -3,12 +3,13 @@
 
 use super::marks::{Done, marked, marked_empty, owner};
 use super::{BodyReader, RouteResult, detached, json, page};
-use crate::endpoint::{Endpoint, PAGING, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::{page_of, page_of_schema, reference, type_schema};
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};

@@ -1,13 +1,17 @@
 //! `/reviews` and `/approval-requirements`: plans that wait for approval, and the stacks that require it.
 
-use super::formae::{self, PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES};
+use super::formae::{self, PROJECT};
 use super::{BodyReader, Id, RouteResult, detached, history, json, large_answer, page, state};
-use crate::endpoint::{Endpoint, PAGING, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::{list_of, page_of, reference};
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
+use crate::request_options::{
+    ON_FAILURE, REFRESH, REFRESH_RESOURCES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, UNKNOWN_OUTCOMES,
+};
 use crate::{request_options, views};
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, Method, StatusCode};
@@ -72,7 +76,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .permission("stacks:PlanStack")
         .query([UNKNOWN_OUTCOMES, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .query([formae::REFRESH, formae::REFRESH_RESOURCES, formae::ON_FAILURE])
+        .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE])
         .body(reference("SubmitReview"))
         .answers(201, reference("Review"))
         .answers(200, reference("SupersededReviews"))
@@ -97,7 +101,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .permission("stacks:ApplyStack")
         .query([UNKNOWN_OUTCOMES, SIMULATE, COMPARE, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER])
-        .query([formae::REFRESH, formae::REFRESH_RESOURCES, formae::ON_FAILURE])
+        .query([REFRESH, REFRESH_RESOURCES, ON_FAILURE])
         .optional_body(reference("SubmitReview"))
         .answers(200, reference("Review"))
         .answers(202, reference("Review"))

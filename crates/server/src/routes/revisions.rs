@@ -1,12 +1,12 @@
 //! `/formations/{formation_id}/revisions`: what its deploys applied.
 
 use super::{Id, RouteResult, json, page};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::{Path, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::get;

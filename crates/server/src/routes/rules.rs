@@ -2,11 +2,11 @@
 
 use super::formae::PROJECT;
 use super::{BodyReader, Id, RouteResult, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
-use crate::guard::Caller;
 use crate::openapi::{list_of, reference};
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse as _;
@@ -117,6 +117,6 @@ fn tested(operation: ReplayedOperation) -> wire::TestedOperation {
     view.started_at = operation.started_at.into();
     view.stacks = operation.stacks;
     view.stopped = operation.is_stopped;
-    view.details = operation.diagnostics.iter().map(crate::views::detail).collect();
+    view.details = operation.diagnostics.iter().map(crate::failure::detail).collect();
     view
 }

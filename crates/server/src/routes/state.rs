@@ -1,14 +1,16 @@
 //! `/state` and `/outputs`: the state of formae, and the outputs of their stacks.
 
-use super::formae::{PROJECT, SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER, applied};
+use super::formae::{PROJECT, applied};
 use super::{BodyReader, RouteResult, detached, json};
-use crate::endpoint::{Endpoint, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::{list_of, reference};
+use crate::parameter::Parameter;
 use crate::query::Query;
 use crate::request_options;
-use crate::router::App;
+use crate::request_options::{SOURCE_ENVIRONMENT, SOURCE_PROJECT, TAKE_OVER};
 use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};

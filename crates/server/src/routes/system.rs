@@ -1,11 +1,12 @@
 //! The server itself: whether it is there and ready, its metrics, and what its API is.
 
 use super::{RouteResult, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::{Caller, KEY_ROTATED};
+use crate::guard::KEY_ROTATED;
 use crate::openapi::document_of;
-use crate::router::App;
 use axum::extract::State;
 use axum::http::{Method, StatusCode, header};
 use axum::response::IntoResponse as _;

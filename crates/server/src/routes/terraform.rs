@@ -2,12 +2,13 @@
 
 use super::formae::{PROJECT, extracted};
 use super::{BodyReader, RouteResult, detached, json};
-use crate::endpoint::{Endpoint, Parameter};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::reference;
+use crate::parameter::Parameter;
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};

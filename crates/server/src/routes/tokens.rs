@@ -1,12 +1,12 @@
 //! `/tokens`: bearer tokens. Creating one is the only answer with its plaintext (INV-9).
 
 use super::{BodyReader, Id, RouteResult, json, page};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::credential_views::{token, warn_of_ended};
 use crate::endpoint::{Endpoint, PAGING};
-use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;

@@ -2,11 +2,11 @@
 
 use super::formae::PROJECT;
 use super::{BodyReader, Id, RouteResult, detached, drift, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
-use crate::guard::Caller;
 use crate::openapi::{list_of, reference};
 use crate::query::Query;
-use crate::router::App;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::post;

@@ -1,14 +1,14 @@
 //! `/users` and `/service-accounts`. Only the response to a login contains its token (INV-9).
 
 use super::{BodyReader, Id, RouteResult, json, page};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::credential_views::{user as shown, warn_of_ended, warn_of_kept};
 use crate::endpoint::{Endpoint, PAGING};
-use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
 use crate::peer::{Peer, Source};
 use crate::query::Query;
-use crate::router::App;
-use crate::{guard, views};
+use crate::{authentication, views};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
@@ -132,7 +132,7 @@ const CREDENTIALS_BODY: usize = 8 << 10;
 
 /// Creates the first user. The caller must come over the data directory's socket, or bring an admin's token.
 async fn bootstrap(State(app): State<App>, peer: Peer, request: Request) -> RouteResult {
-    let caller = guard::caller(&app, request.headers()).await;
+    let caller = authentication::caller(&app, request.headers()).await;
     if !peer.is_owner() || request.headers().contains_key(axum::http::header::AUTHORIZATION) {
         let gate = Gate::Admin { action: "users:CreateUser", srn_type: "user" };
         app.control.gatekeeper().check(&caller?.0, &gate).await?;

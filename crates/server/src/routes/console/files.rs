@@ -1,9 +1,9 @@
 //! `/ui/`: the files of the console. They hold no data, so anyone may read them.
 
+use crate::app::App;
 use crate::endpoint::Endpoint;
+use crate::endpoint::Pace;
 use crate::failure::ApiFailure;
-use crate::guard::Pace;
-use crate::router::App;
 use crate::routes::RouteResult;
 use crate::site;
 use axum::extract::State;

@@ -4,13 +4,13 @@ pub(crate) mod files;
 
 use super::sign_on::start_url;
 use super::{BodyReader, RouteResult, json};
+use crate::app::App;
+use crate::caller::Caller;
 use crate::cookies::{self, LOGIN};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
 use crate::openapi::reference;
 use crate::peer::{Peer, Source};
-use crate::router::App;
 use crate::site;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, Method, StatusCode};

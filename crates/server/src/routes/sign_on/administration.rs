@@ -1,10 +1,10 @@
 //! `/identity-providers` and `/sign-on-rules`. No response contains a client secret.
 
+use crate::app::App;
+use crate::caller::Caller;
 use crate::endpoint::{Endpoint, PAGING};
-use crate::guard::Caller;
 use crate::openapi::{page_of, reference};
 use crate::query::Query;
-use crate::router::App;
 use crate::routes::{BodyReader, Id, RouteResult, json, page};
 use crate::views;
 use axum::extract::{Request, State};

@@ -2,12 +2,12 @@
 
 use super::pages::{self, Pages};
 use super::{form, party};
+use crate::app::App;
 use crate::cookies::{self, ACTIVATION, LOGIN, SIGN_IN};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::peer::Source;
 use crate::query::Query;
-use crate::router::App;
 use crate::routes::RouteResult;
 use crate::routes::console::files::CONSOLE;
 use axum::extract::{Request, State};

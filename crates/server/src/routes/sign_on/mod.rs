@@ -7,11 +7,11 @@ mod pages;
 
 pub(super) use browser::start_url;
 
+use crate::app::App;
 use crate::body;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::query::Query;
-use crate::router::App;
 use axum::body::Body;
 use axum::http::Uri;
 use formwork_control::RelyingParty;

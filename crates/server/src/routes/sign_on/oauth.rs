@@ -1,11 +1,11 @@
 //! `/auth/device` and `/auth/token`. They follow OAuth in their forms and their refusals, so that any client can use them.
 
 use super::{FORM_BYTES, form, party};
+use crate::app::App;
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::openapi::reference;
 use crate::peer::Source;
-use crate::router::App;
 use crate::routes::{BodyReader, RouteResult, json};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode, header};

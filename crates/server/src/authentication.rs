@@ -1,0 +1,50 @@
+//! Finds a request's caller from its bearer token or its cookie.
+
+use crate::app::App;
+use crate::caller::Caller;
+use crate::failure::ApiFailure;
+use crate::{cookies, request_context, site};
+use axum::http::header::AUTHORIZATION;
+use axum::http::{HeaderMap, Method};
+use formwork_control::Principal;
+use formwork_core_model::WireCode;
+use formwork_secret::Secret;
+
+/// The most bytes of a bearer token.
+const MAX_TOKEN: usize = 4096;
+
+/// The caller of a request. The cookie of a browser counts only without a header `Authorization`.
+pub(crate) async fn bearer_or_cookie(
+    app: &App,
+    method: &Method,
+    headers: &HeaderMap,
+) -> Result<Caller, ApiFailure> {
+    if !headers.contains_key(AUTHORIZATION)
+        && let Ok(site) = site::of(&app.options, headers)
+        && let Some(person) = cookies::person(&app.control, &site, method, headers).await?
+    {
+        return Ok(Caller(Principal { trace: request_context::traceparent(), ..person }));
+    }
+    caller(app, headers).await
+}
+
+/// Who bears the token of a request.
+///
+/// # Errors
+/// There is none, or not exactly one that is valid.
+pub(crate) async fn caller(app: &App, headers: &HeaderMap) -> Result<Caller, ApiFailure> {
+    let refused = || {
+        let hint = "Send one header `Authorization: Bearer <token>`";
+        ApiFailure::new(WireCode::Unauthorized, "Unauthorized").meta(serde_json::json!({ "hint": hint }))
+    };
+    let mut given = headers.get_all(AUTHORIZATION).iter();
+    let header = given.next().and_then(|value| value.to_str().ok()).ok_or_else(refused)?;
+    let (scheme, token) = header.split_once(' ').ok_or_else(refused)?;
+    let token = token.trim();
+    let is_bearer = scheme.eq_ignore_ascii_case("bearer") && (1..=MAX_TOKEN).contains(&token.len());
+    if !is_bearer || given.next().is_some() {
+        return Err(refused());
+    }
+    let principal = app.control.authentication().authenticate(&Secret::new(token.to_owned())).await?;
+    Ok(Caller(Principal { trace: request_context::traceparent(), ..principal }))
+}

@@ -1,0 +1,90 @@
+//! The table of all routes.
+
+use crate::endpoint::Endpoint;
+use crate::parameter::Parameter;
+use crate::routes;
+
+const EMERGENCY: Parameter = Parameter {
+    name: formwork_api::EMERGENCY,
+    kind: "string",
+    doc: "The reason for applying the plan without the approval that it needs: one line of up to 500 characters. It needs a person's login and `stacks:EmergencyApply`. A saved plan does not keep it.",
+};
+
+/// A route as a list shows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EndpointInfo {
+    /// The HTTP method.
+    pub method: String,
+    /// The whole path, with its parameters in braces.
+    pub path: String,
+    /// The operation's id (`createFormation`); the command is the same in kebab-case.
+    pub operation_id: String,
+    /// The action that authorises it; `None` where authentication is enough.
+    pub permission: Option<String>,
+    /// Whether it needs no credential.
+    pub open: bool,
+    /// The names of its query parameters.
+    pub query: Vec<&'static str>,
+}
+
+/// All routes, in the order of the OpenAPI document.
+pub fn endpoints() -> Vec<EndpointInfo> {
+    table()
+        .into_iter()
+        .filter(|endpoint| endpoint.documented)
+        .map(|endpoint| EndpointInfo {
+            path: endpoint.full_path(),
+            method: endpoint.method.to_string(),
+            query: endpoint.query.iter().map(|parameter| parameter.name).collect(),
+            operation_id: endpoint.operation_id,
+            open: endpoint.open,
+            permission: endpoint.permission,
+        })
+        .collect()
+}
+
+/// All routes, with their handlers.
+pub(crate) fn table() -> Vec<Endpoint> {
+    let mut all = routes::formations::endpoints();
+    all.extend(routes::drift::endpoints());
+    all.extend(routes::formae::endpoints());
+    all.extend(routes::inventory::endpoints());
+    all.extend(routes::state::endpoints());
+    all.extend(routes::terraform::endpoints());
+    all.extend(routes::lookups::endpoints());
+    all.extend(routes::upkeep::endpoints());
+    all.extend(routes::commands::endpoints());
+    all.extend(routes::history::endpoints());
+    all.extend(routes::reviews::endpoints());
+    all.extend(routes::rules::endpoints());
+    all.extend(routes::overview::endpoints());
+    all.extend(routes::revisions::endpoints());
+    all.extend(routes::purge::endpoints());
+    all.extend(routes::plans::endpoints());
+    all.extend(routes::operations::endpoints());
+    all.extend(routes::projects::endpoints());
+    all.extend(routes::tokens::endpoints());
+    all.extend(routes::users::endpoints());
+    all.extend(routes::logins::endpoints());
+    all.extend(routes::sign_on::endpoints());
+    all.extend(routes::console::endpoints());
+    all.extend(routes::audit::endpoints());
+    all.extend(routes::prices::endpoints());
+    all.extend(routes::orchestrations::endpoints());
+    all.extend(routes::files::endpoints());
+    all.extend(routes::resources::endpoints());
+    all.extend(routes::progress::endpoints());
+    all.extend(routes::system::endpoints());
+    for endpoint in all
+        .iter_mut()
+        .filter(|endpoint| formwork_api::accepts_project_rules(endpoint.method.as_str(), &endpoint.path))
+    {
+        endpoint.query.extend([crate::project_rules::PARAMETER, crate::parallelism::PARAMETER]);
+    }
+    for endpoint in &mut all {
+        if formwork_api::accepts_emergency(endpoint.method.as_str(), &endpoint.path) {
+            endpoint.query.push(EMERGENCY);
+        }
+    }
+    all
+}
