@@ -31,12 +31,12 @@ jobs:
       - name: Install musl's C compiler
         if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install -y musl-tools
-      - run: cargo xtask dist --out packages
+      - run: cargo xtask release dist --out packages
       - name: Try the packages
         shell: bash
         run: |
           shopt -s nullglob
-          cargo xtask dist-check packages/*.tar.gz packages/*.deb
+          cargo xtask release check packages/*.tar.gz packages/*.deb
       - uses: actions/upload-artifact@v6
         with:
           name: ${{ matrix.runner }}

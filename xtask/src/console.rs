@@ -1,4 +1,4 @@
-//! `cargo xtask console`: runs the console's browser tests, with any of their options.
+//! `cargo xtask test --suite console`: runs the console's browser tests, with any of their options.
 
 use crate::{TaskError, cargo};
 use formwork_rig::{Part, console_tests, output_of};

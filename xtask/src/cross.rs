@@ -1,4 +1,4 @@
-//! `cargo xtask cross`: checks Formwork for macOS and for ARM, on a Linux machine with an x86-64 processor.
+//! `cargo xtask release cross`: checks Formwork for macOS and for ARM, on a Linux machine with an x86-64 processor.
 
 use crate::dist::check::try_out;
 use crate::dist::failed;
@@ -95,7 +95,10 @@ fn try_on_arm(cargo_flags: &[&str]) -> Result<(), TaskError> {
     let this_task = std::env::current_exe().map_err(failed(Path::new("xtask")))?;
     let mut trial = Command::new("unshare");
     trial.args(["--user", "--map-root-user", "--mount", "sh", "-c", WITH_EMULATOR, "sh"]);
-    trial.arg(this_task).args(["cross", "try"]).arg(build_directory().join(ARM).join("quick/formwork"));
+    trial
+        .arg(this_task)
+        .args(["release", "cross", "try"])
+        .arg(build_directory().join(ARM).join("quick/formwork"));
     finish(trial)?;
     println!("{ARM}: ran `init` and `apply`, and served the console, under {EMULATOR}");
     Ok(())

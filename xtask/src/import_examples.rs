@@ -1,4 +1,4 @@
-//! `cargo xtask import-examples DIR`: an example of each of four terraform-aws-modules is applied by `tofu` to the
+//! `cargo xtask test --suite import-examples DIR`: an example of each of four terraform-aws-modules is applied by `tofu` to the
 //! emulator, and imported with `--source`. The plan must be empty, no request may write, and the Pkl must be short.
 //!
 //! `DIR` has checkouts of `terraform-aws-vpc`, `-s3-bucket`, `-security-group` and `-iam`. They are only read.

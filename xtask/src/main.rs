@@ -1,83 +1,4 @@
-//! Project tasks.
-//!
-//! - `cargo xtask docs` writes the documents that are generated from the code, and the code that is generated from
-//!   `plugin.proto`;
-//! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules or conventions;
-//! - `cargo xtask test [FILTER…]` runs the tests of `cargo test --workspace`, several programs at a time;
-//! - `cargo xtask quick [REVISION]` formats, lints and tests the crates that differ from a revision (`HEAD`);
-//! - `cargo xtask rig [all | terraform | moto | sign-on | console | mcp | cross | kubernetes-1.NN…]` installs the providers and servers that tests use;
-//! - `cargo xtask console [--bin DIRECTORY] [--only TEXT] [--scale] [--screenshots DIR]` tests the web console in Chromium;
-//! - `cargo xtask lsp [--quick] [--bin DIRECTORY]` tests `formwork lsp` with `pytest-lsp` and Neovim; `lsp-corpus DIR…` opens
-//!   every Pkl file below those directories; `bench lsp` measures its completion and its memory;
-//! - `cargo xtask mcp [--bin DIRECTORY] [--aws sample | all] [--only TEXT…]` tests `formwork mcp` with the official clients;
-//! - `cargo xtask kubernetes-table 1.NN [SWAGGER.json]` adds a version to the K8S plugin's table of kinds and fields;
-//! - `cargo xtask dist [--bin PATH] [--target TARGET] [--out DIR]` builds the release archive and the Debian package, or
-//!   packs an existing binary; `cargo xtask dist-check (PACKAGE | git)…` installs and tries them;
-//! - `cargo xtask cross macos` type-checks every crate and test for macOS; `cargo xtask cross arm [CARGO FLAG…]` builds the
-//!   binary for Linux on ARM, and tries it under qemu;
-//! - `cargo xtask bench [NAME] [--bin DIRECTORY] [--write]` measures figures of `docs/performance.md`, and `--write` puts them
-//!   there. Without a name it times small commands, formations and a large forma. The names are:
-//!   - `cloud [--part defaults | parallelism | refresh | large | limited]… [--resources N] [--latency MILLISECONDS] [--rate N]`:
-//!     the AWS provider against a slow service, beside OpenTofu;
-//!   - `modules DIR`: five of terraform-aws-modules, from checkouts in `DIR`, beside OpenTofu;
-//!   - `providers [--files N]`, `files [--files N]` and `kubernetes [--objects N]`: fast back ends, beside OpenTofu;
-//!   - `charts CHART…`: an unchanged plan of each chart, beside `helm template`;
-//!   - `pkl` and `pkl-growth`: Pkl programs and large loops, beside the official evaluator;
-//!   - `growth [--files N] [--changes N] [--kilobytes N]`: the growth of the database, and the cost of large values;
-//!   - `history [--operations N]` and `console [--operations N]`: `history`, `blame` and the console's screens;
-//!   - `safety`: the share of the safety check in an unchanged plan;
-//!   - `agents`: 200 generations at once, and a deploy beside them;
-//! - `cargo xtask bench parts` builds and runs the crates' own bench programs; `bench pkl-compare BEFORE AFTER` runs the Pkl
-//!   programs with two `formwork` binaries;
-//! - `cargo xtask model-schemas [--python PATH] [--bin DIRECTORY]` checks the requests to AI providers against their
-//!   vendors' SDKs, which it installs unless that Python has them;
-//! - `cargo xtask smoke-model --model FILE [--embedding-model FILE] [--chat-template FILE] [--llama-server PATH]
-//!   [--bin DIRECTORY]` runs `examples/support-bot` against a real model;
-//! - `cargo xtask soat-tutorials DIR [--bin DIRECTORY] [--only NAME] [--port N] [--transcripts DIR]` runs the commands of
-//!   the tutorials in a checkout of SOAT, against loopback servers;
-//! - `cargo xtask webapp [--migrate] [--bin DIRECTORY]` runs the life cycle of `examples/aws-webapp` against the emulator,
-//!   or its migration from OpenTofu;
-//! - `cargo xtask modules DIR [--bin DIRECTORY]` does the same for four of terraform-aws-modules, from checkouts in `DIR`;
-//! - `cargo xtask import-examples DIR [--bin DIRECTORY]` imports an example of each of them with `--source`;
-//! - `cargo xtask translate DIR [--modules DIR] [--mirror DIR]… [--only TEXT]… [--keep DIR] [--bin DIRECTORY]` translates every
-//!   root module of the checkouts in `DIR`, and counts warnings and lost dependencies;
-//! - `cargo xtask round-trip DIR [--tofu-only] [--mirror DIR]… [--only TEXT]… [--keep DIR] [--bin DIRECTORY]` imports, edits and
-//!   exports public root modules on the emulator, beside OpenTofu and Terraform;
-//! - `cargo xtask operators DIR [--set NAME] [--references DIRECTORY] [--bin DIRECTORY]` installs, upgrades and destroys four
-//!   Kubernetes operators from checkouts in `DIR`, and compares their objects with those of Helm and kubectl;
-//! - `cargo xtask edits --sources DIR [--sequences N] [--seed FIRST] [--keep-going] [--show]`, with the same options, makes
-//!   random edits to those sources;
-//! - `cargo xtask corpus bless | check [--oracle <path>] [<part of a name>…]` writes the expectations of the
-//!   Pkl corpus from the official binary, or compares with it; `corpus hashes <packages>` prints what the
-//!   metadata of its packages hash to;
-//! - `cargo xtask blackbox [--sequences N] [--seed FIRST] [--jobs N] [--shrink] [--keep-going] [--show]` plays random
-//!   sequences of commands, kills and failures against the binary;
-//! - `cargo xtask edits [--sequences N] [--seed FIRST] [--backend NAME] [--jobs N] [--bin DIRECTORY] [--plugin-dir DIRECTORY]
-//!   [--keep-going] [--show] [--without LAW] [--restores N]` applies random everyday edits to real back ends, and checks their
-//!   listings;
-//! - `cargo xtask versus [--sequences N] [--seed FIRST] [--jobs N] [--bin DIRECTORY] [--plugin-dir DIRECTORY] [--keep-going]
-//!   [--show]` makes the same random edits with Formwork and with OpenTofu, and compares the results;
-//! - `cargo xtask versus-helm CHART… [--edits N] [--failures N] [--seed N] [--bin DIRECTORY]` makes the same random edits
-//!   of each chart's values, and the same failing upgrades, with Formwork and with Helm, and compares the clusters;
-//! - `cargo xtask tenants [--seeds N] [--seed FIRST] [--jobs N] [--bin DIRECTORY] [--keep-going] [--show] [--without effects]`
-//!   sends random requests of limited callers, which must not affect or reveal production;
-//! - `cargo xtask example-rules [--quick] [--bin DIRECTORY]` tries each rule of `examples/rules` on plans of the real plugins and
-//!   providers; `--quick` leaves out the AWS provider and the cluster;
-//! - `cargo xtask fleet [--clients N] [--seconds N] [--bin DIRECTORY]` applies through three servers on one database, while
-//!   servers are killed and the database is restarted;
-//! - `cargo xtask pg-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies and destroys of POSTGRES resources, and
-//!   checks that the same command finishes each;
-//! - `cargo xtask bridge-sweep [--kills N] [--seed N] [--latency MILLISECONDS] [--parallelism N | adaptive] [--bin DIRECTORY]`
-//!   kills applies through the provider bridge, and checks the emulator for doubled or orphaned objects;
-//! - `cargo xtask k8s-sweep [--kills N] [--seed N] [--bin DIRECTORY]` does the same to applies of K8S resources;
-//! - `cargo xtask rotation-sweep [--rotations N] [--seed N] [--quick] [--bin DIRECTORY]` kills rotations of a password in
-//!   PostgreSQL and Kubernetes, and checks that it logs in and never leaks; `--quick` has a file in the place of the cluster;
-//! - `cargo xtask work-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills two agent processes on one PostgreSQL store
-//!   during orchestration runs and deliveries, and checks that nothing is lost or sent under a second key;
-//! - `cargo xtask metamorphic [--formas N] [--seed FIRST] [--jobs N]` applies random formae and looks whether what comes
-//!   of them breaks a law; `--refactorings N` refactors random projects under failures instead;
-//! - `cargo xtask semver` checks that the Rust API of the stable crates has only grown since the release;
-//! - `cargo xtask mutants [--programs N]` proves that the generator of Pkl programs finds bugs of the evaluator.
+//! Project tasks, run as `cargo xtask TASK`. `usage.txt` lists them with their options.
 
 mod agent_host;
 mod bench;
@@ -129,6 +50,44 @@ mod workspace;
 
 use std::process::ExitCode;
 
+const USAGE: &str = include_str!("usage.txt");
+
+/// Names that scripts use and the usage text does not list, each with the words that it stands for.
+const ALIASES: &[(&str, &str)] = &[
+    ("console", "test --suite console"),
+    ("lsp", "test --suite lsp"),
+    ("lsp-corpus", "test --suite lsp-corpus"),
+    ("mcp", "test --suite mcp"),
+    ("example-rules", "test --suite example-rules"),
+    ("corpus", "test --suite corpus"),
+    ("mutants", "test --suite mutants"),
+    ("webapp", "test --suite webapp"),
+    ("modules", "test --suite modules"),
+    ("import-examples", "test --suite import-examples"),
+    ("translate", "test --suite translate"),
+    ("round-trip", "test --suite round-trip"),
+    ("operators", "test --suite operators"),
+    ("model-schemas", "test --suite model-schemas"),
+    ("smoke-model", "test --suite smoke-model"),
+    ("soat-tutorials", "test --suite soat-tutorials"),
+    ("blackbox", "sweep blackbox"),
+    ("edits", "sweep edits"),
+    ("versus", "sweep versus"),
+    ("versus-helm", "sweep versus-helm"),
+    ("tenants", "sweep tenants"),
+    ("metamorphic", "sweep metamorphic"),
+    ("fleet", "sweep fleet"),
+    ("pg-sweep", "sweep postgres"),
+    ("bridge-sweep", "sweep bridge"),
+    ("k8s-sweep", "sweep kubernetes"),
+    ("rotation-sweep", "sweep rotation"),
+    ("work-sweep", "sweep work"),
+    ("dist", "release dist"),
+    ("dist-check", "release check"),
+    ("cross", "release cross"),
+    ("semver", "release semver"),
+];
+
 /// Why a task failed.
 #[derive(Debug, thiserror::Error)]
 enum TaskError {
@@ -156,30 +115,55 @@ enum TaskError {
     Proto(#[from] protox::Error),
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
-    #[error(
-        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | console [--scale] [--screenshots DIR] | lsp [--quick] | lsp-corpus DIR… | bench lsp | mcp [--aws sample|all] | kubernetes-table 1.NN [FILE] | dist [--bin PATH] [--out DIR] | dist-check PACKAGE… | cross (macos | arm) | bench [cloud | modules DIR | providers | files | kubernetes | charts CHART… | pkl | pkl-growth | safety | history | console | growth | agents] [--bin DIR] [--write] | bench parts | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | model-schemas | soat-tutorials DIR | webapp [--migrate] | modules DIR | import-examples DIR | translate DIR | round-trip DIR | operators DIR | blackbox | edits --sources DIR | edits [--backend local|postgres|kubernetes|aws] [--without one-owner|contents|place|unread] | versus | versus-helm CHART… | tenants [--seeds N] [--without effects] | example-rules [--quick] | fleet | pg-sweep | bridge-sweep | k8s-sweep | rotation-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
-    )]
+    #[error("{}", USAGE.trim_end())]
     Usage,
 }
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let arguments = expand_alias(&arguments);
     let done = match arguments.as_slice() {
         ["docs"] => docs::write(),
         ["check"] => docs::check().and_then(|()| workspace::check()).and_then(|()| conventions::check()),
-        ["dist", rest @ ..] => dist::run(rest),
-        ["dist-check", rest @ ..] => dist::check::run(rest),
-        ["cross", rest @ ..] => cross::run(rest),
-        ["console", rest @ ..] => console::run(rest),
-        ["lsp", rest @ ..] => lsp::test(rest),
-        ["lsp-corpus", rest @ ..] => lsp::corpus(rest),
-        ["bench", "lsp", rest @ ..] => lsp::bench(rest),
-        ["mcp", rest @ ..] => mcp::run(rest),
         ["rig", rest @ ..] => rig::run(rest),
         ["kubernetes-table", rest @ ..] => kubernetes_table::run(rest),
-        ["test", rest @ ..] => test::run(rest),
         ["quick", rest @ ..] => quick::run(rest),
+
+        // A flag selects a suite, because a bare word such as `console` is a filter.
+        ["test", "--suite", "console", rest @ ..] => console::run(rest),
+        ["test", "--suite", "lsp", rest @ ..] => lsp::test(rest),
+        ["test", "--suite", "lsp-corpus", rest @ ..] => lsp::corpus(rest),
+        ["test", "--suite", "mcp", rest @ ..] => mcp::run(rest),
+        ["test", "--suite", "soat-tutorials", rest @ ..] => soat_tutorials::run(rest),
+        ["test", "--suite", "model-schemas", rest @ ..] => model_schemas::run(rest),
+        ["test", "--suite", "smoke-model", rest @ ..] => smoke_model::run(rest),
+        ["test", "--suite", "import-examples", rest @ ..] => import_examples::run(rest),
+        ["test", "--suite", "translate", rest @ ..] => terraform_trials::translate(rest),
+        ["test", "--suite", "round-trip", rest @ ..] => terraform_trials::round_trip(rest),
+        ["test", "--suite", "modules", rest @ ..] => modules::run(rest),
+        ["test", "--suite", "webapp", rest @ ..] => webapp::run(rest),
+        ["test", "--suite", "operators", rest @ ..] => operators::run(rest),
+        ["test", "--suite", "example-rules", rest @ ..] => example_rules::run(rest),
+        ["test", "--suite", "mutants", rest @ ..] => mutants(rest),
+        ["test", "--suite", "corpus", rest @ ..] => pkl_corpus::run(&root(), rest).map_err(TaskError::Corpus),
+        ["test", rest @ ..] if rest.first() != Some(&"--suite") => test::run(rest),
+
+        ["sweep", "kubernetes", rest @ ..] => k8s_sweep::run(rest),
+        ["sweep", "blackbox", rest @ ..] => blackbox::run(rest),
+        ["sweep", "metamorphic", rest @ ..] => metamorphic::run(rest),
+        ["sweep", "bridge", rest @ ..] => bridge_sweep::run(rest),
+        ["sweep", "edits", "--sources", checkouts, rest @ ..] => operators::edit(checkouts, rest),
+        ["sweep", "edits", rest @ ..] => edits::run(rest),
+        ["sweep", "versus", rest @ ..] => versus::run(rest),
+        ["sweep", "versus-helm", rest @ ..] => versus_helm::run(rest),
+        ["sweep", "tenants", rest @ ..] => tenants::run(rest),
+        ["sweep", "fleet", rest @ ..] => fleet::run(rest),
+        ["sweep", "rotation", rest @ ..] => rotation_sweep::run(rest),
+        ["sweep", "work", rest @ ..] => work_sweep::run(rest),
+        ["sweep", "postgres", rest @ ..] => pg_sweep::run(rest),
+
+        ["bench", "lsp", rest @ ..] => lsp::bench(rest),
         ["bench", "cloud", rest @ ..] => bench::cloud::run(rest),
         ["bench", "modules", rest @ ..] => bench::modules::run(rest),
         ["bench", "console", rest @ ..] => bench::console::run(rest),
@@ -193,35 +177,14 @@ fn main() -> ExitCode {
         ["bench", "safety", rest @ ..] => bench::safety::run(rest),
         ["bench", "providers", rest @ ..] => bench::providers::run(rest),
         ["bench", "agents", rest @ ..] => bench::agents::run(rest),
-        ["soat-tutorials", rest @ ..] => soat_tutorials::run(rest),
-        ["model-schemas", rest @ ..] => model_schemas::run(rest),
-        ["smoke-model", rest @ ..] => smoke_model::run(rest),
-        ["import-examples", rest @ ..] => import_examples::run(rest),
-        ["translate", rest @ ..] => terraform_trials::translate(rest),
-        ["round-trip", rest @ ..] => terraform_trials::round_trip(rest),
-        ["modules", rest @ ..] => modules::run(rest),
-        ["webapp", rest @ ..] => webapp::run(rest),
         ["bench", "charts", rest @ ..] => bench::charts::run(rest),
         ["bench", "kubernetes", rest @ ..] => bench::kubernetes::run(rest),
-        ["k8s-sweep", rest @ ..] => k8s_sweep::run(rest),
-        ["blackbox", rest @ ..] => blackbox::run(rest),
-        ["metamorphic", rest @ ..] => metamorphic::run(rest),
-        ["semver", rest @ ..] => semver::run(rest),
-        ["bridge-sweep", rest @ ..] => bridge_sweep::run(rest),
-        ["operators", rest @ ..] => operators::run(rest),
-        ["edits", "--sources", checkouts, rest @ ..] => operators::edit(checkouts, rest),
-        ["edits", rest @ ..] => edits::run(rest),
-        ["versus", rest @ ..] => versus::run(rest),
-        ["versus-helm", rest @ ..] => versus_helm::run(rest),
-        ["tenants", rest @ ..] => tenants::run(rest),
-        ["example-rules", rest @ ..] => example_rules::run(rest),
-        ["fleet", rest @ ..] => fleet::run(rest),
-        ["rotation-sweep", rest @ ..] => rotation_sweep::run(rest),
-        ["work-sweep", rest @ ..] => work_sweep::run(rest),
-        ["pg-sweep", rest @ ..] => pg_sweep::run(rest),
-        ["mutants", rest @ ..] => mutants(rest),
-        ["corpus", rest @ ..] => pkl_corpus::run(&root(), rest).map_err(TaskError::Corpus),
         ["bench", rest @ ..] => bench::run(rest),
+
+        ["release", "dist", rest @ ..] => dist::run(rest),
+        ["release", "check", rest @ ..] => dist::check::run(rest),
+        ["release", "cross", rest @ ..] => cross::run(rest),
+        ["release", "semver", rest @ ..] => semver::run(rest),
         _ => Err(TaskError::Usage),
     };
     match done {
@@ -231,6 +194,18 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Replaces the first argument by the task's full name, if it is one of [`ALIASES`].
+fn expand_alias<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
+    for &(alias, name) in ALIASES {
+        if arguments.first() == Some(&alias) {
+            let mut expanded: Vec<&'a str> = name.split(' ').collect();
+            expanded.extend_from_slice(&arguments[1..]);
+            return expanded;
+        }
+    }
+    arguments.to_vec()
 }
 
 /// Builds the generator with the deliberate bugs, which nothing else turns on, and lets it look for them.
@@ -263,4 +238,16 @@ fn output(program: &str, arguments: &[&str]) -> Result<String, TaskError> {
         });
     }
     Ok(String::from_utf8_lossy(&ran.stdout).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::expand_alias;
+
+    #[test]
+    fn only_the_first_argument_can_be_an_alias() {
+        assert_eq!(expand_alias(&["pg-sweep", "--kills", "3"]), ["sweep", "postgres", "--kills", "3"]);
+        assert_eq!(expand_alias(&["test", "console"]), ["test", "console"]);
+        assert!(expand_alias(&[]).is_empty());
+    }
 }

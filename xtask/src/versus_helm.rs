@@ -56,7 +56,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         println!("{report}\n");
         if !report.faults.is_empty() {
             reproductions.push(format!(
-                "cargo xtask versus-helm {chart} --seed {seed} --edits {edits} --failures {failures}"
+                "cargo xtask sweep versus-helm {chart} --seed {seed} --edits {edits} --failures {failures}"
             ));
         }
         total.add(report);

@@ -1,4 +1,4 @@
-// Tests the console in Chromium, against a real server on loopback. `cargo xtask console` supplies the paths.
+// Tests the console in Chromium, against a real server on loopback. `cargo xtask test --suite console` supplies the paths.
 //
 // Usage: node run.mjs --binary FORMWORK --packages DIR [--chromium PATH] [--only TEXT] [--scale] [--screenshots DIR]
 //

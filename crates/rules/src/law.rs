@@ -16,7 +16,7 @@ pub enum Law {
 }
 
 impl Law {
-    /// The laws of the safety check, which `cargo xtask edits` tests.
+    /// The laws of the safety check, which `cargo xtask sweep edits` tests.
     pub const ALL: [Self; 4] = [Self::OneOwner, Self::Contents, Self::Place, Self::Unread];
 
     /// The law's name in `FORMWORK_TEST_WITHOUT_LAW`.

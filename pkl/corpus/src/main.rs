@@ -1,4 +1,4 @@
-//! `pkl-corpus bless | check`: what `cargo xtask corpus` does, without building the rest.
+//! `pkl-corpus bless | check`: what `cargo xtask test --suite corpus` does, without building the rest.
 
 use std::process::ExitCode;
 

@@ -91,7 +91,7 @@ impl Report {
     pub fn reproduction(&self) -> String {
         let restores = self.only_restores.map(|count| format!(" --restores {count}")).unwrap_or_default();
         format!(
-            "cargo xtask edits --backend {} --seed {} --sequences 1{restores}",
+            "cargo xtask sweep edits --backend {} --seed {} --sequences 1{restores}",
             self.backend.name(),
             self.seed
         )

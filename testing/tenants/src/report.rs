@@ -19,7 +19,7 @@ pub struct Report {
 impl Report {
     /// The command that plays this seed alone.
     pub fn reproduction(&self) -> String {
-        format!("cargo xtask tenants --seed {} --seeds 1", self.seed)
+        format!("cargo xtask sweep tenants --seed {} --seeds 1", self.seed)
     }
 }
 

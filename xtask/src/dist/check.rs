@@ -1,4 +1,4 @@
-//! `cargo xtask dist-check`: installs Formwork as a user would, and tries each installation with an empty home.
+//! `cargo xtask release check`: installs Formwork as a user would, and tries each installation with an empty home.
 
 use super::{absolute, failed};
 use crate::{TaskError, output, root};

@@ -1,4 +1,4 @@
-//! `cargo xtask dist`: the archive and the Debian package that users install, and their checksums.
+//! `cargo xtask release dist`: the archive and the Debian package that users install, and their checksums.
 
 pub(crate) mod check;
 mod debian;
@@ -94,7 +94,7 @@ fn build(target: &str) -> Result<(), TaskError> {
 fn require_static(binary: &Path) -> Result<(), TaskError> {
     if output("readelf", &["--program-headers", &binary.to_string_lossy()])?.contains("INTERP") {
         let stderr = format!("`{}` is not static: build it without `RUSTFLAGS`, for musl", binary.display());
-        return Err(TaskError::Failed { command: "cargo xtask dist".to_owned(), stderr });
+        return Err(TaskError::Failed { command: "cargo xtask release dist".to_owned(), stderr });
     }
     Ok(())
 }

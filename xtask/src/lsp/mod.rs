@@ -1,4 +1,4 @@
-//! `cargo xtask lsp`, `lsp-corpus` and `bench lsp`: run the Python programs in this directory against `formwork lsp`.
+//! `cargo xtask test --suite lsp`, `lsp-corpus` and `bench lsp`: run the Python programs in this directory against `formwork lsp`.
 
 use crate::bench::Options;
 use crate::{TaskError, cargo, output, root};

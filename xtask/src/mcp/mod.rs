@@ -1,4 +1,4 @@
-//! `cargo xtask mcp`: tests `formwork mcp` with the official clients for Python and TypeScript.
+//! `cargo xtask test --suite mcp`: tests `formwork mcp` with the official clients for Python and TypeScript.
 
 use crate::{TaskError, cargo, root};
 use formwork_rig::{Moto, Part, Terraform, close_environment, output_of};

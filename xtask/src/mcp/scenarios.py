@@ -1,4 +1,4 @@
-"""Tests `formwork mcp` with both official clients. `cargo xtask mcp` supplies the paths."""
+"""Tests `formwork mcp` with both official clients. `cargo xtask test --suite mcp` supplies the paths."""
 
 import argparse
 import json

@@ -1,4 +1,4 @@
-//! `cargo xtask modules DIR`: four of terraform-aws-modules through their life cycle, against the emulator.
+//! `cargo xtask test --suite modules DIR`: four of terraform-aws-modules through their life cycle, against the emulator.
 //!
 //! `DIR` has checkouts of `terraform-aws-vpc`, `-s3-bucket`, `-security-group` and `-iam`. The emulator's own listing
 //! decides what exists.

@@ -1,4 +1,4 @@
-//! `cargo xtask edits --sources DIR`: random edits and upgrades of the sets' sources.
+//! `cargo xtask sweep edits --sources DIR`: random edits and upgrades of the sets' sources.
 //!
 //! The prediction is the objects that Helm or kubectl installs for the release, with the edits made to them.
 
@@ -53,7 +53,7 @@ pub(crate) fn run(checkouts: &str, arguments: &[&str]) -> Result<(), TaskError> 
             };
             println!("{} {seed}: FAILED: {fault}", set.name);
             failures.push(format!(
-                "cargo xtask edits --sources {checkouts} --set {} --seed {seed} --sequences 1",
+                "cargo xtask sweep edits --sources {checkouts} --set {} --seed {seed} --sequences 1",
                 set.name
             ));
             if !options.keep_going {

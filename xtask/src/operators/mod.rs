@@ -1,4 +1,4 @@
-//! `cargo xtask operators DIR`: four real operators, as Kubernetes sources, through their life cycle on an API server.
+//! `cargo xtask test --suite operators DIR`: four real operators, as Kubernetes sources, through their life cycle on an API server.
 //!
 //! `DIR` has a checkout of each release that [`sets::SETS`] names, such as `DIR/argo-cd/v3.2.0`. The objects must equal those
 //! that Helm 3 or kubectl installs in a cluster of its own.

@@ -1,4 +1,4 @@
-//! `cargo xtask soat-tutorials`: runs the commands of SOAT's tutorials, with any options of `run.py`.
+//! `cargo xtask test --suite soat-tutorials`: runs the commands of SOAT's tutorials, with any options of `run.py`.
 
 use crate::{TaskError, cargo, root};
 use std::process::Command;

@@ -220,7 +220,7 @@ def run(page: Path, programs: Programs, port: int, upstream: Upstream, home: Pat
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="cargo xtask soat-tutorials", description=__doc__)
+    parser = argparse.ArgumentParser(prog="cargo xtask test --suite soat-tutorials", description=__doc__)
     parser.add_argument("binary", type=Path, help=argparse.SUPPRESS)
     parser.add_argument("checkout", type=Path, help="a checkout of ttoss/soat")
     parser.add_argument("--client", type=Path, metavar="FILE", help="run the commands with SOAT's own client")

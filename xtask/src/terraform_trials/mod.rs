@@ -1,7 +1,7 @@
 //! Trials of `import terraform` and `export terraform` on public repositories, whose checkouts are only read.
 //!
-//! - `cargo xtask translate DIR` translates every root module in `DIR`, with the options of `translate.py`;
-//! - `cargo xtask round-trip DIR` takes those of `roots.py` to Formwork and back, with the options of `round_trip.py`.
+//! - `cargo xtask test --suite translate DIR` translates every root module in `DIR`, with the options of `translate.py`;
+//! - `cargo xtask test --suite round-trip DIR` takes those of `roots.py` to Formwork and back, with the options of `round_trip.py`.
 
 use crate::webapp::world::file_error;
 use crate::{TaskError, cargo, root};

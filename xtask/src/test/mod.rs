@@ -8,6 +8,7 @@ mod summary;
 
 use crate::TaskError;
 use programs::Program;
+use std::collections::BTreeSet;
 use std::io::{self, Read as _, Seek as _};
 use std::num::NonZero;
 use std::process::Stdio;
@@ -46,6 +47,12 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     for failure in &failures {
         println!("\n==== {} ====\n{}", failure.name, summary::without_successes(&failure.output));
     }
+    let notices: BTreeSet<&str> =
+        outcomes.iter().flat_map(|outcome| summary::skip_notices(&outcome.output)).collect();
+    for notice in notices {
+        println!("{notice}");
+    }
+    // The totals come last, because `.ci/run` repeats the last line.
     println!("formwork: {}", outcomes.iter().map(|outcome| outcome.counts).sum::<Counts>());
     if failures.is_empty() {
         return Ok(());
@@ -73,11 +80,9 @@ fn capture(program: &mut Program) -> io::Result<(bool, String)> {
     Ok((status.success(), format!("{}{status}", String::from_utf8_lossy(&bytes))))
 }
 
-/// Prints a program's line, and the reasons for which it skipped tests.
+/// Prints a program's line.
 fn report(outcome: &Outcome) {
     let verdict = if outcome.succeeded { "ok" } else { "FAILED" };
     let seconds = outcome.duration.as_secs_f64();
-    let mut lines = vec![format!("{verdict:<6} {seconds:>6.1} s  {} ({})", outcome.name, outcome.counts)];
-    lines.extend(summary::skip_notices(&outcome.output).map(|notice| format!("{:17}{notice}", "")));
-    println!("{}", lines.join("\n"));
+    println!("{verdict:<6} {seconds:>6.1} s  {} ({})", outcome.name, outcome.counts);
 }

@@ -1,4 +1,4 @@
-//! `cargo xtask webapp`: the life cycle of `examples/aws-webapp` against the emulator, and its migration from OpenTofu.
+//! `cargo xtask test --suite webapp`: the life cycle of `examples/aws-webapp` against the emulator, and its migration from OpenTofu.
 //! The emulator's own listing decides what exists.
 
 pub(crate) mod world;

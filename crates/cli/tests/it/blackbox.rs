@@ -1,6 +1,6 @@
 //! Random sequences of commands, kills and edits over a provider whose record outlives them (`formwork-blackbox`).
 //!
-//! `FORMWORK_SEQUENCES=1000` plays that many; `FORMWORK_SEED` is the first. `cargo xtask blackbox` does the same with
+//! `FORMWORK_SEQUENCES=1000` plays that many; `FORMWORK_SEED` is the first. `cargo xtask sweep blackbox` does the same with
 //! optimised builds.
 
 use formwork_blackbox::{Fleet, FormaCase, Report, Sequence, Stage, kept_seeds, run};
@@ -62,7 +62,7 @@ fn no_sequence_of_commands_kills_and_failures_breaks_an_invariant() {
     assert!(broken.is_empty(), "{}", told.join("\n"));
 }
 
-/// One restart of the database and one kill; `cargo xtask fleet` goes on for two minutes with 20 clients.
+/// One restart of the database and one kill; `cargo xtask sweep fleet` goes on for two minutes with 20 clients.
 #[test]
 fn three_servers_lose_and_double_nothing_under_kills_and_restarts() {
     let Some(postgres) = NetworkPostgres::create() else { return };

@@ -1,5 +1,5 @@
-//! A few sequences of everyday edits against real back ends (`formwork-edits`). `cargo xtask edits` and
-//! `cargo xtask versus` play 200 each.
+//! A few sequences of everyday edits against real back ends (`formwork-edits`). `cargo xtask sweep edits` and
+//! `cargo xtask sweep versus` play 200 each.
 
 use formwork_edits::versus::{self, Comparison};
 use formwork_edits::versus_helm::{self, Clusters, Failure};

@@ -1,4 +1,4 @@
-//! A few seeds of the non-interference test (`formwork-tenants`). `cargo xtask tenants` plays 1,000.
+//! A few seeds of the non-interference test (`formwork-tenants`). `cargo xtask sweep tenants` plays 1,000.
 
 use formwork_rig::{Terraform, or_skip};
 use formwork_store::testing::TestPostgres;

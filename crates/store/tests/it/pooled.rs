@@ -16,7 +16,12 @@ fn shared() -> Option<&'static (NetworkPostgres, Bouncer)> {
         server.start().unwrap();
         server.bouncer("transaction").map(|bouncer| (server, bouncer))
     };
-    SHARED.get_or_init(start).as_ref()
+    let started = SHARED.get_or_init(start).as_ref();
+    if started.is_none() {
+        // Only the first test runs `start`, and each one needs a notice to be counted as skipped.
+        eprintln!("skipped: there is no PostgreSQL behind PgBouncer");
+    }
+    started
 }
 
 fn address(bouncer: &Bouncer, database: &str) -> String {

@@ -52,8 +52,8 @@ pub(crate) struct Server {
 impl Server {
     /// The server that the tests share; `None`, with the reason printed, if there is none.
     pub(crate) fn shared() -> Option<&'static Self> {
-        static SHARED: OnceLock<Option<Server>> = OnceLock::new();
-        SHARED.get_or_init(Self::start).as_ref()
+        static SHARED: OnceLock<Result<Server, String>> = OnceLock::new();
+        SHARED.get_or_init(Self::try_start).as_ref().inspect_err(|reason| skip(reason)).ok()
     }
 
     /// A server of one's own.

@@ -34,7 +34,7 @@ pub struct Report {
 impl Report {
     /// The command that plays this sequence again.
     pub fn reproduction(&self) -> String {
-        format!("cargo xtask versus --seed {} --sequences 1", self.seed)
+        format!("cargo xtask sweep versus --seed {} --sequences 1", self.seed)
     }
 }
 

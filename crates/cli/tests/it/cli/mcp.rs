@@ -1,4 +1,4 @@
-//! `mcp`, and the saved plan of a destroy. `cargo xtask mcp` has more, with the official clients.
+//! `mcp`, and the saved plan of a destroy. `cargo xtask test --suite mcp` has more, with the official clients.
 
 use crate::common::{Agent, Home};
 use serde_json::{Value, json};

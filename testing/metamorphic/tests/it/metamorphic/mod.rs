@@ -2,7 +2,7 @@
 //!
 //! `FORMWORK_FORMAS=10000` tries that many; `FORMWORK_SEED` is the first, `FORMWORK_JOBS` how many at a time. What breaks a
 //! law is made smaller, which takes a while; `FORMWORK_RAW=1` shows it as it is.
-//! `cargo xtask metamorphic` does the same with a release build.
+//! `cargo xtask sweep metamorphic` does the same with a release build.
 
 mod drift;
 mod refactor;
