@@ -4,7 +4,7 @@
 //! A *forma* is a Pkl file that declares stacks. A *formation* is one deployment of a YAML or JSON template.
 
 use crate::deploy::StackConventions;
-use crate::forma::policies::users_of;
+use crate::forma::stacks::policies::users_of;
 use crate::forma::stacks::{all_stacks, stack_ids};
 use crate::formation::{FormationStatus, live_formations};
 use crate::services::Services;

@@ -5,7 +5,7 @@ use crate::attendance::Attendance;
 use crate::deploy::describe::known_drift::KnownDrift;
 use crate::deploy::refresh::{read_log, stranded};
 use crate::forma;
-use crate::forma::unmanaged::found_id;
+use crate::forma::state::unmanaged::found_id;
 use crate::formation::{
     DeclaredProperties, FORMATION, FailedDeploy, FormationDoc, FormationStatus, Lineage, PendingDeploy,
     RevisionSource, forget_revisions, keep_revision, live_link,

@@ -98,13 +98,13 @@ pub use deploy::{
 };
 pub use environment::EnvironmentName;
 pub use error::{ControlError, Refusal};
-pub use forma::last_sync::Divergence;
 pub use forma::lookups::LookUp;
-pub use forma::outputs::StackOutputs;
 pub use forma::restore::RestoreDeletes;
-pub use forma::settings::SettingChange;
+pub use forma::stacks::outputs::StackOutputs;
+pub use forma::stacks::settings::SettingChange;
+pub use forma::state::last_sync::Divergence;
+pub use forma::state::state_move::MoveResource;
 pub use forma::state::{ForgetResources, StateEntry};
-pub use forma::state_move::MoveResource;
 pub use forma::{
     AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, PlannedForma, RollBack,
     Rotate, State,

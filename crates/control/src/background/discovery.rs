@@ -10,8 +10,8 @@ use crate::damaged::reported;
 use crate::deploy::locate::roots::Root;
 use crate::deploy::locate::scopes::{Location, Scopes};
 use crate::deploy::{Effect, Effects, Pipeline, Purpose, former_secrets};
-use crate::forma::reaped::ReapedTargets;
-use crate::forma::unmanaged::{UnmanagedDoc, records, withhold_content};
+use crate::forma::state::reaped::ReapedTargets;
+use crate::forma::state::unmanaged::{UnmanagedDoc, records, withhold_content};
 use crate::services::Services;
 use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_core_model::{

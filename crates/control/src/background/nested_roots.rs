@@ -3,7 +3,7 @@
 //! A *root* is a directory in which a target keeps its objects. One target's root may be inside another's.
 
 use crate::deploy::locate::roots::Root;
-use crate::forma::unmanaged::UnmanagedDoc;
+use crate::forma::state::unmanaged::UnmanagedDoc;
 use std::path::PathBuf;
 
 /// The roots of a scanned target, and their relation to those of the other targets.

@@ -61,8 +61,8 @@ impl PolicyTimers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::forma::expiry::{Expiry, end};
-    use crate::forma::policies::effective;
+    use crate::forma::stacks::expiry::{Expiry, end};
+    use crate::forma::stacks::policies::effective;
     use serde_json::json;
 
     const CREATED: Timestamp = Timestamp(1_800_000_000_000);

@@ -10,7 +10,7 @@ use crate::access::stacks::{DESTROY, stack_request};
 use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::{Clearance, Effects, Pipeline, Purpose};
 use crate::forma::FormaStacks;
-use crate::forma::cascade::RequestScope;
+use crate::forma::plan::cascade::RequestScope;
 use crate::services::Services;
 use crate::{ControlError, Principal, access};
 use formwork_core_model::{

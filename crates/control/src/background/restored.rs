@@ -6,8 +6,8 @@
 use super::health::forget_outages;
 use crate::access::Authoriser;
 use crate::access::authorise::AccessRequest;
-use crate::forma::paused as stacks;
 use crate::forma::stacks::StackDoc;
+use crate::forma::stacks::paused as stacks;
 use crate::services::Services;
 use crate::{ControlError, Principal};
 use formwork_core_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp, WireCode};

@@ -7,11 +7,11 @@ use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::{
     AssessRequest, Clearance, Effect, FrontEndWarnings, Intent, Pipeline, PreparedPlan, Purpose,
 };
-use crate::forma::cascade::{RequestScope, check_asked_for};
-use crate::forma::expiry::end;
-use crate::forma::paused::check_not_paused;
 use crate::forma::plan::FormaPlanInput;
+use crate::forma::plan::cascade::{RequestScope, check_asked_for};
 use crate::forma::stacks::StackRecord;
+use crate::forma::stacks::expiry::end;
+use crate::forma::stacks::paused::check_not_paused;
 use crate::forma::start::show_or_start;
 use crate::forma::{DestroyForma, DestroySelector, FormaPlanner, FormaStacks, Formae};
 use crate::query::Query;

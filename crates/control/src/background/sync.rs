@@ -11,7 +11,7 @@ use crate::access::{Authoriser, ProjectRecords};
 use crate::deploy::{Clearance, Effects, Pipeline, Purpose};
 use crate::engine::ProviderReads;
 use crate::forma::FormaStacks;
-use crate::forma::reaped::ReapedTargets;
+use crate::forma::state::reaped::ReapedTargets;
 use crate::query::{Query, RESOURCES, SearchableRow};
 use crate::services::Services;
 use crate::tally::Tally;

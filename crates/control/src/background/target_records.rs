@@ -2,7 +2,7 @@
 
 use super::health;
 use crate::deploy::forgotten_keeper;
-use crate::forma::unmanaged;
+use crate::forma::state::unmanaged;
 use formwork_core_model::{Action, OperationStatus, RowRef, is_target_stack, target_stack};
 use formwork_engine::Ending;
 use formwork_forma_model::is_forma_stack;

@@ -1,7 +1,7 @@
 //! Applying a forma.
 
 use super::Formae;
-use super::origin::Origin;
+use super::stacks::origin::Origin;
 use super::start::show_or_start;
 use crate::access::stacks::APPLY;
 use crate::deploy::{Intent, Purpose, retry_if_outdated};
@@ -64,7 +64,7 @@ impl Formae {
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
         self.restorer.attend_started(&applied);
         if applied.operation.is_none() && !request.options.dry_run {
-            let parts = super::confirmed_parts::of(request, &applied.planned.plan);
+            let parts = super::stacks::confirmed_parts::of(request, &applied.planned.plan);
             self.pipeline.assessor.confirm(&project, parts).await?;
         }
         let file_changes = self.file_changes(&project, request, &applied.planned.warnings).await?;

@@ -1,11 +1,11 @@
 //! Authorises the effects of a forma that its desired state does not show: its outputs, and the later actions of its
 //! stack policies. An *effect* is an action that needs a permission; to *cover* it is to check that the caller has that.
 
-use super::guests::version_for_guests;
 use super::plan::stack_labels;
-use super::policies::{POLICY_ID_PREFIX, PolicyDoc, effective};
-use super::settings::SettingChange;
 use super::stacks::StackDoc;
+use super::stacks::guests::version_for_guests;
+use super::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, effective};
+use super::stacks::settings::SettingChange;
 use super::{FormaPlanner, FormaStacks};
 use crate::access::actors::{EXPIRER, RECONCILER};
 use crate::deploy::{Clearance, Effect, Effects, Pipeline, Purpose, TargetOwner};
@@ -189,7 +189,7 @@ impl FormaStacks {
         self.cover_policies(p, project, edits).await
     }
 
-    /// Updates record writes with the stacks that become [guests](super::guests) of named policies, and with the version
+    /// Updates record writes with the stacks that become [guests](super::stacks::guests) of named policies, and with the version
     /// of each changed policy that applies to its guests.
     async fn note_guests(
         &self,

@@ -5,10 +5,10 @@
 //! by another instance is rejected.
 
 use super::Formae;
+use super::destroy::saved_destroy::SavedDestroy;
 use super::lookups::SavedRead;
-use super::origin::{Origin, Owners};
-use super::saved_destroy::SavedDestroy;
 use super::stacks::NamedStack;
+use super::stacks::origin::{Origin, Owners};
 use super::start::{labels_of, show_or_start};
 use crate::access::stacks::{APPLY, DESTROY};
 use crate::deploy::confirmations::{LatestConfirmations, PartsByStack};
@@ -196,7 +196,7 @@ impl Formae {
         let confirmations = self.confirmations_before(&prepared.plan, &shown.changes).await?;
         let reads = self.reads_to_repeat(p, request, &prepared.plan, &shown.changes).await?;
         let confirms = if prepared.plan.is_no_op() {
-            super::confirmed_parts::of(request, &prepared.plan)
+            super::stacks::confirmed_parts::of(request, &prepared.plan)
         } else {
             PartsByStack::new()
         };

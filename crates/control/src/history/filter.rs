@@ -3,8 +3,8 @@
 use super::History;
 use crate::access::stacks::{LIST, stack_request};
 use crate::deploy::history::Subject;
-use crate::forma::address::{Address, find};
 use crate::forma::state::Listed;
+use crate::forma::state::address::{Address, find};
 use crate::operations::{CommandList, CommandQuery};
 use crate::query::Query;
 use crate::selection::{SelectedOperations, covers_formation};

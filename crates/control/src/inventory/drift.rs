@@ -3,7 +3,7 @@
 use crate::access::ProjectRecords;
 use crate::background::{StackRef, WatchedStacks};
 use crate::deploy::{Clearance, DriftFound, Effect, Effects, Pipeline, Purpose};
-use crate::forma::reaped::ReapedTargets;
+use crate::forma::state::reaped::ReapedTargets;
 use crate::forma::{FormaStacks, Formae};
 use crate::formation::FormationRecords;
 use crate::query::Query;

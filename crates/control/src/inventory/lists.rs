@@ -6,7 +6,7 @@ use crate::background::TargetHealth;
 use crate::deploy::describe::attributes::shown_properties;
 use crate::deploy::locate::scopes::{ScopeSource, Scopes};
 use crate::forma::stacks::StackRecord;
-use crate::forma::unmanaged::{UnmanagedDoc, found_id};
+use crate::forma::state::unmanaged::{UnmanagedDoc, found_id};
 use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth};
 use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_core_model::{Json, NativeId, Path, ProjectId, Row, Timestamp, TypeName, target_stack};

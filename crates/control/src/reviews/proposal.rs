@@ -7,7 +7,7 @@ use super::Reviews;
 use crate::deploy::Intent;
 use crate::deploy::approval::{Requirement, ReviewRecord};
 use crate::forma::Origin;
-use crate::forma::saved_destroy::SavedDestroy;
+use crate::forma::destroy::saved_destroy::SavedDestroy;
 use crate::{
     ApplyForma, ApplyPlanFile, ControlError, DestroyForma, EnvironmentName, ForgetResources, MoveResource,
     PlanFormation, PlannedForma, Principal, RequestOptions, RollBack, Rotate, SettingChange, access,

@@ -1,6 +1,6 @@
 //! Converts stored properties and outputs to the declarations of a snapshot.
 
-use crate::forma::outputs::{StackRows, row_of};
+use crate::forma::stacks::outputs::{StackRows, row_of};
 use formwork_core_model::{
     Expr, ExprLeaf, Function, Json, Operand, Part, Path, Ref, RefPath, RefTarget, Row, Secret, SecretSlots,
     Stored, StoredLeaf, Term, Visibility,

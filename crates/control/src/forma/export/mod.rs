@@ -6,10 +6,10 @@
 mod declarations;
 
 use super::State;
-use super::from_rows::{Rows, by_id};
-use super::outputs::{references, row_of};
-use super::secret_outputs::is_sealed;
+use super::secrets::secret_outputs::is_sealed;
 use super::stacks::NamedStack;
+use super::stacks::outputs::{references, row_of};
+use super::state::from_rows::{Rows, by_id};
 use crate::deploy::{Clearance, Effect, Effects, Purpose};
 use crate::{ControlError, Principal, access, blocking};
 use declarations::ReferenceResolver;
@@ -179,7 +179,7 @@ impl State {
             if self.may_keep_private(&row.type_name) {
                 opened = self.pipeline.observer.open_row(p, row).await?;
                 let properties = self.stacks.properties_of(project, row, &mut known).await?;
-                let declared = super::from_rows::expression(&properties);
+                let declared = super::state::from_rows::expression(&properties);
                 self.stacks.load_referred(p, project, &declared, &mut resolver.stacks).await?;
                 resource.declaration = resolver.of_row(row, &properties, &opened.secrets);
                 let lifecycle = self.stacks.lifecycle_of(project, row, &mut known).await?;
@@ -196,7 +196,7 @@ impl State {
         }
         for row in &records.targets {
             let properties = self.stacks.properties_of(project, row, &mut Rows::new()).await?;
-            let declared = super::from_rows::expression(&properties);
+            let declared = super::state::from_rows::expression(&properties);
             self.stacks.load_referred(p, project, &declared, &mut resolver.stacks).await?;
             let mut secrets = SecretSlots::new();
             if readable_targets.contains(&row.id) {

@@ -4,8 +4,8 @@
 use super::rotating::{Rotating, drawn, generator_of, scheduled};
 use super::{key_of_resource, locate, references};
 use crate::ControlError;
-use crate::forma::from_rows::expression;
 use crate::forma::plan::FormaPlanInput;
+use crate::forma::state::from_rows::expression;
 use formwork_core_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Expr, Label, Plan, StackId, is_target_stack,
 };

@@ -9,8 +9,8 @@ use crate::ControlError;
 use crate::deploy::ResourceKey;
 use crate::deploy::kept_secrecy::rewritten;
 use crate::forma::FormaPlanner;
-use crate::forma::from_rows::{expression, names, relabel};
 use crate::forma::plan::FormaPlanInput;
+use crate::forma::state::from_rows::{expression, names, relabel};
 use formwork_core_model::generator::{is_generator, texts_slot, with_texts};
 use formwork_core_model::{
     Desired, Expr, ExprLeaf, InstanceKey, Json, Mode, Part, Path, ProjectId, Ref, RefPath, RefTarget,

@@ -6,8 +6,8 @@ use crate::ControlError;
 use crate::deploy::target_replacement::{changed_keys, is_target};
 use crate::deploy::{Clearance, LookupPlace};
 use crate::forma::FormaPlanner;
-use crate::forma::outputs::references;
 use crate::forma::plan::FormaPlanInput;
+use crate::forma::stacks::outputs::references;
 use formwork_core_model::{
     Catalog as _, Desired, Expr, ExprLeaf, Json, Mode, OnFailure, Path, ProjectId, Ref, RefTarget, Row,
     Stored, StoredLeaf, Visibility, is_target_stack, target_stack,
@@ -111,7 +111,7 @@ impl FormaPlanner {
         self.check_data_source(&asked)?;
         check_references_name_stacks(&asked, &references)?;
         let targets = self.reader.rows(&target_stack(project)).await?;
-        crate::forma::secret_settings::seal(&mut desired, &forma, &targets);
+        crate::forma::secrets::secret_settings::seal(&mut desired, &forma, &targets);
         let stored =
             targets.iter().find(|row| row.label.as_str() == target).and_then(|row| row.current.as_ref());
         let is_stored = stored.is_some_and(|object| self.is_declared_as(&desired, &object.sent));

@@ -1,11 +1,11 @@
 //! Looks up the outputs of a stack.
 
-use super::super::secret_outputs::is_sealed;
 use super::{LookUp, failed, too_early, values};
 use crate::ControlError;
 use crate::deploy::{Clearance, Effect, Effects};
 use crate::forma::FormaStacks;
-use crate::forma::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
+use crate::forma::secrets::secret_outputs::is_sealed;
+use crate::forma::stacks::outputs::{StackRows, references, refers_to_secret, resolved, row_of, shown};
 use formwork_core_model::{Expr, ExprLeaf, Json, ProjectId, Ref, RefTarget, Stored, StoredLeaf, digest_of};
 use formwork_forma_model::{Lookup, LookupKind, stack_id, wire};
 use indexmap::IndexMap;

@@ -4,8 +4,8 @@ use super::too_early;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
 use crate::deploy::{Clearance, Effect, Effects};
 use crate::forma::FormaStacks;
-use crate::forma::outputs::references;
 use crate::forma::plan::stack_labels;
+use crate::forma::stacks::outputs::references;
 use crate::query::Query;
 use crate::{ControlError, access};
 use formwork_core_model::{

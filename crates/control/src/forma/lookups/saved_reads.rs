@@ -7,8 +7,8 @@ use super::LookUp;
 use super::answers::has_changed;
 use crate::deploy::Purpose;
 use crate::forma::Formae;
-use crate::forma::losses::{ValueSources, destroying_steps, is_data_source};
-use crate::forma::outputs::references;
+use crate::forma::plan::losses::{ValueSources, destroying_steps, is_data_source};
+use crate::forma::stacks::outputs::references;
 use crate::{ApplyForma, ControlError, PlanChange, Principal};
 use formwork_core_model::{
     Json, Plan, ProjectId, Ref, RefPath, RefTarget, Secret, Segment, Step, TARGET_TYPE, WireCode,

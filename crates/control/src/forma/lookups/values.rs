@@ -31,7 +31,7 @@ pub(super) fn arguments(properties: &Expr) -> Json {
         if is_masked(leaf) {
             return secret();
         }
-        escaped(&crate::forma::outputs::readable(&wire::write_value(&Expr::Leaf(leaf.clone()))))
+        escaped(&crate::forma::stacks::outputs::readable(&wire::write_value(&Expr::Leaf(leaf.clone()))))
     })
 }
 

@@ -1,7 +1,7 @@
 //! Reads the destination of a move whose source or destination may be in a group. No I/O.
 
 use crate::ControlError;
-use crate::forma::address::{Address, destination, find, is_named};
+use crate::forma::state::address::{Address, destination, find, is_named};
 use crate::forma::state::{Listed, address};
 use formwork_core_model::group::borrowing_type;
 use formwork_rules::ObjectAddress;

@@ -11,7 +11,7 @@ pub(super) mod requests;
 mod show;
 mod steps;
 
-use super::address::{Address, find, is_named};
+use super::state::address::{Address, find, is_named};
 use super::state::{Listed, address, find_row};
 use crate::{ControlError, TypeCatalog};
 use formwork_core_model::{Failure, Object, WireCode};

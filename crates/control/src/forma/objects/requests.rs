@@ -3,7 +3,7 @@
 use super::split;
 use crate::ControlError;
 use crate::deploy::Decisions;
-use crate::forma::address::{Address, is_named};
+use crate::forma::state::address::{Address, is_named};
 use formwork_core_model::group::{GroupChanges, InnerAction, Requested, is_group};
 use formwork_core_model::{Action, Desired, Plan, SecretSlots, Step, TypeAbilities};
 use formwork_engine::hand_over_requests;

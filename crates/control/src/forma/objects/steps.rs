@@ -2,7 +2,7 @@
 
 use crate::deploy::PreparedPlan;
 use crate::deploy::import::stand_in;
-use crate::forma::settings::planned_stack;
+use crate::forma::stacks::settings::planned_stack;
 use crate::forma::state::Listed;
 use crate::{ControlError, TypeCatalog};
 use formwork_core_model::group::RESOURCES;

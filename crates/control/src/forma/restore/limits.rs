@@ -4,7 +4,7 @@ use super::defaults::{Overridden, overridden};
 use super::survey::stack_name;
 use crate::TypeCatalog;
 use crate::deploy::PreparedPlan;
-use crate::forma::from_rows::by_id;
+use crate::forma::state::from_rows::by_id;
 use formwork_core_model::group::{GroupChanges, InnerAction};
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{

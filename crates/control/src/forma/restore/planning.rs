@@ -15,10 +15,10 @@ use crate::deploy::approval::changes_state;
 use crate::deploy::kept_safeguards::keep_safeguards;
 use crate::deploy::restore::{ReportDoc, ReportEntry, RestoreOutcome, RestoredResource, close, note_removal};
 use crate::deploy::{AssessRequest, Clearance, Intent, NewOperation, PreparedPlan};
-use crate::forma::from_rows::{by_id, without_former_references};
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::rollback::{PresentSecrets, Undone, lost_secret};
 use crate::forma::start::record_conflict;
+use crate::forma::state::from_rows::{by_id, without_former_references};
 use formwork_core_model::restore::{RestoreRole, restore_id};
 use formwork_core_model::{
     Action, Catalog as _, DeletionPolicy, Desired, Label, Matching, Mode, OperationKind, Ownership, Path,

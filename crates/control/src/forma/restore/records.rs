@@ -3,7 +3,7 @@
 use crate::ControlError;
 use crate::deploy::PreparedPlan;
 use crate::forma::FormaStacks;
-use crate::forma::policies::{POLICY_ID_PREFIX, PolicyDoc, link_to_policies};
+use crate::forma::stacks::policies::{POLICY_ID_PREFIX, PolicyDoc, link_to_policies};
 use crate::forma::stacks::{StackDoc, all_stacks};
 use formwork_core_model::{Json, ProjectId, StackId, is_target_stack};
 use formwork_forma_model::is_forma_stack;

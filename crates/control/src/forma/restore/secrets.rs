@@ -4,7 +4,7 @@ use super::Restorer;
 use crate::ControlError;
 use crate::deploy::kept_secrecy::{own_digest, rewritten};
 use crate::deploy::{Clearance, PreparedPlan};
-use crate::forma::from_rows::by_id;
+use crate::forma::state::from_rows::by_id;
 use formwork_core_model::restore::LastSteps;
 use formwork_core_model::{
     Action, Catalog as _, Digest, Expr, ExprLeaf, InstanceKey, Json, Path, Planned, PlannedLeaf, Row, RowId,

@@ -2,10 +2,10 @@
 
 use super::RollBack;
 use crate::deploy::{Assessment, FrontEndChecks, GuardContext, Intent, PreparedPlan};
-use crate::forma::apply_checks::check_cascade;
-use crate::forma::cascade::RequestScope;
-use crate::forma::drift::drift_error;
-use crate::forma::forced::{Forced, Unforced};
+use crate::forma::plan::apply_checks::check_cascade;
+use crate::forma::plan::cascade::RequestScope;
+use crate::forma::plan::drift::drift_error;
+use crate::forma::plan::forced::{Forced, Unforced};
 use crate::forma::stacks::NamedStack;
 use crate::forma::{FormaPlanner, Origin};
 use crate::{ApplyForma, ControlError};

@@ -11,11 +11,11 @@ mod secrets;
 pub(super) use past::Undone;
 pub(super) use secrets::{PresentSecrets, lost_secret};
 
-use super::address::{Address, find};
-use super::from_rows::by_id;
 use super::plan::FormaPlanInput;
 use super::stacks::{NamedStack, StackDoc};
 use super::start::show_or_start;
+use super::state::address::{Address, find};
+use super::state::from_rows::by_id;
 use super::{Formae, Origin};
 use crate::access::stacks::APPLY;
 use crate::deploy::kept_safeguards::keep_safeguards;

@@ -5,7 +5,7 @@ use crate::access::stacks::APPLY;
 use crate::deploy::import::{stand_in, target_stand_in};
 use crate::deploy::locate::scopes::{Location, Scopes};
 use crate::deploy::{Clearance, Effect, Effects, Purpose};
-use crate::forma::from_rows::expression;
+use crate::forma::state::from_rows::expression;
 use crate::{ControlError, Principal};
 use formwork_core_model::{
     Catalog as _, Json, Label, ProjectId, Row, RowId, Secret, Stored, TargetName, TypeName, name_problem,

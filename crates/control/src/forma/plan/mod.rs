@@ -1,0 +1,659 @@
+//! Plans a forma against the rows of all its stacks.
+//!
+//! The submodules hold the stages of planning, the options that narrow or force a plan, and the checks and warnings
+//! for its result.
+
+mod adoption;
+pub(crate) mod api_versions;
+pub(super) mod apply_checks;
+pub(crate) mod cascade;
+mod comparison;
+mod create_options;
+pub(super) mod drift;
+mod exclusion;
+mod failed_outputs;
+pub(super) mod forced;
+pub(super) mod former_rows;
+pub(super) mod left_behind;
+pub(super) mod losses;
+pub(super) mod misspelt_stacks;
+mod moved_away;
+mod moves;
+mod notes;
+mod patch;
+mod process_state;
+pub(super) mod safeguards;
+mod selection;
+mod shared_targets;
+mod targets;
+mod validate;
+mod whole_numbers;
+
+use super::effects::PolicyEdits;
+use super::generators::{self, Rotations};
+use super::objects::requests;
+use super::stacks::settings::{self, SettingChange};
+use super::stacks::{NamedStack, RecordChanges};
+use super::state::reaped::ReapedTargets;
+use super::{FormaPlanner, Formae};
+use crate::access::authorise::AccessRequest;
+use crate::access::stacks::{PLAN, stack_request};
+use crate::deploy::observe::relocation::{RelocationReads, Relocations};
+use crate::deploy::{
+    AssessRequest, AssessedPlan, Clearance, Consultation, Consulted, Intent, PreparedPlan, Purpose,
+    ShownPlan, each_ref,
+};
+use crate::{
+    AffectedStacks, ApplyForma, ControlError, DeniedAction, PlanChange, Principal, RefreshReport,
+    ResourceDrift, access,
+};
+use apply_checks::ApplyChecks;
+use cascade::{Cascade, RequestScope};
+use exclusion::Exclusion;
+use forced::Forced;
+use formwork_core_model::restore::RestoreRole;
+use formwork_core_model::{
+    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, DiagnosticDetail, Diagnostics, ErrorCode,
+    Failure, Mode, Observation, OnFailure, OperationKind, Plan, PlanHash, ProjectId, RefTarget, Row, RowId,
+    StackId, StackKey, TARGET_STACK, is_target_stack, target_stack,
+};
+use formwork_engine::progress::{self, Phase};
+use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
+use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
+use misspelt_stacks::StackLabels;
+use targets::{TargetReplacements, mark, still_replaced};
+
+use futures_util::future::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A forma's plan, with the details that are shown to the user.
+#[derive(Clone, Debug)]
+pub struct PlannedForma {
+    /// The plan.
+    pub plan: Arc<Plan>,
+    /// The hash that identifies the plan for approval.
+    pub hash: PlanHash,
+    /// One change per resource and target, in the order of the plan.
+    pub changes: Vec<PlanChange>,
+    /// The policies and descriptions that it adds, changes or removes.
+    pub settings: Vec<SettingChange>,
+    /// The warnings.
+    pub warnings: Vec<Diagnostic>,
+    /// The drift that the plan would overwrite.
+    pub drift: Vec<ResourceDrift>,
+    /// The actions that the caller is not permitted to perform.
+    pub unauthorized: Vec<DeniedAction>,
+    /// Of a preview: the errors that its run would end with.
+    pub refusals: Vec<Failure>,
+    /// The stacks that it affects. Empty for a plan that is not assessed.
+    pub stacks: AffectedStacks,
+    /// For a review: the state of the objects that it depends on.
+    pub(crate) object_marks: crate::deploy::ObjectMarks,
+    /// The lookups that its forma was evaluated with.
+    pub lookups: Vec<formwork_forma_model::Lookup>,
+    /// The resources that it has not read, unless it was to read all.
+    pub refresh: Option<RefreshReport>,
+    /// How many rules have checked how many changes, if there are rules.
+    pub rule_checks: Option<crate::RuleChecks>,
+}
+
+impl From<ShownPlan> for PlannedForma {
+    fn from(shown: ShownPlan) -> Self {
+        let ShownPlan {
+            plan,
+            hash,
+            changes,
+            warnings,
+            drift,
+            unauthorized,
+            refusals,
+            stacks,
+            object_marks,
+            refresh,
+            rule_checks,
+        } = shown;
+        Self {
+            warnings,
+            drift,
+            unauthorized,
+            refusals,
+            stacks,
+            object_marks,
+            refresh,
+            rule_checks,
+            ..Self::past(plan, hash, changes)
+        }
+    }
+}
+
+impl PlannedForma {
+    /// A plan that is only shown, without the findings of its time.
+    pub(crate) fn past(plan: Arc<Plan>, hash: PlanHash, changes: Vec<PlanChange>) -> Self {
+        Self {
+            settings: SettingChange::of_plan(&plan),
+            plan,
+            hash,
+            changes,
+            warnings: Vec::new(),
+            drift: Vec::new(),
+            unauthorized: Vec::new(),
+            refusals: Vec::new(),
+            stacks: AffectedStacks::default(),
+            object_marks: crate::deploy::ObjectMarks::default(),
+            lookups: Vec::new(),
+            refresh: None,
+            rule_checks: None,
+        }
+    }
+
+    /// Whether applying the plan changes a resource or a setting.
+    pub fn changes_anything(&self) -> bool {
+        let counts = |change: &PlanChange| !change.details.shown_action.is_unchanged();
+        !self.settings.is_empty() || self.changes.iter().any(counts)
+    }
+}
+
+/// Inputs for planning a forma. They grow as planning finds more stacks and rows that it needs.
+pub(crate) struct FormaPlanInput {
+    pub(crate) desired: Desired,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) known: KnownStacks,
+    pub(crate) observed: BTreeMap<RowId, Observation>,
+    pub(crate) imports: Imports,
+    pub(crate) cascade: Cascade,
+    pub(crate) relocations: Relocations,
+    pub(crate) consultation: Consultation,
+    pub(crate) exclusion: Exclusion,
+    pub(crate) rotations: Rotations,
+    /// For a restore: the differences between the stored rows and those that it is planned from.
+    pub(crate) view: Option<super::restore::RowView>,
+}
+
+impl FormaPlanInput {
+    pub(crate) fn new(desired: Desired) -> Self {
+        Self {
+            desired,
+            rows: Vec::new(),
+            known: KnownStacks::new(),
+            observed: BTreeMap::new(),
+            imports: Imports::new(),
+            cascade: Cascade::default(),
+            relocations: Relocations::default(),
+            consultation: Consultation::default(),
+            exclusion: Exclusion::default(),
+            rotations: Rotations::default(),
+            view: None,
+        }
+    }
+
+    pub(super) fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
+        PlanRequest {
+            kind: OperationKind::Update,
+            desired: &self.desired,
+            rows: &self.rows,
+            known: &self.known,
+            going: &self.cascade.going,
+            moves: &self.relocations.facts,
+            observations: &self.observed,
+            imports: &self.imports,
+            catalog: &*planner.catalog,
+            hints: planner.catalog.hints(),
+            key: &planner.key,
+            incomplete: false,
+        }
+    }
+}
+
+impl Formae {
+    /// The access request for applying formae in a project, regardless of the stack.
+    pub(crate) fn applying(project: &ProjectId) -> AccessRequest<'_> {
+        stack_request("stacks:ApplyStack", project, "*")
+    }
+
+    /// The access request for planning formae in a project, regardless of the stack.
+    pub(crate) fn planning_formae(project: &ProjectId) -> AccessRequest<'_> {
+        stack_request(PLAN, project, "*")
+    }
+
+    /// Plans a forma. Nothing is changed.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub fn plan<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ApplyForma,
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, request.project_id.as_ref())?;
+            let p = &self.planner.clear(p, &project, Purpose::Plan, &request.forma).await?;
+            let shown = self.assess_forma(p, &project, request, Intent::Preview).await?.preview()?.shown;
+            Ok(PlannedForma { lookups: request.forma.lookups.clone(), ..shown.into() })
+        })
+    }
+
+    /// Plans a forma, and assesses its plan.
+    pub(super) async fn assess_forma<'a>(
+        &self,
+        p: &'a Clearance,
+        project: &ProjectId,
+        request: &'a ApplyForma,
+        intent: Intent,
+    ) -> Result<AssessedPlan<'a>, ControlError> {
+        self.projects.check_project_exists(project).await?;
+        let (mut prepared, checks) = self.planner.prepare_forma(p, project, request).await?;
+        match intent {
+            Intent::Preview => prepared.notes = FormaPlanner::lines(&request.forma, &prepared.plan),
+            Intent::Save | Intent::Review => {
+                prepared.notes = self.planner.notes(&request.forma, &prepared.plan).saved(p);
+                prepared.takes_decisions_later = true;
+            }
+            Intent::Run => {
+                prepared.notes = self.planner.notes(&request.forma, &prepared.plan);
+                self.stacks.sign_policies(p, project, &mut prepared.records).await?;
+            }
+        }
+        Box::pin(self.restorer.arm(p, &mut prepared, &request.options, intent)).await?;
+        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        self.pipeline.assessor.assess(prepared, request, &checks).await
+    }
+}
+
+impl FormaPlanner {
+    /// Reads the live state and plans. The targets' stack is part of the plan only if a target changes, so that
+    /// targets which a forma only declares are not locked.
+    async fn prepare_forma<'a>(
+        &'a self,
+        p: &Clearance,
+        project: &ProjectId,
+        request: &'a ApplyForma,
+    ) -> Result<(PreparedPlan, ApplyChecks<'a>), ControlError> {
+        let _phase = progress::enter(Phase::Planning);
+        // Taken before `--only` narrows the forma, so that changes to its other stacks are not cascades.
+        let mut named = RequestScope::of(&request.forma, project);
+        validate::check_no_repetition(&request.forma)?;
+        let renames = self.stacks.renames(p, project, request).await?;
+        named.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
+        let whole = request;
+        let narrowed = selection::narrowed(&request.forma, &request.options.decisions)?;
+        let narrowed = narrowed.map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
+        let request = narrowed.as_ref().unwrap_or(request);
+        let ApplyForma { mode, on_failure, .. } = *request;
+        let mut desired =
+            desired(&request.forma, &DesireRequest { project, mode, on_failure, catalog: &*self.catalog });
+        let mut warnings = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
+        requests::apply(&request.forma, &request.options.decisions, &mut desired)?;
+        let imports = |name: &_| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
+        let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
+        // Authorise and validate the declarations before any object is read.
+        let targets = self.reader.rows(&target_stack(project)).await?;
+        p.cover_declared(&desired, &targets).await?;
+        self.pipeline.versions.check_declared(&desired).await?;
+        self.stacks.cover_policies(p, project, PolicyEdits::of(&request.forma, request.mode)).await?;
+        warnings.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
+        let mut stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
+        safeguards::add_stack_flags(&whole.forma, &mut stacks);
+        self.check_stacks_exist(p, project, request, &stacks).await?;
+        warnings.extend(request.origin().check(
+            request.mode,
+            &NamedStack::docs(&stacks),
+            Some(&request.forma),
+        )?);
+        let doubtful = self.stacks.add_emptied(request, &stacks, &mut desired).await?;
+        let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
+        // Load the rows, pair them with the declarations, and read their objects.
+        let mut input = FormaPlanInput::new(desired);
+        input.consultation = self.consultation(p, project, whole);
+        self.allow_moves(p, request, &stacks, &mut input).await?;
+        warnings.extend(super::stacks::stack_alias::check_origins(request, &renames)?);
+        self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
+        warnings.extend(self.exclude(&request.forma.selection, &mut input).await?);
+        self.load_with_former_rows(p, &whole.forma, &stacks, &mut input).await?;
+        safeguards::extend_gained(request, &stacks, &mut input)?;
+        let replacements = still_replaced(replacements, &input.desired);
+        warnings.extend(safeguards::inherit(request, &stacks, &mut input));
+        if request.mode == Mode::Patch {
+            self.read_partly_declared(p, &mut input).await?;
+            warnings.extend(self.complete_patch(&mut input).await?);
+            self.load(p, &mut input).await?;
+        }
+        self.drop_spent_create_options(&mut input);
+        if instances.is_empty() {
+            self.drop_spent_imports(p, &mut input).await?;
+        }
+        // A patch that adopts an object takes its omitted properties from that object.
+        if self.read_imports(p, &mut input, &instances).await? {
+            self.complete_patch(&mut input).await?;
+        }
+        let is_whole = whole.forma.selection.only.is_empty() && whole.forma.selection.exclude.is_empty();
+        if is_whole && instances.is_empty() {
+            Box::pin(self.add_due_rotations(p, &mut input, self.stacks.clock.now())).await?;
+        }
+        // Plan, add the cascade, and check the complete plan.
+        let mut planning = self.plan_adopting_found(p, &mut input).await?;
+        self.check_replacements_portable(p, &request.forma, &replacements, &planning.plan, &input.rows)
+            .await?;
+        planning = self.without_unchanged_targets(p, &mut input, planning).await?;
+        planning = self.with_cascade(p, &mut input, planning, request.on_failure).await?;
+        named.followers.clone_from(&input.rotations.followers);
+        if !instances.is_empty() {
+            adoption::check_no_writes(&planning.plan)?;
+        }
+        super::lookups::check_undisturbed(&request.forma, &planning.plan)?;
+        super::lookups::check_no_loss_by_guess(&request.forma, &planning.plan, &input.rows)?;
+        super::lookups::check_no_loss_by_sight(&request.forma, &planning.plan, &input.rows)?;
+        self.stacks.check_computable_outputs(p, &whole.forma, &planning.plan).await?;
+        self.check_accepted(p, &input.desired, &planning.plan).await?;
+        requests::hand_over(&input.desired, &planning.plan, &mut planning.secrets)?;
+        let forced = Forced::of(whole, &planning.plan)?;
+        let adopt_unchanged = forced.adopt_unchanged(&input.desired);
+        let FormaPlanInput { mut rows, observed, exclusion, mut consultation, relocations, .. } = input;
+        rows.extend(exclusion.into_rows());
+        // Add the changes to the records of stacks and policies, which have no steps.
+        let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
+        warnings
+            .extend(self.stacks.follow_renames(p, &renames, &stacks, &planning.plan, &mut changes).await?);
+        let RecordChanges { writes: records, mut settings } = changes;
+        warnings.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
+        warnings.extend(self.stacks.earlier_versions(project, &stacks).await?);
+        warnings.extend(super::stacks::paused::warnings(&request.forma, &stacks));
+        // A takeover has no step, and a review needs a change.
+        if self.pipeline.approvals.guards_takeover(&planning.plan, &relocations.places).await? {
+            settings.extend(SettingChange::of_takeovers(&planning.plan, &relocations.places));
+        }
+        settings::attach(&mut planning.plan, settings);
+        warnings.extend(self.stacks.emptied_stacks(request, &stacks, &doubtful, &planning.plan).await?);
+        warnings.extend(self.stacks.left_by_apply(p, whole, &planning.plan).await?);
+        planning.plan.restore = request.options.restores.then_some(RestoreRole::Apply);
+        let mut prepared = self.pipeline.assessor.prepare(planning, rows).await?;
+        self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
+        self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
+        let mut prepared =
+            PreparedPlan { observed, records, known_places: relocations.places, adopt_unchanged, ..prepared };
+        prepared.target_consent = target_consent(whole);
+        Ok((
+            prepared,
+            ApplyChecks { planner: self, request: whole, narrowed, scope: named, forced, warnings },
+        ))
+    }
+
+    /// Plans again without the targets' stack if the full plan changes no target after all.
+    async fn without_unchanged_targets(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        planning: PlanOutput,
+    ) -> Result<PlanOutput, ControlError> {
+        let has_targets = input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id));
+        if !has_targets || changes_targets(&planning.plan) {
+            return Ok(planning);
+        }
+        input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+        self.load(p, input).await?;
+        self.consulted_plan(p, input).await
+    }
+
+    /// Starts the consultation for a plan, with the reads that its request asks for.
+    fn consultation(&self, p: &Clearance, project: &ProjectId, request: &ApplyForma) -> Consultation {
+        let mut consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
+        consultation.deferred.mode = request.options.refresh;
+        consultation.deferred.forced = selection::forced(&request.forma, &request.options.decisions, project);
+        consultation.deferred.forces_all = request.options.force;
+        consultation
+    }
+
+    /// Checks a forma against the stored targets, and leaves their stack in `desired` only if one of them may change.
+    async fn prepare_targets(
+        &self,
+        forma: &Arc<Forma>,
+        desired: &mut Desired,
+        targets: Vec<Row>,
+    ) -> Result<TargetReplacements, ControlError> {
+        ReapedTargets::among(&targets).check_declared(forma)?;
+        self.check_api_versions(forma, &targets).await?;
+        let replacements = self.replacements(forma, &targets)?;
+        mark(desired, &replacements);
+        super::secrets::secret_settings::seal(desired, forma, &targets);
+        self.check_valid(forma, desired, &targets)?;
+        if self.leaves_targets_alone(desired, targets) {
+            desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+        }
+        Ok(replacements)
+    }
+
+    /// Whether planning the targets alone changes nothing, which avoids planning all resources twice. If a target
+    /// refers to a resource, only the full plan can decide.
+    fn leaves_targets_alone(&self, desired: &Desired, rows: Vec<Row>) -> bool {
+        let stacks = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id)).cloned().collect();
+        let targets = Desired { project: desired.project.clone(), stacks, source_map: Arc::default() };
+        let planned = self.forma_plan(&FormaPlanInput { rows, ..FormaPlanInput::new(targets) });
+        planned.is_ok_and(|planning| !changes_targets(&planning.plan))
+    }
+
+    /// Plans again until the plan includes every cascaded update and deletion.
+    pub(crate) async fn with_cascade(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        mut planning: PlanOutput,
+        on_failure: OnFailure,
+    ) -> Result<PlanOutput, ControlError> {
+        input.exclusion.check_unaffected(&planning.plan)?;
+        while self.extend(p, input, &planning.plan, on_failure).await? {
+            self.load(p, input).await?;
+            planning = self.consulted_plan(p, input).await?;
+            input.exclusion.check_unaffected(&planning.plan)?;
+        }
+        generators::check(input, &mut planning, &self.catalog)?;
+        Ok(planning)
+    }
+
+    /// Plans without consulting providers. The result shows the order of steps and must not be applied.
+    pub(crate) fn forma_plan(&self, input: &FormaPlanInput) -> Result<PlanOutput, ControlError> {
+        plan(&input.request(self)).map_err(|found| safeguards::unplannable(&found))
+    }
+
+    /// Plans with the opinions of providers. Their responses are cached for the next plan of the same input.
+    pub(crate) async fn consulted_plan(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+    ) -> Result<PlanOutput, ControlError> {
+        Box::pin(self.prepare_generated(input)).await?;
+        let planned = loop {
+            let mut consultation = std::mem::take(&mut input.consultation);
+            let consulted =
+                self.pipeline.consultant.consult(p, &input.request(self), &mut consultation).await;
+            input.consultation = consultation;
+            match consulted? {
+                Consulted::Done(planned) => break *planned,
+                Consulted::NeedsReads(wanted) => Box::pin(self.read_deferred(p, input, &wanted)).await?,
+            }
+        };
+        let error = match planned {
+            Ok(mut planning) => {
+                planning.secrets.append(&mut input.rotations.texts);
+                return Ok(planning);
+            }
+            Err(found) => safeguards::unplannable(&found),
+        };
+        Err(self.with_stack_hints(p, input, error).await)
+    }
+
+    /// Reads the objects of some rows, if their reads were deferred.
+    pub(super) async fn read_deferred(
+        &self,
+        p: &Clearance,
+        input: &mut FormaPlanInput,
+        wanted: &BTreeSet<RowId>,
+    ) -> Result<(), ControlError> {
+        let FormaPlanInput { desired, rows, observed, relocations, consultation, .. } = input;
+        let to_see = consultation.take_deferred(wanted, rows);
+        let observer = &self.pipeline.observer;
+        let reading =
+            observer.observe_as_declared(p, desired, relocations, to_see, rows, &consultation.fresh);
+        observed.extend(reading.await?);
+        Ok(())
+    }
+
+    /// The rows of the desired stacks and of the stacks that they refer to, and the names of the latter.
+    pub(super) async fn stored_rows(
+        &self,
+        input: &FormaPlanInput,
+    ) -> Result<(Vec<Row>, KnownStacks), ControlError> {
+        let _phase = progress::enter(Phase::LoadingState);
+        let desired = &input.desired;
+        let is_own = |id: &StackId| desired.stacks.iter().any(|stack| stack.id == *id);
+        let mut known = referred(desired);
+        let reached = input.cascade.known.iter().filter(|(_, id)| !is_own(id));
+        known.extend(reached.map(|(key, id)| (key.clone(), id.clone())));
+        let mut rows = Vec::new();
+        for id in desired.stacks.iter().map(|stack| &stack.id).chain(known.values()).collect::<Vec<_>>() {
+            let more = self.reader.rows(id).await?;
+            // Most formae have one stack, whose rows need not be moved.
+            if rows.is_empty() { rows = more } else { rows.extend(more) }
+        }
+        input.exclusion.set_aside(&mut rows);
+        if let Some(view) = &input.view {
+            view.adjust(&mut rows);
+        }
+        Ok((rows, known))
+    }
+
+    /// Loads the rows of the desired stacks and of the stacks that they refer to, and reads each object that may
+    /// change, unless it was already read or its read is deferred.
+    pub(crate) async fn load(&self, p: &Clearance, input: &mut FormaPlanInput) -> Result<(), ControlError> {
+        let (rows, known) = self.stored_rows(input).await?;
+        p.cover_declared(&input.desired, &rows).await?;
+        p.audit_secrets().await?;
+        input.relocations.may_connect &= p.may_connect();
+        input.consultation.opinions.restricted = !p.may_connect();
+        let reads = RelocationReads { observed: &mut input.observed, fresh: &input.consultation.fresh };
+        self.pipeline
+            .observer
+            .relocate(p, &mut input.desired, &rows, &known, &mut input.relocations, reads)
+            .await?;
+        let desired = &input.desired;
+        let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|row_move| &row_move.row).collect();
+        let declares: BTreeSet<&StackId> = (desired.stacks.iter())
+            .filter(|stack| {
+                stack.mode == Mode::Reconcile
+                    || stack.resources.iter().any(|resource| resource.handling.follows.is_none())
+            })
+            .map(|stack| &stack.id)
+            .collect();
+        let reaped =
+            ReapedTargets::among(rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)));
+        let to_see = |row: &&Row| {
+            let may_change =
+                declares.contains(&row.stack) || input.cascade.has(&row.id) || moved.contains(&row.id);
+            may_change
+                && self.pipeline.locator.can_be_read(row)
+                && !reaped.hides(row)
+                && !input.exclusion.unread.contains(&row.id)
+                && !input.observed.contains_key(&row.id)
+        };
+        let candidates = rows.iter().filter(to_see).collect();
+        let places = &input.relocations.places;
+        let to_see =
+            self.pipeline.observer.defer_reads(candidates, &rows, places, &mut input.consultation).await?;
+        let fresh = &input.consultation.fresh;
+        let seen = self
+            .pipeline
+            .observer
+            .observe_as_declared(p, desired, &input.relocations, to_see, &rows, fresh)
+            .await?;
+        input.observed.extend(seen);
+        input.rows = rows;
+        input.known = known;
+        Ok(())
+    }
+
+    /// Rejects a forma that refers to, or patches, a stack that does not exist.
+    async fn check_stacks_exist(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        request: &ApplyForma,
+        stacks: &[NamedStack],
+    ) -> Result<(), ControlError> {
+        let mut found = Diagnostics::default();
+        let source = &request.forma.source_map;
+        for named in &request.forma.known_stacks {
+            let exists = stacks.iter().any(|stack| stack.label == *named.label && stack.record.is_some());
+            if !exists && stacks.iter().any(|stack| stack.label == *named.label) {
+                let message = format!("The stack `{}` does not exist", named.label);
+                let place = source.place(&named.path);
+                let path = named.path.clone();
+                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
+                let detail = DiagnosticDetail::MissingInStack { stack: named.label.to_string().into() };
+                found.push(diagnostic.refined(ErrorCode::UnknownStack).detail(detail).at(place));
+            }
+        }
+        if request.mode == Mode::Patch {
+            for stack in stacks.iter().filter(|stack| stack.record.is_none()) {
+                let declared = request.forma.stacks.iter().find(|declared| *declared.label == *stack.label);
+                let path = declared.map(|stack| stack.path.clone()).unwrap_or_default();
+                let place = source.place(&path);
+                let message = format!("The stack `{}` does not exist, so it can't be patched", stack.label);
+                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message)
+                    .refined(ErrorCode::UnknownStack)
+                    .detail(DiagnosticDetail::MissingInStack { stack: stack.label.as_str().into() });
+                found.push(diagnostic.at(place).hint("apply it with `--mode reconcile` first"));
+            }
+        }
+        if !found.has_errors() {
+            return Ok(());
+        }
+        let mut error = ControlError::invalid_template(&found);
+        let referred = request.forma.known_stacks.iter().map(|stack| stack.label.to_string()).collect();
+        let labels = StackLabels { declared: BTreeSet::new(), referred };
+        self.stacks.suggest_stacks(p, project, labels, &mut error.diagnostics).await?;
+        Err(error)
+    }
+}
+
+fn target_consent(request: &ApplyForma) -> crate::deploy::TargetConsent {
+    let declared = request.forma.targets.iter().map(|target| target.label.to_string()).collect();
+    crate::deploy::TargetConsent { declared, takes_over: request.options.take_over }
+}
+
+/// Whether `desired` declares this target.
+fn declares_target(desired: &Desired, target: &Row) -> bool {
+    let stacks = desired.stacks.iter().filter(|stack| stack.id == target.stack);
+    stacks.flat_map(|stack| &stack.resources).any(|declared| declared.label == target.label)
+}
+
+/// Whether a plan does anything to a target.
+fn changes_targets(plan: &Plan) -> bool {
+    plan.steps.iter().any(|step| is_target_stack(&step.stack) && step.action != Action::NoOp)
+}
+
+/// The stacks that a request refers to and does not declare, by name; the project's targets are one of them.
+pub(crate) fn referred(desired: &Desired) -> KnownStacks {
+    let declared: BTreeSet<&StackKey> = desired.stacks.iter().map(|stack| &stack.key).collect();
+    let targets = StackKey::new(desired.project.clone(), TARGET_STACK);
+    let mut known = KnownStacks::new();
+    if !declared.contains(&targets) {
+        known.insert(targets, target_stack(&desired.project));
+    }
+    let mut add = |to: &RefTarget| {
+        if let RefTarget::Resource { stack: Some(key), .. } = to
+            && !declared.contains(key)
+        {
+            known.insert(key.clone(), stack_id(&desired.project, &key.name));
+        }
+    };
+    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        resource.properties.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| add(&reference.to)));
+        resource.dependencies().for_each(|(on, _)| add(&on));
+    }
+    known
+}
+
+/// The labels of the stacks that a forma declares or has resources in.
+pub(crate) fn stack_labels(forma: &Forma) -> BTreeSet<String> {
+    let used = forma.resources.iter().map(|resource| resource.stack.to_string());
+    used.chain(forma.stacks.iter().map(|stack| stack.label.to_string())).collect()
+}

@@ -1,0 +1,207 @@
+//! Plans a generator's new value, and the updates of the resources that use it, from the state alone.
+
+use crate::access::stacks::APPLY;
+use crate::deploy::{
+    AssessRequest, Assessment, Clearance, Effect, FrontEndChecks, GuardContext, Intent, PreparedPlan,
+    Purpose, retry_if_outdated,
+};
+use crate::forma::plan::FormaPlanInput;
+use crate::forma::plan::forced::Forced;
+use crate::forma::stacks::NamedStack;
+use crate::forma::start::{labels_of, show_or_start};
+use crate::forma::state::address::{Address, find};
+use crate::forma::{FormaPlanner, Formae, Origin};
+use crate::query::Query;
+use crate::{AppliedForma, ApplyForma, ControlError, Principal, RequestOptions};
+use async_trait::async_trait;
+use formwork_core_model::generator::is_generator;
+use formwork_core_model::{Action, Desired, Mode, OnFailure, OperationKind, ProjectId, Row, WireCode};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+
+/// A request to rotate a generated secret.
+#[derive(Clone, Debug)]
+pub struct Rotate {
+    /// The project.
+    pub project_id: Option<ProjectId>,
+    /// The generator: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+    pub generator: String,
+    /// Whether its schedule makes the request. That finishes an earlier rotation, or else draws only if it is due.
+    pub is_scheduled: bool,
+    /// Whether only to plan.
+    pub simulate: bool,
+    /// The options.
+    pub options: RequestOptions,
+}
+
+impl Formae {
+    /// Plans or starts a rotation, with the checks of any apply.
+    ///
+    /// # Errors
+    /// As [`apply`](Self::apply); `VALIDATION_FAILED` for a name that does not match exactly one generator.
+    pub fn rotate<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a Rotate,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        let intent = Intent::of_simulation(request.simulate);
+        Box::pin(retry_if_outdated(request.options.plan_hash, move || self.rotate_once(p, request, intent)))
+    }
+
+    /// Plans a rotation, and shows or starts it. `intent` takes the place of the request's `simulate`.
+    pub(crate) async fn rotate_once(
+        &self,
+        p: &Principal,
+        request: &Rotate,
+        intent: Intent,
+    ) -> Result<AppliedForma, ControlError> {
+        let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+        self.projects.check_project_exists(&project).await?;
+        let (stack, row) = self.find_generator(p, &project, &request.generator).await?;
+        let purpose = if intent == Intent::Run { Purpose::Apply } else { Purpose::Plan };
+        let p = &self
+            .pipeline
+            .authoriser
+            .clear(p, &project, purpose, Effect::Stack(stack.clone()).into())
+            .await?;
+        let address = format!("{stack}/{}", row.label);
+        let mut prepared = Box::pin(self.prepare_rotation(p, &project, request, row)).await?;
+        prepared.notes.rotates = Some(address);
+        let checks = RotationChecks { planner: &self.planner, request };
+        let request = AssessRequest { clearance: p, options: &request.options, intent };
+        let assessed = self.pipeline.assessor.assess(prepared, request, &checks).await?;
+        show_or_start(&self.pipeline, assessed, OperationKind::Update).await
+    }
+
+    /// Whether a generator's schedule has work: a rotation is due, or an earlier one has left a resource behind.
+    pub(crate) async fn has_rotation_work(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stack: &str,
+        generator: Row,
+    ) -> Result<bool, ControlError> {
+        let effect = Effect::Stack(stack.to_owned());
+        let p = &self.pipeline.authoriser.clear(p, project, Purpose::Plan, effect.into()).await?;
+        let mut input = self.input_of(p, project, generator).await?;
+        self.planner.add_due_rotations(p, &mut input, self.clock.now()).await?;
+        Ok(!input.rotations.draws.is_empty() || !input.rotations.behind.is_empty())
+    }
+
+    /// The generator that a name means among those that the caller may list, with the label of its stack.
+    async fn find_generator(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        name: &str,
+    ) -> Result<(String, Row), ControlError> {
+        let mut generators = Vec::new();
+        for stack in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
+            for row in self.reader.rows(&stack.id).await? {
+                if is_generator(&row.type_name) && row.current.is_some() {
+                    generators.push((stack.doc.label.clone(), row));
+                }
+            }
+        }
+        let addresses: Vec<Address<'_>> = generators
+            .iter()
+            .map(|(stack, row)| Address {
+                stack,
+                type_name: row.type_name.as_str(),
+                label: row.label.as_str(),
+            })
+            .collect();
+        let position = find(name, &addresses, "among the applied generators")?;
+        Ok(generators.swap_remove(position))
+    }
+
+    /// The inputs of a plan that has only a generator, as it was last applied.
+    async fn input_of(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        generator: Row,
+    ) -> Result<FormaPlanInput, ControlError> {
+        let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
+        let mut input = FormaPlanInput::new(nothing);
+        self.planner.add_following(p, &mut input, vec![generator], OnFailure::Continue).await?;
+        let (rows, known) = self.planner.stored_rows(&input).await?;
+        input.rows = rows;
+        input.known = known;
+        Ok(input)
+    }
+
+    async fn prepare_rotation(
+        &self,
+        p: &Clearance,
+        project: &ProjectId,
+        request: &Rotate,
+        generator: Row,
+    ) -> Result<PreparedPlan, ControlError> {
+        self.pipeline.versions.follow([generator.stack.clone()].into()).await?;
+        let id = generator.id.clone();
+        let mut input = self.input_of(p, project, generator).await?;
+        input.consultation = self.pipeline.consultant.consultation(p, request.options.plan_hash);
+        self.planner.load(p, &mut input).await?;
+        if request.is_scheduled {
+            self.planner.add_due_rotations(p, &mut input, self.clock.now()).await?;
+        } else {
+            input.rotations.draws.insert(id, "is rotated on request".to_owned());
+        }
+        let planning = self.planner.consulted_plan(p, &mut input).await?;
+        let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
+        // The declarations were rebuilt from rows that may have changed while the plan was made.
+        input.cascade.check_unchanged(&input.rows)?;
+        let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
+        self.pipeline.consultant.keep_reads(p, prepared.hash, input.consultation);
+        Ok(PreparedPlan { observed: input.observed, known_places: input.relocations.places, ..prepared })
+    }
+}
+
+/// The checks of a rotation that wait until its plan has passed the safety laws.
+struct RotationChecks<'a> {
+    planner: &'a FormaPlanner,
+    request: &'a Rotate,
+}
+
+#[async_trait]
+impl FrontEndChecks for RotationChecks<'_> {
+    async fn check_request(
+        &self,
+        context: &GuardContext<'_>,
+        assessment: &mut Assessment,
+    ) -> Result<(), ControlError> {
+        let plan = context.plan;
+        if let Some(step) = plan.steps.iter().find(|step| step.action == Action::Replace) {
+            return Err(ControlError::validation(format!(
+                "Cannot rotate `{}`: that would replace `{}`. Apply the forma that declares it, then try again.",
+                self.request.generator, step.label
+            )));
+        }
+        // A schedule is a part of its stack, and belongs to no environment of its own.
+        if !self.request.is_scheduled {
+            let stacks = self.planner.stacks.stacks_labelled(&plan.project, &labels_of(plan)).await?;
+            Origin::of(context.options).check(Mode::Patch, &NamedStack::docs(&stacks), None)?;
+        }
+        let as_apply = ApplyForma {
+            project_id: None,
+            forma: Arc::default(),
+            mode: Mode::Reconcile,
+            on_failure: OnFailure::Continue,
+            options: context.options.clone(),
+        };
+        let overwrites = context.overwrites().await?;
+        let unforced = Forced::of(&as_apply, plan)?.unforced(plan, &overwrites, &mut Vec::new());
+        assessment.drift = overwrites.into_iter().map(|overwrite| overwrite.drift).collect();
+        if unforced.is_empty() {
+            return Ok(());
+        }
+        let labels: Vec<&str> = unforced.iter().map(|unforced| unforced.drift.logical_id.as_str()).collect();
+        let message = format!(
+            "The rotation would overwrite the drift of `{}`. Resolve it as `formwork drift` suggests, or run `formwork rotate {} --force`.",
+            labels.join("`, `"),
+            formwork_rules::shell_word(&self.request.generator)
+        );
+        self.planner.refuse_drift(context, ControlError::new(WireCode::Drifted, message), assessment).await
+    }
+}
