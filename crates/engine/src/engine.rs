@@ -1,17 +1,17 @@
 //! The engine: begins, recovers and stops operations.
 
+use crate::calls::rate::Rates;
 use crate::concurrency::Requester;
-use crate::decisions;
-use crate::discover::{DiscoverRequest, Discoveries};
-use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
-use crate::lease::Lease;
-use crate::observe::Observer;
 use crate::owners::{Asker, OwnerSearch, Reach};
-use crate::rate::Rates;
-use crate::recovery::{LoadError, load, replay};
+use crate::reads::discover::{DiscoverRequest, Discoveries};
+use crate::reads::observe::Observer;
+use crate::run::decisions;
+use crate::run::driver::{Driver, DriverParts, PreviousOwner, StartMode};
+use crate::run::lease::Lease;
+use crate::run::recovery::{LoadError, load, replay};
+use crate::run::supervisor::supervise;
 use crate::shared::{RunPermit, Shared};
 use crate::slots::{StoredSlots, seal_all};
-use crate::supervisor::supervise;
 use crate::versions::{VersionChoice, Versions};
 use crate::{
     BeginError, BeginRequest, CancelOutcome, Clock, Endpoint, EngineOptions, Hooks, Misplaced,
@@ -678,7 +678,7 @@ fn spawn(
     let span = tracing::info_span!("operation", operation = %id);
     let life =
         VersionChoice::default().scope(supervise(Arc::clone(shared), id, driver, channels, resumption));
-    let requests = crate::cancel::relay(shared.store.reader(), handle.clone());
+    let requests = crate::run::cancel::relay(shared.store.reader(), handle.clone());
     shared.register_task(handle.clone(), || {
         let task = async move {
             tokio::select! {

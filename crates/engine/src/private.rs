@@ -6,7 +6,7 @@
 //! journal.
 
 use crate::Registry;
-use crate::answer::RawResponse;
+use crate::calls::answer::RawResponse;
 use crate::slots::{RowSlotsError, SlotError, of_row};
 use formwork_core_model::group::{Decided, READS, REQUESTED, Requested};
 use formwork_core_model::{

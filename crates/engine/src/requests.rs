@@ -1,6 +1,6 @@
 //! The engine's request, result and error types.
 
-use crate::rate::Share;
+use crate::calls::rate::Share;
 use formwork_core_model::{
     ActorId, Catalog, Failure, NativeId, OperationId, OperationKind, Plan, ProjectId, Row, RowId,
     SecretSlots, StepId, Timestamp,

@@ -1,6 +1,6 @@
 //! The state shared by an engine's operations, including the list of those that are running.
 
-use crate::rate::Rates;
+use crate::calls::rate::Rates;
 use crate::{Clock, EngineOptions, Hooks, OperationHandle, Registry};
 use formwork_core_model::{InstanceKey, OperationId};
 use formwork_store_core::Store;

@@ -2,7 +2,7 @@
 
 use super::Purpose;
 use super::limit::{Bounds, CallOutcome, Limit};
-use crate::rate::Share;
+use crate::calls::rate::Share;
 use formwork_core_model::TypeName;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -12,7 +12,7 @@ pub(crate) use gate::Gate;
 pub(crate) use limit::CallOutcome;
 pub use requester::Requester;
 
-use crate::rate::Share;
+use crate::calls::rate::Share;
 use formwork_core_model::group::is_group;
 use formwork_core_model::{IntentKind, OperationErrorCode, ProjectId, TargetName, TypeName};
 use formwork_plugin::ResourcePlugin;

@@ -5,12 +5,12 @@
 
 mod secrets;
 
-use crate::answer::{QueryError, answered};
+use crate::calls::answer::{QueryError, answered};
+use crate::calls::rate::Share;
 use crate::concurrency::Purpose;
-use crate::observe::Observer;
 use crate::private::{FreshPrivate, send_reads, with_requests};
 use crate::progress::{self, CallKind};
-use crate::rate::Share;
+use crate::reads::observe::Observer;
 use crate::secrets::data::{DataSecrecy, add_declared};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;

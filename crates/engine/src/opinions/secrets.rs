@@ -2,9 +2,9 @@
 //! providers. Each target is resolved once, and each object that supplies secrets is read once.
 
 use super::AskRequest;
-use crate::observe::Observer;
+use crate::calls::rate::Share;
 use crate::private;
-use crate::rate::Share;
+use crate::reads::observe::Observer;
 use crate::secrets::computed::{Computed, evaluate};
 use crate::slots::open_row_slots;
 use crate::targets::{Config, TargetLocation, target_row};

@@ -16,7 +16,7 @@ mod places;
 mod reach;
 
 use crate::Hooks;
-use crate::observe::Observer;
+use crate::reads::observe::Observer;
 use crate::targets::ConfigCache;
 pub(crate) use bystanders::Bystanders;
 use evidence::{Likeness, are_alike, compare_records, is_specific, mark, provider_id};

@@ -12,8 +12,8 @@ use super::names::{
 use super::places::ComparedObject;
 use super::{OUTSIDER, ObjectToDelete, OwnerSearch, RowObject};
 use crate::Endpoint;
-use crate::answer::CallNotMade;
-use crate::driver::StartMode;
+use crate::calls::answer::CallNotMade;
+use crate::run::driver::StartMode;
 use formwork_core_model::{
     Action, Condition, DeletionPolicy, ErrorCode, Failure, Json, Label, Object, Observation, Plan, Planned,
     Row, RowId, StackId, Step, StepId, TARGET_TYPE, TargetName, WireCode, same,

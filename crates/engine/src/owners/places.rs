@@ -4,7 +4,7 @@
 use super::evidence::Likeness;
 use super::names::{NameExtent, NamedObject, described};
 use super::{OwnerSearch, RowObject};
-use crate::rate::Share;
+use crate::calls::rate::Share;
 use crate::targets::target_row;
 use crate::{Endpoint, ScopeRecord};
 use formwork_core_model::{

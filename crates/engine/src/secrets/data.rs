@@ -3,7 +3,7 @@
 //! A data source may return what another resource was sent. Which values are secret must not depend on whether it is read
 //! while planning or in an operation, nor on the calls that this process has made. So the stored rows decide.
 
-use crate::answer::{QueryError, too_deep_message};
+use crate::calls::answer::{QueryError, too_deep_message};
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use crate::slots::{RowSlotsError, mentioned, open_row_slots};

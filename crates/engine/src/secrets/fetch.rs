@@ -1,10 +1,10 @@
 //! Fetches a secret of an object from its provider, outside any step's call. A target's configuration can refer to
 //! such a secret.
 
-use crate::answer::RawResponse;
+use crate::calls::answer::RawResponse;
 use crate::calls::bounded;
+use crate::calls::rate::{Rates, Share};
 use crate::concurrency::Requester;
-use crate::rate::{Rates, Share};
 use crate::targets::{Config, TargetLocation, target_row};
 use crate::versions::Versions;
 use crate::{Clock, Misplaced, Registry, ScopeRecord, Standing};
@@ -111,7 +111,7 @@ impl SecretFetcher<'_> {
         let _turn = Requester::turn().await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
-        match record.compare(crate::scope::ask(plugin, &context, config).await, &target.sent) {
+        match record.compare(crate::reads::scope::ask(plugin, &context, config).await, &target.sent) {
             Standing::Same | Standing::Unrecorded(_) => Ok(()),
             Standing::Elsewhere(now) => Err(Misplaced::elsewhere(target.name.as_str(), &now).into_failure()),
             Standing::Unverified(_) => Err(unavailable(reference, "its provider does not respond")),

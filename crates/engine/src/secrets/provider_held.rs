@@ -1,9 +1,9 @@
 //! Secrets that only a provider holds and that a call for another resource needs. They are fetched just before the
 //! call and are never stored.
 
-use crate::answer::{CallNotMade, RawResponse};
 use crate::calls::Calls;
-use crate::rate::Share;
+use crate::calls::answer::{CallNotMade, RawResponse};
+use crate::calls::rate::Share;
 use crate::slots::open_row_slots;
 use crate::targets::TargetLocation;
 use formwork_core_model::{

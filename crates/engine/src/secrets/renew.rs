@@ -4,10 +4,10 @@
 //! Only credentials are renewed. A new address or file needs a plan, which checks where the target then leads.
 
 use super::fetch::{SecretFetcher, part_of, path_of};
-use crate::answer::answered;
+use crate::calls::answer::answered;
 use crate::calls::bounded;
+use crate::calls::rate::Share;
 use crate::concurrency::Requester;
-use crate::rate::Share;
 use crate::targets::StoredTarget;
 use formwork_core_model::{
     Failure, Json, Path, Ref, RefTarget, Row, RowId, Secret, SecretSlots, Segment, Stored, StoredLeaf,

@@ -4,9 +4,9 @@
 //! read in that of the prior properties. Those have no secrets, so a read returns a secret's normal form, whose digest would
 //! be drift for ever. The object is therefore read once as later reads will be, and the response takes those digests.
 
-use crate::answer::read_result;
 use crate::calls::Calls;
-use crate::rate::Share;
+use crate::calls::answer::read_result;
+use crate::calls::rate::Share;
 use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, digest_places};

@@ -1,10 +1,10 @@
 //! Describes an update's change to its plugin, with the write-only values that the object was last sent.
 
 use crate::calls::Calls;
-use crate::patch_document::Patcher;
+use crate::calls::patch_document::Patcher;
+use crate::calls::write_only::{STAND_IN, WriteOnly, is_unread, write_only_hints};
 use crate::secrets::inject::without_secrets;
 use crate::slots::open_row_slots;
-use crate::write_only::{STAND_IN, WriteOnly, is_unread, write_only_hints};
 use formwork_core_model::{
     Json, Path, PinnedType, RowId, Schema, Secret, StepId, Stored, StoredLeaf, Tree, digest_of,
 };

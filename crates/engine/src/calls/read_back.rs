@@ -1,9 +1,9 @@
 //! The read that follows a successful create or update whose response has no properties. Without it, references to
 //! provider-assigned values could not be resolved.
 
-use crate::answer::LiveProperties;
 use crate::calls::Calls;
-use crate::rate::Share;
+use crate::calls::answer::LiveProperties;
+use crate::calls::rate::Share;
 use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::respelled::WrittenSecrets;

@@ -1,6 +1,6 @@
 //! The limits that plugins set on their types' calls, fetched when an operation first needs them.
 
-use crate::answer::RawResponse;
+use crate::calls::answer::RawResponse;
 use crate::calls::bounded;
 use formwork_core_model::TypeName;
 use formwork_engine_core::TypeLimits;

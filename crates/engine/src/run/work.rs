@@ -3,15 +3,15 @@
 //!
 //! Nothing here is durable. After a crash, the recovered operation requests it all again.
 
-use crate::answer::CallNotMade;
+use crate::calls::answer::CallNotMade;
+use crate::calls::lookup::{OwnedIds, find};
+use crate::calls::rate::Share;
+use crate::calls::read_back::ReadBack;
 use crate::calls::{Calls, Poll};
 use crate::concurrency::{CallDescriptor, CallOutcome, Gate, Purpose, Requester, Turn};
-use crate::contents::Transition;
-use crate::lookup::{OwnedIds, find};
 use crate::owners::OwnerSearch;
-use crate::owning_row::OwningRow;
-use crate::rate::Share;
-use crate::read_back::ReadBack;
+use crate::reads::contents::Transition;
+use crate::reads::owning_row::OwningRow;
 use crate::secrets::provider_held::SecretSources;
 use crate::secrets::to_digests::{SecretPlaces, digest_places, places_after_write, secret_places};
 use crate::targets::TargetLocation;

@@ -2,9 +2,9 @@
 //!
 //! Each attempt reads the object again. A repeated call has no read of its own, and older members would undo newer ones.
 
-use crate::answer::CallNotMade;
 use crate::calls::Calls;
-use crate::owning_row::OwningRow;
+use crate::calls::answer::CallNotMade;
+use crate::reads::owning_row::OwningRow;
 use crate::secrets::to_digests::SecretPlaces;
 use crate::targets::TargetLocation;
 use formwork_core_model::{CoOwned, Failure, WireCode};

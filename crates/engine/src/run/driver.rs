@@ -1,23 +1,23 @@
 //! The loop that executes one operation. Each turn commits its records before it starts its actions.
 
+use crate::calls::lookup::OwnedIds;
+use crate::calls::place::PlaceChecks;
+use crate::calls::receipts::Receipts;
 use crate::calls::{Calls, Poll};
 use crate::concurrency::Requester;
-use crate::handle::TaskChannels;
-use crate::hooks::Ending;
-use crate::lease::{Lease, LeaseEnd};
-use crate::lookup::OwnedIds;
 use crate::owners::{Asker, Bystanders, OwnerSearch};
-use crate::place::PlaceChecks;
 use crate::private::{PendingPrivate, PrivateSlots};
-use crate::receipts::Receipts;
+use crate::run::handle::TaskChannels;
+use crate::run::hooks::Ending;
+use crate::run::lease::{Lease, LeaseEnd};
+use crate::run::type_limits::FetchedLimits;
+use crate::run::work::Work;
 use crate::secrets::find_by_digest::Recogniser;
 use crate::secrets::provider_held::{SecretSources, outputs, outputs_in};
 use crate::secrets::redact::KnownSecrets;
 use crate::shared::Shared;
 use crate::slots::StoredSlots;
 use crate::targets::{ConfigCache, TargetLocation, target_row};
-use crate::type_limits::FetchedLimits;
-use crate::work::Work;
 use formwork_core_model::{
     ActorId, Failure, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef, SecretSlots,
     StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
@@ -322,7 +322,7 @@ impl Driver {
             let unit = Unit { entries, rows, events, row_slots, objects, finish };
             async move {
                 if options.shares_store {
-                    crate::outage::commit(&**store, guard, options.lease_millis, unit).await
+                    crate::run::outage::commit(&**store, guard, options.lease_millis, unit).await
                 } else {
                     store.commit(guard, unit).await
                 }

@@ -4,8 +4,8 @@
 //! back from it. In any other case the user must decide.
 
 use crate::calls::Calls;
+use crate::calls::rate::Share;
 use crate::concurrency::Requester;
-use crate::rate::Share;
 use crate::reads::{PAGE_SIZE, QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;

@@ -1,7 +1,7 @@
 //! A call to a plugin, with its secrets filled in.
 
-use crate::contents::Transition;
 use crate::private::{requests_of, send_reads, slot_of_decisions, with_requests};
+use crate::reads::contents::Transition;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::SecretPlaces;
 use formwork_core_model::group::{APPROVED, ApprovedChange, DECIDED};

@@ -2,8 +2,8 @@
 
 use crate::Resumption;
 use crate::concurrency::Requester;
-use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
-use crate::lease::Lease;
+use crate::run::driver::{Driver, DriverParts, PreviousOwner, StartMode};
+use crate::run::lease::Lease;
 use crate::shared::Shared;
 use crate::slots::{SlotError, StoredSlots, open_all};
 use formwork_core_model::{

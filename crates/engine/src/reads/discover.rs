@@ -3,9 +3,9 @@
 //! Nothing is stored or changed. If a type cannot be listed, it and its child types are reported as left out, with
 //! the reason. The other types are still scanned.
 
-use crate::discovery_filters::{Labels, Queries, excludes_all};
-use crate::observe::Observer;
-use crate::rate::Share;
+use crate::calls::rate::Share;
+use crate::reads::discovery_filters::{Labels, Queries, excludes_all};
+use crate::reads::observe::Observer;
 use crate::reads::{Listing, PAGE_SIZE, QueryClient};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::moved::DigestsByKeys;

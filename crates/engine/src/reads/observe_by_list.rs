@@ -5,10 +5,10 @@
 //! `reads_by_list` promises lists that are current enough for a plan.
 
 use crate::ObserveRequest;
-use crate::answer::LiveProperties;
-use crate::observe::{Observer, is_unchanged};
+use crate::calls::answer::LiveProperties;
 use crate::progress::{self, CallKind};
 use crate::reads::PAGE_SIZE;
+use crate::reads::observe::{Observer, is_unchanged};
 use crate::targets::Config;
 use formwork_core_model::{
     Json, NativeId, Object, Observation, Row, RowId, SecretSlots, TargetName, TypeRules,

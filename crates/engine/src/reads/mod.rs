@@ -1,12 +1,27 @@
 //! Reads and lists that are not part of a step's call. They follow the target's concurrency and the namespace's rate
 //! limit, have a timeout, and are retried when the provider reports a temporary failure.
+//!
+//! The submodules hold the questions to plugins that change nothing: observation, discovery, imports, reviews,
+//! identities and scopes.
+
+pub(crate) mod contents;
+pub(crate) mod discover;
+mod discovery_filters;
+pub(crate) mod group_edits;
+mod identity;
+pub(crate) mod import;
+pub(crate) mod observe;
+mod observe_by_list;
+pub(crate) mod owning_row;
+pub(crate) mod review;
+pub(crate) mod scope;
 
 use crate::Clock;
-use crate::answer::{LiveProperties, QueryError, RawResponse, page, read_result};
+use crate::calls::answer::{LiveProperties, QueryError, RawResponse, page, read_result};
 use crate::calls::bounded;
+use crate::calls::rate::{Rates, Share};
 use crate::concurrency::{CallDescriptor, CallOutcome, Purpose, Requester};
 use crate::private;
-use crate::rate::{Rates, Share};
 use formwork_core_model::{Json, NativeId, OperationErrorCode, TargetName, Timestamp, TypeName, sha256_hex};
 use formwork_plugin::{
     CallContext, ListRequest, ListResult, PluginError, Private, ReadRequest, ResourcePlugin,

@@ -1,9 +1,9 @@
 //! Reads live objects before a plan is made: in parallel, each with its own deadline.
 
-use crate::answer::{LiveProperties, QueryError};
+use crate::calls::answer::{LiveProperties, QueryError};
+use crate::calls::rate::{Rates, Share};
 use crate::private::FreshPrivate;
 use crate::progress::{self, CallKind};
-use crate::rate::{Rates, Share};
 use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::without_secrets;

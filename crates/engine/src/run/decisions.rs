@@ -1,7 +1,7 @@
 //! Validates and records a user's decisions about calls with an unknown outcome.
 
 use crate::BeginError;
-use crate::observe::Observer;
+use crate::reads::observe::Observer;
 use formwork_core_model::{
     Action, ActorId, Event, EventAction, EventStatus, EventSubject, Failure, NativeId, OperationId, Plan,
     Row, RowId, Step, StepId, Stored, Timestamp, TypeCapabilities, TypeName, WireCode,

@@ -1,10 +1,10 @@
 //! Asks plugins to import existing objects. Nothing is changed or stored.
 
 use crate::ObserveRequest;
-use crate::answer::imported;
+use crate::calls::answer::imported;
 use crate::concurrency::{MAX_READS, Purpose};
-use crate::observe::Observer;
 use crate::progress::{self, CallKind};
+use crate::reads::observe::Observer;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal, with_contents};
 use crate::targets::Config;

@@ -1,10 +1,10 @@
 //! Queries to a provider during an operation: the changes that an update would make now, and the values of a data
 //! source.
 
-use crate::answer::{CallNotMade, QueryError, RawResponse};
 use crate::calls::Calls;
+use crate::calls::answer::{CallNotMade, QueryError, RawResponse};
+use crate::calls::receipts::OpenCall;
 use crate::private::{requests_of, send_reads, with_requests};
-use crate::receipts::OpenCall;
 use crate::secrets::data::DataSecrecy;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::provider_held::SecretSources;
@@ -99,7 +99,7 @@ impl Calls {
 }
 
 fn answer<T>(raw: RawResponse<T>, redactor: &OperationRedactor) -> Result<T, Failure> {
-    crate::answer::answered(raw).map_err(|error: QueryError| error.failure(redactor))
+    crate::calls::answer::answered(raw).map_err(|error: QueryError| error.failure(redactor))
 }
 
 /// The failure of a step whose final values the provider rejects.

@@ -2,15 +2,26 @@
 //! converted to an answer for the operation.
 //!
 //! *Private bytes* are a plugin's own state for an object. They are stored encrypted and sent back with each call.
+//!
+//! The submodules build the requests, limit their rate, convert the responses, and make the reads that go with a call.
 
-use crate::answer::{self, CallNotMade, MarkRules, RawResponse, deadline_failure};
-use crate::contents::Transition;
-use crate::owning_row::OwningRow;
-use crate::place::{Misplaced, PlaceChecks};
-use crate::prepared::{Prepared, Request};
+pub(crate) mod answer;
+mod co_owned;
+pub(crate) mod lookup;
+mod patch_document;
+pub(crate) mod place;
+mod prepared;
+pub(crate) mod rate;
+pub(crate) mod read_back;
+pub(crate) mod receipts;
+mod recheck;
+mod update;
+mod write_only;
+
 use crate::private::{self, PendingPrivate};
-use crate::rate::Rates;
-use crate::read_back::ReadBack;
+use crate::reads::contents::Transition;
+use crate::reads::owning_row::OwningRow;
+use crate::run::type_limits::FetchedLimits;
 use crate::secrets::computed::{compute, traces_slot};
 use crate::secrets::fetch::SecretFetcher;
 use crate::secrets::inject::{EmptySlot, fill, without_secrets};
@@ -21,10 +32,9 @@ use crate::secrets::respelled::{SpellingRead, marked_places};
 use crate::secrets::to_digests::{Secrecy, SecretPlaces};
 use crate::slots::{RowSlotsError, open_row_slots};
 use crate::targets::{Config, ConfigCache, TargetLocation};
-use crate::type_limits::FetchedLimits;
-use crate::update::Update;
 use crate::versions::Versions;
 use crate::{Clock, Registry};
+use answer::{CallNotMade, MarkRules, RawResponse, deadline_failure};
 use formwork_core_model::{
     ActorId, Failure, Fence, Guard, InstanceKey, Json, NativeId, OperationId, Path, Plan, Planned, ProjectId,
     RowId, Secret, SecretSlots, SlotId, StepId, Stored, TargetName, Timestamp, TypeName, WireCode,
@@ -39,11 +49,16 @@ use formwork_plugin::{
 };
 use formwork_store_core::Store;
 use futures_util::FutureExt as _;
+use place::{Misplaced, PlaceChecks};
+use prepared::{Prepared, Request};
+use rate::Rates;
+use read_back::ReadBack;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
+use update::Update;
 
 /// The state shared by all calls of one operation.
 pub(crate) struct Calls {

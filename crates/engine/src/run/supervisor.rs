@@ -2,10 +2,10 @@
 //! journal, with exponential back-off and a limited number of attempts.
 
 use crate::Resumption;
-use crate::driver::{Driver, PreviousOwner, Stop};
-use crate::handle::{Finished, TaskChannels};
 use crate::owners::OUTSIDER;
-use crate::recovery::{LoadError, load};
+use crate::run::driver::{Driver, PreviousOwner, Stop};
+use crate::run::handle::{Finished, TaskChannels};
+use crate::run::recovery::{LoadError, load};
 use crate::shared::Shared;
 use formwork_core_model::{Failure, OperationId, WireCode};
 use formwork_rules::Backoff;

@@ -5,10 +5,10 @@
 //! context that was switched after the plan was made, or between a crash and the recovery. A scope that is not
 //! recorded yet is stored before that call.
 
-use crate::answer::CallNotMade;
 use crate::calls::Calls;
-use crate::observe::Observer;
-use crate::scope::{TIMEOUT_MILLIS, ask, plugin_of};
+use crate::calls::answer::CallNotMade;
+use crate::reads::observe::Observer;
+use crate::reads::scope::{TIMEOUT_MILLIS, ask, plugin_of};
 use crate::targets::{Config, StoredTarget, TargetLocation, target_row};
 use crate::{ClosedScope, ClosedScopes, ObserveRequest, ScopeRecord, Standing};
 use formwork_core_model::{ErrorCode, Failure, Json, OperationErrorCode, RowId, TargetName, WireCode};

@@ -1,8 +1,8 @@
 //! Asks a plugin for the identities of the objects that some resources have, to find resources that share an object.
 
-use crate::answer::{QueryError, RawResponse};
+use crate::calls::answer::{QueryError, RawResponse};
 use crate::calls::bounded;
-use crate::observe::Observer;
+use crate::reads::observe::Observer;
 use crate::secrets::redact::OperationRedactor;
 use formwork_core_model::{ActorId, Failure, ProjectId, SecretSlots, WireCode};
 use formwork_plugin::{CallContext, IdentifyRequest, ObjectIdentity, ResourcePlugin, ResourceProperties};

@@ -3,9 +3,9 @@
 //! A *group* is one resource that stands for many objects, such as a call of a Terraform module. A *parcel* carries
 //! objects from one edit to the next while they are moved.
 
-use crate::answer::imported;
+use crate::calls::answer::imported;
 use crate::concurrency::Purpose;
-use crate::observe::Observer;
+use crate::reads::observe::Observer;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces, conceal};
 use crate::{ObserveRequest, private};
 use formwork_core_model::group::{EDIT, Edit, Edited, PARCEL};

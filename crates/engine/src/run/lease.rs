@@ -5,7 +5,7 @@
 //! this process's clock from just before each renewal was requested, so it is never later than the store's.
 
 use crate::Clock;
-use crate::outage::OUTAGE;
+use crate::run::outage::OUTAGE;
 use crate::shared::Shared;
 use formwork_core_model::Timestamp;
 use formwork_store_core::{LeaseGuard, Store, StoreError};

@@ -1,12 +1,12 @@
 //! Asks a plugin for the *contents* of the objects that a plan deletes: the other objects that are lost with them.
 //! Also tells it which deletes are part of a replacement.
 
-use crate::answer::{QueryError, RawResponse};
+use crate::calls::answer::{QueryError, RawResponse};
 use crate::calls::bounded;
+use crate::calls::rate::Share;
 use crate::concurrency::Requester;
-use crate::observe::Observer;
-use crate::rate::Share;
-use crate::scope::Endpoint;
+use crate::reads::observe::Observer;
+use crate::reads::scope::Endpoint;
 use crate::secrets::inject::without_secrets;
 use crate::targets::TargetLocation;
 use formwork_core_model::{

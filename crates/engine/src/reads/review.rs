@@ -1,9 +1,9 @@
 //! Asks plugins to review the updates, replacements and deletes of a plan before it is applied.
 
-use crate::answer::RawResponse;
+use crate::calls::answer::RawResponse;
 use crate::calls::bounded;
 use crate::concurrency::Requester;
-use crate::observe::Observer;
+use crate::reads::observe::Observer;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::targets::Config;

@@ -1,12 +1,12 @@
 //! Asks a plugin for the *scope* of a target: the id of the place behind it, such as a cluster or an account.
 
 use crate::Registry;
-use crate::answer::{QueryError, answered};
+use crate::calls::answer::{QueryError, answered};
 use crate::calls::bounded;
+use crate::calls::rate::Share;
 use crate::concurrency::Requester;
-use crate::observe::Observer;
 use crate::progress::{self, Phase};
-use crate::rate::Share;
+use crate::reads::observe::Observer;
 use crate::targets::{Config, TargetLocation};
 use formwork_core_model::{ActorId, Failure, Json, Path, ProjectId, Row, SecretSlots, Stored};
 use formwork_plugin::{CallContext, ResourcePlugin, Scope, ScopeRequest};
