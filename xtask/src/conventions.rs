@@ -23,14 +23,14 @@ const COMMENT_MARKERS: [&str; 4] = ["//", "///", "//!", "#"];
 /// The folders whose doc comments are checked. Add a crate once its comments are rewritten.
 const PLAINLY_COMMENTED: [&str; 10] = [
     "crates/cli/src/",
-    "crates/client/src/",
-    "crates/control/src/",
-    "crates/engine-core/src/",
-    "crates/engine/src/",
+    "crates/clients/client/src/",
+    "crates/core/control/src/",
+    "crates/core/engine-core/src/",
+    "crates/core/engine/src/",
     "crates/files/src/",
-    "crates/forma/src/",
-    "crates/planner/src/",
-    "crates/plugin-host/src/",
+    "crates/languages/forma/src/",
+    "crates/core/planner/src/",
+    "crates/hosting/plugin-host/src/",
     "crates/rules/src/",
 ];
 /// The folder whose doc comments are help text.
@@ -74,7 +74,7 @@ pub(crate) fn check() -> Result<(), TaskError> {
 /// Whether a page is a design note whose paths start at the repository's root. Those of the Pkl crates start at
 /// their crate.
 fn is_design_note(file: &str) -> bool {
-    let is_about_pkl = file.starts_with("pkl/") || file.starts_with("crates/forma/");
+    let is_about_pkl = file.starts_with("pkl/") || file.starts_with("crates/languages/forma/");
     (file.ends_with("ARCHITECTURE.md") && !is_about_pkl)
         || ["crates/README.md", "pkl/README.md", "testing/README.md"].contains(&file)
 }

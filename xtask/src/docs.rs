@@ -11,7 +11,7 @@ const TYPES: &str = "\
 
 The built-in types of the AI agent platform, generated from the code (`cargo xtask docs`). In a template, every value may be
 an expression. A type's route takes `POST` and `GET`, and with an id `GET`, `DELETE` and any update; the
-[OpenAPI document](../../../crates/server/openapi.json) has the details.
+[OpenAPI document](../../../crates/serving/server/openapi.json) has the details.
 ";
 
 /// Writes all generated documents.
@@ -45,7 +45,7 @@ fn generated() -> Result<Vec<(String, String)>, TaskError> {
     let mut files = vec![
         ("docs/reference/environment.md".to_owned(), formwork_config::reference_page()),
         (
-            "crates/server/openapi.json".to_owned(),
+            "crates/serving/server/openapi.json".to_owned(),
             format!("{:#}\n", formwork_agent_runtime::openapi_document()),
         ),
     ];

@@ -21,7 +21,7 @@ pub(crate) fn page() -> Result<(String, String), TaskError> {
          [the `@formae` package](formae-package.md).\n",
     );
     for module in MODULES {
-        let path = format!("crates/forma/pkl/{module}");
+        let path = format!("crates/languages/forma/pkl/{module}");
         let read = fs::read_to_string(root().join(&path));
         let source = read.map_err(|source| TaskError::File { path, source })?;
         let parsed = parse_module(&source, &Interner::new());

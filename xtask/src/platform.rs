@@ -46,7 +46,7 @@ pub(crate) fn module() -> (String, String) {
         class(&mut text, rules.schema());
     }
     let text = pkl_format::format(&text).expect("names that are no identifiers are quoted");
-    ("crates/forma/pkl/platform.pkl".to_owned(), text)
+    ("crates/languages/forma/pkl/platform.pkl".to_owned(), text)
 }
 
 fn class(text: &mut String, Schema { type_name, doc, properties }: &Schema) {

@@ -47,11 +47,11 @@ mod tests {
     #[test]
     fn a_file_belongs_to_the_crate_whose_directory_holds_it() {
         let members: Vec<Member> = serde_json::from_value(serde_json::json!([
-            { "name": "store", "manifest_path": "/r/crates/store/Cargo.toml", "dependencies": [] },
-            { "name": "store-core", "manifest_path": "/r/crates/store-core/Cargo.toml", "dependencies": [] },
+            { "name": "store", "manifest_path": "/r/crates/core/store/Cargo.toml", "dependencies": [] },
+            { "name": "store-core", "manifest_path": "/r/crates/core/store-core/Cargo.toml", "dependencies": [] },
         ]))
         .unwrap();
-        let files = ["crates/store-core/src/lib.rs", "README.md", ""];
+        let files = ["crates/core/store-core/src/lib.rs", "README.md", ""];
         assert_eq!(owners(Path::new("/r"), &members, files.into_iter()), BTreeSet::from(["store-core"]));
     }
 }

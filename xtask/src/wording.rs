@@ -32,20 +32,20 @@ const TESTS: [&str; 12] = [
 const EXEMPT: &[(&str, &str)] = &[
     ("crates/api/src/known_refusal.rs", "released servers give these refusals no code"),
     (
-        "crates/client/src/forma/var_formats.rs",
+        "crates/clients/client/src/forma/var_formats.rs",
         "it cuts quoted values out of messages, and chooses nothing by them",
     ),
     (
-        "crates/control/src/deploy/consult/provider_checks.rs",
+        "crates/core/control/src/deploy/consult/provider_checks.rs",
         "a plugin's problem is only a path and a sentence",
     ),
     (
-        "crates/control/src/deploy/rehearsal/mod.rs",
+        "crates/core/control/src/deploy/rehearsal/mod.rs",
         "it puts a label in place of an id, and chooses nothing by it",
     ),
-    ("crates/diagnostics/src/render.rs", "released servers repeat a note's list in the message"),
-    ("crates/forma/src/lower/thrown.rs", "Pkl's `throw` carries only a string"),
-    ("crates/plugin-host/src/hosted.rs", "tonic reports a timeout as a cancellation"),
+    ("crates/support/diagnostics/src/render.rs", "released servers repeat a note's list in the message"),
+    ("crates/languages/forma/src/lower/thrown.rs", "Pkl's `throw` carries only a string"),
+    ("crates/hosting/plugin-host/src/hosted.rs", "tonic reports a timeout as a cancellation"),
     ("plugins/kubernetes/src/failure.rs", "the API server has one status for many causes"),
     ("plugins/postgres/src/failure.rs", "the server has one SQLSTATE for many causes"),
     ("plugins/terraform/src/provider/process.rs", "gRPC has no status for a message that is too large"),

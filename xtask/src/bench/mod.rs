@@ -22,7 +22,7 @@ pub(crate) mod pkl_growth;
 mod process_tree;
 pub(crate) mod providers;
 pub(crate) mod safety;
-#[path = "../../../crates/forma/tests/it/schemas/mod.rs"]
+#[path = "../../../crates/languages/forma/tests/it/schemas/mod.rs"]
 #[expect(dead_code, reason = "one of the packages is measured")]
 mod schemas;
 

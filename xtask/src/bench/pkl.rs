@@ -425,7 +425,7 @@ fn forma_against_modules() -> String {
 
 /// Where the package is that formae amend.
 fn package() -> String {
-    format!("file://{}", root().join("crates/forma/pkl").display())
+    format!("file://{}", root().join("crates/languages/forma/pkl").display())
 }
 
 /// Writes the package of modules, each with a class of annotated properties.

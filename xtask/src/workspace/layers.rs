@@ -176,7 +176,7 @@ mod tests {
     #[test]
     fn listed_dependencies_and_the_vocabulary_pass() {
         let members = [
-            member("crates/engine", "formwork-engine", &["formwork-planner", "formwork-model"]),
+            member("crates/core/engine", "formwork-engine", &["formwork-planner", "formwork-model"]),
             member("testing/sim", "formwork-sim", &["formwork-engine"]),
         ];
         assert_eq!(against(TABLE, &members), [""; 0]);
@@ -186,10 +186,10 @@ mod tests {
     fn each_kind_of_mistake_is_reported() {
         for (member, expected) in [
             (
-                member("crates/planner", "formwork-planner", &["formwork-sim"]),
+                member("crates/core/planner", "formwork-planner", &["formwork-sim"]),
                 "`planner` may not depend on `sim`",
             ),
-            (member("crates/engine", "formwork-engine", &[]), "`engine` no longer depends on `planner`"),
+            (member("crates/core/engine", "formwork-engine", &[]), "`engine` no longer depends on `planner`"),
             (member("pkl/core", "pkl-core", &["formwork-model"]), "`pkl-core` may not depend on `model`"),
             (member("crates/new", "formwork-new", &[]), "`new` is not in the table"),
         ] {
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_dependency_must_be_further_down() {
-        let members = [member("crates/planner", "formwork-planner", &["formwork-engine"])];
+        let members = [member("crates/core/planner", "formwork-planner", &["formwork-engine"])];
         let found = against(&[("engine", ""), ("planner", "engine")], &members);
         assert!(found[0].contains("not below it"), "{found:?}");
     }

@@ -9,7 +9,7 @@ use std::path::Path;
 
 /// The source directory of a crate, and the path of the module whose children are checked.
 const CHECKED: [(&str, &[&str]); 3] =
-    [("crates/cli/src", &[]), ("crates/cli/src", &["commands"]), ("crates/client/src", &[])];
+    [("crates/cli/src", &[]), ("crates/cli/src", &["commands"]), ("crates/clients/client/src", &[])];
 
 /// A source file.
 struct Source {

@@ -5,9 +5,18 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The crates of the core.
-const CORE: [&str; 9] =
-    ["model", "core-model", "planner", "engine-core", "engine", "control", "store-core", "store", "server"];
+/// The crates of the core, by their directories in `crates/`.
+const CORE: [&str; 9] = [
+    "model",
+    "core/core-model",
+    "core/planner",
+    "core/engine-core",
+    "core/engine",
+    "core/control",
+    "core/store-core",
+    "core/store",
+    "serving/server",
+];
 
 /// The files that may name a plugin.
 const EXEMPT: [&str; 4] = [
@@ -16,7 +25,7 @@ const EXEMPT: [&str; 4] = [
     "crates/model/src/lib.rs",
     "crates/model/src/row.rs",
     // The rows and plans that releases stored have no declaration.
-    "crates/core-model/src/group/released.rs",
+    "crates/core/core-model/src/group/released.rs",
 ];
 
 /// The parts of literals that only look like a plugin's name: SQL, and an example in the API's description.
@@ -81,7 +90,7 @@ fn in_sources(root: &Path, sources: &[(PathBuf, String)]) -> Vec<String> {
         for (line, token) in &product.tokens {
             if let Some(name) = token.plugin_name() {
                 problems.push(format!(
-                    "{}:{line}: the core must not name `{name}`: let the plugin declare it, as in crates/core-model/src/hints",
+                    "{}:{line}: the core must not name `{name}`: let the plugin declare it, as in crates/core/core-model/src/hints",
                     file.display()
                 ));
             }

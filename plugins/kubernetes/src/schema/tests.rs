@@ -10,7 +10,7 @@ use std::path::Path;
 
 /// The output of the extractor of `@formae` for a version's tree.
 fn evaluated(version: &str) -> PackageDescriptor {
-    let formae = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/forma/pkl");
+    let formae = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/languages/forma/pkl");
     let formae = format!("file://{}/", formae.canonicalize().expect("it exists").display());
     let directory = tempfile::tempdir().expect("a directory");
     for (path, text) in files() {

@@ -23,7 +23,7 @@ fn source() -> PathBuf {
 }
 
 fn formae() -> String {
-    format!("file://{}/", source().join("../../crates/forma/pkl").canonicalize().unwrap().display())
+    format!("file://{}/", source().join("../../crates/languages/forma/pkl").canonicalize().unwrap().display())
 }
 
 impl Copied {

@@ -21,8 +21,10 @@ struct Package {
 impl Package {
     fn new() -> Self {
         let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-        let formae =
-            format!("file://{}/", here.join("../../crates/forma/pkl").canonicalize().unwrap().display());
+        let formae = format!(
+            "file://{}/",
+            here.join("../../crates/languages/forma/pkl").canonicalize().unwrap().display()
+        );
         let directory = tempfile::tempdir().unwrap();
         for file in std::fs::read_dir(here.join("schema/pkl")).unwrap() {
             let file = file.unwrap().path();

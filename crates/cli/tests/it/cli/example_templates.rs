@@ -1,4 +1,4 @@
-//! The example templates in `crates/formation/tests/examples`, deployed with the binary run as `soat`.
+//! The example templates in `crates/languages/formation/tests/examples`, deployed with the binary run as `soat`.
 
 use crate::common::{Home, pairs, text};
 use formwork_example_handler::{Options, Service, router};
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 macro_rules! template {
     ($name:literal) => {
-        include_str!(concat!("../../../../formation/tests/examples/", $name))
+        include_str!(concat!("../../../../languages/formation/tests/examples/", $name))
     };
 }
 
@@ -199,7 +199,7 @@ fn home_with_channels() -> (Home, RouterServer) {
     .expect("a handler");
     let server = RouterServer::start(router(handler));
     let mut home = home();
-    let types = include_str!("../../../../handler/tests/examples/resource-types.json");
+    let types = include_str!("../../../../hosting/handler/tests/examples/resource-types.json");
     let mut types: Value = serde_json::from_str(types).expect("JSON");
     types["resource_types"][0]["handler"]["url"] = format!("{}/v1/formation-resources", server.url()).into();
     home.write("types.json", types.to_string());

@@ -1,6 +1,6 @@
 //! `lsp` with live state, through the binary.
 
-#[path = "../../../../lsp/tests/it/editor.rs"]
+#[path = "../../../../clients/lsp/tests/it/editor.rs"]
 pub(super) mod editor;
 
 use crate::common::Home;

@@ -76,7 +76,7 @@ fn what_a_mirror_answers_is_not_resolved() {
 
 /// A copy of the package beside the forma, as plugins have one.
 fn vendored(home: &Home) {
-    let package = Path::new(env!("CARGO_MANIFEST_DIR")).join("../forma/pkl");
+    let package = Path::new(env!("CARGO_MANIFEST_DIR")).join("../languages/forma/pkl");
     copied(&package, &home.path().join("vendored"));
     for (project, path) in
         [("forma/PklProject", "../vendored"), ("forma/schema/PklProject", "../../vendored")]

@@ -25,7 +25,7 @@ fn eval(home: &Home, flags: &[&str]) -> Ran {
 
 /// The package's `ext/` modules and what they import.
 fn library(home: &Home) {
-    let package = Path::new(env!("CARGO_MANIFEST_DIR")).join("../forma/pkl");
+    let package = Path::new(env!("CARGO_MANIFEST_DIR")).join("../languages/forma/pkl");
     for directory in ["ext", "internal", "internal/hcl"] {
         fs::create_dir(home.path().join(directory)).expect("made");
         for entry in fs::read_dir(package.join(directory)).expect("listed") {

@@ -1,6 +1,6 @@
 //! The command line, the editor and the MCP server say the same about the formae that the hints are tested with.
 
-#[path = "../../../../forma/tests/it/hint_cases.rs"]
+#[path = "../../../../languages/forma/tests/it/hint_cases.rs"]
 mod hint_cases;
 
 use super::lsp::editor::{Editor, position};
@@ -15,7 +15,7 @@ use std::process::Stdio;
 const STEP: usize = 12;
 
 fn forma_tests() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../forma/tests")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../languages/forma/tests")
 }
 
 fn in_project(text: &str) -> String {

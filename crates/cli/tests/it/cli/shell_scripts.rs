@@ -25,7 +25,10 @@ fn home() -> Home {
 #[test]
 fn a_formation_is_deployed_and_updated() {
     let home = home();
-    home.write("formation.json", include_str!("../../../../formation/tests/examples/parameters.json"));
+    home.write(
+        "formation.json",
+        include_str!("../../../../languages/formation/tests/examples/parameters.json"),
+    );
     let project = home.json(&["create-project", "--name", "p"]);
     let secret =
         home.json(&["create-secret", "--project-id", text(&project, "id"), "--name", "k", "--value", "v"]);

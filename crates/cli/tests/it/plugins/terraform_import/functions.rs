@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::fmt::Write as _;
 
 /// Expressions, each with a line for the JSON of its value.
-const CASES: &str = include_str!("../../../../../forma/tests/formae/ext/hcl_cases.txt");
+const CASES: &str = include_str!("../../../../../languages/forma/tests/formae/ext/hcl_cases.txt");
 const PAGE: &str = "${upper(site.title)} by ${pet}\n%{ for name, page in site.pages ~}\n${name}: ${page.size} ${join(\",\", page.tags)}\n%{ endfor ~}\n";
 
 fn cases() -> impl Iterator<Item = (&'static str, &'static str)> {

@@ -1,0 +1,383 @@
+//! The files that a new plugin begins with.
+//!
+//! They are those of the tutorial's plugin under another name, so that what is scaffolded is compiled and
+//! tested wherever the tutorial is. Nothing here touches a file.
+
+mod go;
+mod rust_sdk;
+
+pub use go::{go_files, go_sdk, go_sdk_modules};
+
+use std::path::PathBuf;
+
+/// A file of the tutorial's plugin, by its path there.
+macro_rules! tutorial {
+    ($($path:literal)*) => {
+        [$(($path, include_str!(concat!("../../../../examples/plugin-tutorial/", $path)))),*]
+    };
+}
+
+/// The files that are the tutorial's.
+const TUTORIAL: [(&str, &str); 11] = tutorial! {
+    "formae-plugin.pkl"
+    "scenarios/notes.yaml"
+    "scenarios/notes-replace.yaml"
+    "scenarios/notes-update.yaml"
+    "schema/pkl/PklProject"
+    "schema/pkl/notes.pkl"
+    "src/lib.rs"
+    "src/main.rs"
+    "src/note.rs"
+    "src/store.rs"
+    "tests/conformance.rs"
+};
+
+/// The files that only a plugin outside of this repository has.
+const OWN: [(&str, &str); 3] = [
+    ("Cargo.toml", include_str!("Cargo.toml.txt")),
+    (".github/workflows/ci.yml", include_str!("ci.yml.txt")),
+    (".gitignore", "/target\n"),
+];
+
+/// Where a new plugin has its copy of the SDK.
+const VENDORED: &str = "third_party/formwork-sdk";
+
+/// The longest name.
+const LONGEST: usize = 40;
+
+/// A name that a plugin can have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Name {
+    name: String,
+    namespace: String,
+}
+
+/// Why a plugin can't have a name.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NameError {
+    /// It has other characters, or too many.
+    #[error(
+        "a plugin's name has small letters, digits and single dashes between them, begins with a letter, and has \
+         at most {LONGEST} characters: `{}` doesn't",
+        .0.escape_debug()
+    )]
+    Shape(String),
+    /// It is the name of something that the plugin uses.
+    #[error("`{}` is the name of a module that every plugin imports: choose another", .0.escape_debug())]
+    Taken(String),
+    /// Its namespace has other characters, or too many.
+    #[error(
+        "a namespace has letters and digits, begins with a capital letter, and has at most {LONGEST} characters: \
+         `{}` doesn't",
+        .0.escape_debug()
+    )]
+    Namespace(String),
+    /// Neither a module nor a crate can be called so.
+    #[error(
+        "a plugin can't be called `{}`: its module of Pkl and its crate have its name, and it is a keyword there",
+        .0.escape_debug()
+    )]
+    Keyword(String),
+}
+
+/// The keywords of Pkl and of Rust, and what Cargo calls no program.
+const KEYWORDS: &[&str] = &[
+    "abstract",
+    "alloc",
+    "amends",
+    "as",
+    "async",
+    "await",
+    "become",
+    "box",
+    "break",
+    "build",
+    "case",
+    "class",
+    "const",
+    "continue",
+    "core",
+    "crate",
+    "delete",
+    "deps",
+    "do",
+    "dyn",
+    "else",
+    "enum",
+    "examples",
+    "extends",
+    "extern",
+    "external",
+    "false",
+    "final",
+    "fixed",
+    "fn",
+    "for",
+    "function",
+    "gen",
+    "hidden",
+    "if",
+    "impl",
+    "import",
+    "in",
+    "incremental",
+    "is",
+    "let",
+    "local",
+    "loop",
+    "macro",
+    "match",
+    "mod",
+    "module",
+    "move",
+    "mut",
+    "new",
+    "nothing",
+    "null",
+    "open",
+    "out",
+    "outer",
+    "override",
+    "priv",
+    "protected",
+    "pub",
+    "read",
+    "record",
+    "ref",
+    "return",
+    "self",
+    "static",
+    "std",
+    "struct",
+    "super",
+    "switch",
+    "test",
+    "this",
+    "throw",
+    "trace",
+    "trait",
+    "true",
+    "try",
+    "type",
+    "typealias",
+    "typeof",
+    "unknown",
+    "unsafe",
+    "unsized",
+    "use",
+    "vararg",
+    "virtual",
+    "when",
+    "where",
+    "while",
+    "yield",
+];
+
+/// Where the plugin finds Formwork's crates.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// In a copy of the SDK that is written into the plugin's directory.
+    Bundled,
+    /// In a checkout of it.
+    Checkout(PathBuf),
+}
+
+/// A file to write.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct File {
+    /// Its path in the plugin's directory.
+    pub path: String,
+    /// Its content.
+    pub text: String,
+}
+
+impl Name {
+    /// A name as a person gives it.
+    ///
+    /// # Errors
+    /// If a plugin can't have it.
+    pub fn parse(text: &str) -> Result<Self, NameError> {
+        let is_word = |word: &str| {
+            !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
+        };
+        let begins = text.starts_with(|letter: char| letter.is_ascii_lowercase());
+        if !begins || text.len() > LONGEST || !text.split('-').all(is_word) {
+            return Err(NameError::Shape(text.to_owned()));
+        }
+        if matches!(text, "formae" | "formwork" | "pkl") {
+            return Err(NameError::Taken(text.to_owned()));
+        }
+        if KEYWORDS.contains(&text) {
+            return Err(NameError::Keyword(text.to_owned()));
+        }
+        Ok(Self { name: text.to_owned(), namespace: text.replace('-', "").to_uppercase() })
+    }
+
+    /// The same name with another namespace than the name in capitals.
+    ///
+    /// # Errors
+    /// If a plugin can't have it.
+    pub fn with_namespace(self, namespace: &str) -> Result<Self, NameError> {
+        let begins = namespace.starts_with(|letter: char| letter.is_ascii_uppercase());
+        if !begins || namespace.len() > LONGEST || !namespace.bytes().all(|byte| byte.is_ascii_alphanumeric())
+        {
+            return Err(NameError::Namespace(namespace.to_owned()));
+        }
+        Ok(Self { namespace: namespace.to_owned(), ..self })
+    }
+
+    /// The name itself.
+    pub fn as_str(&self) -> &str {
+        &self.name
+    }
+
+    /// The namespace of its types: `MYCLOUD` for `my-cloud`, if nothing else was said.
+    pub fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
+    fn snake(&self) -> String {
+        self.name.replace('-', "_")
+    }
+
+    fn pascal(&self) -> String {
+        let capital = |word: &str| word[..1].to_uppercase() + &word[1..];
+        self.name.split('-').map(capital).collect()
+    }
+
+    /// A text of the tutorial under this name.
+    fn apply_to(&self, text: &str) -> String {
+        // The longer ones first, since the others are within them.
+        text.replace("formwork-plugin-notes", &format!("formwork-plugin-{}", self.name))
+            .replace("formwork_plugin_notes", &format!("formwork_plugin_{}", self.snake()))
+            .replace("NotesPlugin", &format!("{}Plugin", self.pascal()))
+            .replace("NOTES", &self.namespace)
+            .replace("module notes\n", &format!("module {}\n", self.snake()))
+            .replace("pkl/notes.pkl", &format!("pkl/{}.pkl", self.snake()))
+            .replace("/notes\"", &format!("/{}\"", self.name))
+            .replace("/notes@", &format!("/{}@", self.name))
+            .replace("\"notes\"", &format!("\"{}\"", self.name))
+    }
+}
+
+/// The files of a new plugin, by path. Unless it uses a checkout, it has its own copy of the SDK.
+pub fn files(name: &Name, source: &Source) -> Vec<File> {
+    let mut files: Vec<File> = TUTORIAL
+        .iter()
+        .chain(&OWN)
+        .map(|(path, text)| File { path: name.apply_to(path), text: name.apply_to(text) })
+        .collect();
+    for file in &mut files {
+        file.text = with_source(&file.text, source);
+    }
+    if *source == Source::Bundled {
+        files.extend(rust_sdk::files().into_iter().map(vendored));
+    }
+    files.sort_by(|left, right| left.path.cmp(&right.path));
+    files
+}
+
+/// The dependencies that are Formwork's crates, from where they are.
+fn with_source(text: &str, source: &Source) -> String {
+    let line = |line: &str| {
+        let Some((package, rest)) = line.split_once(" = { @SOURCE@") else { return format!("{line}\n") };
+        let crates = match source {
+            Source::Bundled => PathBuf::from(VENDORED),
+            Source::Checkout(root) => root.join("crates"),
+        };
+        let path = crates.join(package.strip_prefix("formwork-").unwrap_or(package));
+        format!("{package} = {{ path = {:?}{rest}\n", path.to_string_lossy())
+    };
+    text.lines().map(line).collect()
+}
+
+/// A file of an SDK, at its place in a new plugin.
+fn vendored(file: File) -> File {
+    File { path: format!("{VENDORED}/{}", file.path), ..file }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rendered(name: &str, source: &Source) -> Vec<File> {
+        files(&Name::parse(name).expect("it is a name"), source)
+    }
+
+    fn text<'a>(files: &'a [File], path: &str) -> &'a str {
+        &files.iter().find(|file| file.path == path).unwrap_or_else(|| panic!("there is no {path}")).text
+    }
+
+    #[test]
+    fn a_plugin_has_its_own_name_everywhere() {
+        let files = rendered("my-cloud2", &Source::Bundled);
+        let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
+        assert!(paths.is_sorted() && paths.contains(&"schema/pkl/my_cloud2.pkl"), "{paths:?}");
+        assert!(text(&files, "formae-plugin.pkl").contains("name = \"my-cloud2\""));
+        assert!(text(&files, "formae-plugin.pkl").contains("namespace = \"MYCLOUD2\""));
+        assert!(text(&files, "schema/pkl/my_cloud2.pkl").contains("module my_cloud2\n"));
+        assert!(text(&files, "schema/pkl/my_cloud2.pkl").contains("type = \"MYCLOUD2::Book::Note\""));
+        assert!(text(&files, "schema/pkl/PklProject").contains("https://example.com/my-cloud2@"));
+        assert!(text(&files, "src/main.rs").contains("use formwork_plugin_my_cloud2::MyCloud2Plugin;"));
+        let cargo = text(&files, "Cargo.toml");
+        assert!(
+            cargo.contains("name = \"formwork-plugin-my-cloud2\"") && cargo.contains("name = \"my-cloud2\"")
+        );
+        for file in files.iter().filter(|file| !file.path.starts_with(VENDORED)) {
+            for left in ["NOTES", "NotesPlugin", "plugin-notes", "plugin_notes", "\"notes\"", "@SOURCE@"] {
+                assert!(!file.text.contains(left), "{} has {left}", file.path);
+            }
+        }
+    }
+
+    #[test]
+    fn the_tutorials_own_name_changes_nothing() {
+        let files = rendered("notes", &Source::Bundled);
+        for (path, original) in TUTORIAL {
+            assert_eq!(text(&files, path), original, "{path}");
+        }
+    }
+
+    #[test]
+    fn the_crates_come_from_a_bundled_copy_or_a_checkout() {
+        let files = rendered("notes", &Source::Bundled);
+        let line =
+            "formwork-plugin = { path = \"third_party/formwork-sdk/plugin\", features = [\"serve\"] }\n";
+        assert!(text(&files, "Cargo.toml").contains(line));
+        assert!(
+            text(&files, "third_party/formwork-sdk/plugin/src/lib.rs").contains("pub trait ResourcePlugin")
+        );
+        let files = rendered("notes", &Source::Checkout("/src/formwork".into()));
+        assert!(files.iter().all(|file| !file.path.starts_with(VENDORED)));
+        assert!(
+            text(&files, "Cargo.toml")
+                .contains("formwork-model = { path = \"/src/formwork/crates/model\" }\n")
+        );
+    }
+
+    #[test]
+    fn a_namespace_can_be_another_than_the_name() {
+        let name = |namespace: &str| Name::parse("my-cloud").and_then(|name| name.with_namespace(namespace));
+        let files = files(&name("MyCloud").expect("it is one"), &Source::Bundled);
+        assert!(text(&files, "formae-plugin.pkl").contains("namespace = \"MyCloud\""));
+        assert!(text(&files, "scenarios/notes.yaml").contains("type: MyCloud::Book::Note"));
+        for bad in ["", "my", "1A", "A-B", "A::B", &"A".repeat(41)] {
+            assert_eq!(name(bad), Err(NameError::Namespace(bad.to_owned())));
+        }
+    }
+
+    #[test]
+    fn only_what_can_be_a_name_is_one() {
+        for good in ["a", "my-cloud", "s3", "a-1"] {
+            assert_eq!(Name::parse(good).map(|name| name.as_str().to_owned()), Ok(good.to_owned()));
+        }
+        for bad in ["", "A", "1a", "-a", "a-", "a--b", "a_b", "a b", "ä", "../a", "a/b", &"a".repeat(41)] {
+            assert_eq!(Name::parse(bad), Err(NameError::Shape(bad.to_owned())));
+        }
+        assert_eq!(Name::parse("formae"), Err(NameError::Taken("formae".to_owned())));
+        for keyword in ["record", "local", "match", "test"] {
+            assert_eq!(Name::parse(keyword), Err(NameError::Keyword(keyword.to_owned())));
+        }
+        assert!(KEYWORDS.is_sorted());
+    }
+}
