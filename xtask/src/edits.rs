@@ -60,7 +60,7 @@ impl<'a> Options<'a> {
                 "--restores" => only_restores = Some(value.parse().ok()?),
                 "--plugin-dir" => plugin_dir = Some(value),
                 "--backend" => {
-                    backends.push(Backend::ALL.into_iter().find(|backend| backend.name() == value)?)
+                    backends.push(Backend::ALL.into_iter().find(|backend| backend.name() == value)?);
                 }
                 _ => return None,
             }

@@ -87,7 +87,7 @@ impl Turn<'_> {
         }
 
         if let Some(kind) = kinds::story(self.report.seed) {
-            self.name = "story".to_owned();
+            "story".clone_into(&mut self.name);
             self.caller = Caller::DevKey;
             self.tell(format!("\n# {}", kind.name));
             (kind.play)(self)?;

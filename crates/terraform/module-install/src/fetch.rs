@@ -149,7 +149,7 @@ impl Fetcher {
             match self.unpack(&download, scratch.path()).await? {
                 Downloaded::Files => break,
                 Downloaded::Pointer(address) => {
-                    next = NextLocation::Source(Source::of_pointer(text, &address)?)
+                    next = NextLocation::Source(Source::of_pointer(text, &address)?);
                 }
             }
         }

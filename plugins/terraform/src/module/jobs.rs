@@ -199,7 +199,7 @@ impl Runner {
             None => self.prepare_destroy(&request, subject).await?,
         };
         job.record.continues = continues;
-        job.record.stored.run = request.run.clone();
+        job.record.stored.run.clone_from(&request.run);
         job.record.stored.saves = 0;
         lock(&job.creates).update(&mut job.record.stored);
         journal.write(&job.id, &job.record)?;

@@ -212,7 +212,8 @@ fn find_secrets(value: &Json, secrets: &Secrets, path: &Path, found: &mut Vec<Pa
         Json::Array(items) => items.iter().for_each(|item| find_secrets(item, secrets, path, found)),
         // Properties have such a value without its type.
         Json::Object(_) if dynamic_value(value).is_some() => {
-            if super::stored::repeats(secrets, value) {
+            let repeats_a_secret = super::stored::repeats(secrets, value);
+            if repeats_a_secret {
                 found.push(path.clone());
             }
         }

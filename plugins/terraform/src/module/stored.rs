@@ -470,7 +470,7 @@ mod tests {
         let manifest = Manifest { outputs, ..Manifest::default() };
         let providers = Providers::new(Vec::new());
         let is_secret = |value: Json| {
-            stored.outputs_from(&manifest, (&providers, Secrets::default()), |_| value.clone())["o"].is_secret
+            stored.outputs_from(&manifest, &providers, Secrets::default(), |_| value.clone())["o"].is_secret
         };
         assert!(is_secret("db://u:HUNTER22@h".into()) && is_secret(json!({ "pin": 4711 })));
         assert!(!is_secret(json!(["public", 47])));

@@ -37,8 +37,8 @@ impl SchemaSource for InstalledSchemas {
             return Ok(None);
         }
         let mut schema = PluginSchema::default();
-        schema.version = plugin.version.clone();
-        schema.namespace = plugin.namespace.clone();
+        schema.version.clone_from(&plugin.version);
+        schema.namespace.clone_from(&plugin.namespace);
         schema.target_configs = plugin.target_configs().iter().map(|config| json!(config)).collect();
         let index = PluginIndex::read(&directory).map_err(|error| io::Error::other(error.to_string()))?;
         // A client that sends the current digest has the files already.

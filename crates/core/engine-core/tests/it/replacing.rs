@@ -151,7 +151,7 @@ fn create_first(world: &mut World) {
     let guard = world.guard(&row, true);
     let inputs = Some(Inputs::Plain(json!({"size": 2})));
     let step = world.add("a", row.clone(), Action::Replace, &[]);
-    step.inputs = inputs.clone();
+    step.inputs.clone_from(&inputs);
     step.guard = guard.clone();
     let delete = world.add("a", row.clone(), Action::Delete { replacing: true }, &[0]);
     delete.when = Condition::Collided(StepId(0));

@@ -68,7 +68,7 @@ pub(super) fn screen(text: &str) -> Result<(), Rejected<'_>> {
             }
             _ => {}
         }
-        at = at + length;
+        at += length;
         previous = first;
     }
     Ok(())

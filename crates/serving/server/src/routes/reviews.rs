@@ -366,7 +366,7 @@ fn view(app: &App, review: control::Review) -> wire::Review {
     view.url = site.map(|site| format!("{}{}/ui/reviews/{}", site.origin(), site.prefix(), review.id));
     view.id = review.id;
     view.project_id = review.project.to_string();
-    view.status = review.status.as_str().to_owned();
+    review.status.as_str().clone_into(&mut view.status);
     view.reason = review.reason;
     view.command = review.command;
     view.plan_hash = review.plan_hash.to_string();

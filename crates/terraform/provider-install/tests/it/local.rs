@@ -128,7 +128,7 @@ async fn a_backslash_separates_the_parts_of_a_name_in_a_zip() {
 #[tokio::test]
 async fn a_bad_archive_is_one_error_and_writes_nothing_outside() {
     let link = zipped(|archive| {
-        archive.add_symlink(PROGRAM, "../outside", SimpleFileOptions::default()).expect("added")
+        archive.add_symlink(PROGRAM, "../outside", SimpleFileOptions::default()).expect("added");
     });
     let many = zipped(|archive| {
         (0..=20_000).for_each(|number| {

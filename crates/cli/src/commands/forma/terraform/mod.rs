@@ -168,8 +168,8 @@ impl Import<'_> {
             self.providers.delegated(state)?.into_iter().zip(public_words::of(arguments, &self.input));
         for (((instance, dependencies), type_name), (delegated, public)) in instances.zip(additions) {
             let mut resource = TerraformResource::default();
-            resource.label = instance.address.clone();
-            resource.type_name = type_name.clone();
+            resource.label.clone_from(&instance.address);
+            resource.type_name.clone_from(type_name);
             resource.target.clone_from(&chosen.labels[&instance.provider]);
             resource.group = Some(instance.module.clone()).filter(|module| !module.is_empty());
             resource.dependencies = dependencies;

@@ -120,8 +120,8 @@ pub(super) async fn choose(
             chosen.advice = Some(format!("hint: to configure a provider, pass {how}"));
         }
         let mut target = TerraformTarget::default();
-        target.label = label.clone();
-        target.namespace = namespace.clone();
+        target.label.clone_from(&label);
+        target.namespace.clone_from(namespace);
         target.config = settings.into();
         chosen.new.push(target);
         chosen.labels.insert(config.clone(), label);
