@@ -1,12 +1,11 @@
 //! LOCAL and POSTGRES inside the binary, with nothing installed.
 
-use crate::common::{Home, finish, text, wait_for};
+use crate::common::{Home, finish, text};
 use crate::plugins::processes::write_program;
 use crate::plugins::real;
 use serde_json::json;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::PathBuf;
 
 /// Writes `file.json`, a template that creates `hello.txt` in the home directory.
 fn write_template(home: &Home) {
@@ -104,6 +103,10 @@ fn one_can_be_turned_off() {
 #[test]
 #[cfg(target_os = "linux")]
 fn an_agent_starts_them_after_its_binary_was_replaced() {
+    use crate::common::wait_for;
+    use std::path::Path;
+    use std::process::{Command, Stdio};
+
     let home = Home::new();
     let programs = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
     let binary = programs.path().join("formwork");
