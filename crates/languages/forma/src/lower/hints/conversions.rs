@@ -168,7 +168,7 @@ pub(super) fn sum(operands: &[Arc<str>]) -> Option<&'static str> {
             "to join them, write `(first) { ...second }`"
         }
         ("String", "Int" | "Float" | "Boolean") => {
-            r"to put a value into a string, write `\(…)` inside the quotes"
+            "to put a value into a string, write `\\(…)` inside the quotes"
         }
         _ => return None,
     })
