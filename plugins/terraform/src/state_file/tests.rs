@@ -1,7 +1,7 @@
 use super::*;
 use serde_json::json;
 
-/// Written by OpenTofu 1.11.5 for `crates/cli/tests/it/plugins/terraform_import/`. Its secrets protect nothing.
+/// Written by OpenTofu 1.11.5 for `crates/cli/tests/it/providers/terraform_import/`. Its secrets protect nothing.
 const MODULES: &str = include_str!("modules.tfstate");
 
 fn error(text: &str) -> StateError {

@@ -6,6 +6,8 @@ mod capabilities;
 mod charts;
 mod contents;
 mod drift;
+mod kubernetes_schema;
+mod kubernetes_versions;
 mod lifecycle;
 mod logins;
 mod operators;

@@ -214,7 +214,7 @@ fn a_destroy_is_rolled_back_and_pruning_leaves_no_wrong_answer() {
 
 #[test]
 fn a_failed_update_is_not_blamed() {
-    use crate::plugins::formae::{bucket, forma, project};
+    use crate::formae::{bucket, forma, project};
     let (home, cloud) = project();
     home.write("main.pkl", forma(&bucket("one", "size = 1")));
     let first = apply(&home, "");

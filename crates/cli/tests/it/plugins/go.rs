@@ -1,7 +1,7 @@
 //! Go plugins through the binary. The plugin is `sdk/go/acceptance`, built as a user builds one written for formae.
 
 use crate::common::{Home, Ran, finish, wait_for};
-use crate::plugins::formae::{apply, inventory};
+use crate::formae::{apply, inventory};
 use crate::plugins::processes::repository;
 use serde_json::{Value, json};
 use std::fs;

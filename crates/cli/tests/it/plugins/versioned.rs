@@ -1,9 +1,9 @@
 //! End-to-end tests of API schema versions, using `examples/versioned-plugin`.
 
 use crate::common::{Home, Ran};
+use crate::formae::round_trips::assert_unchanged;
 use crate::plugins::processes::repository;
 use crate::plugins::real::install_from;
-use crate::plugins::round_trips::assert_unchanged;
 use formwork_forma::Schemas as _;
 use formwork_forma::versions::Narrowing;
 use formwork_plugin_host::{HostOptions, SchemaPackages};

@@ -2,8 +2,8 @@
 
 use super::{PASSWORD, Server, TOKEN, declare, reject_once, tool};
 use crate::common::{Home, canary, text, wait_for};
+use crate::planning::reach::World;
 use crate::plugins::processes::repository;
-use crate::plugins::reach::World;
 use formwork_core_model::OperationErrorCode;
 use std::fs;
 use std::process::Command;

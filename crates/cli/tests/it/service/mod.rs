@@ -9,7 +9,7 @@ mod tls;
 mod traces;
 
 use crate::common::{Agent, Home, Ran, finish};
-use crate::plugins::reach::World;
+use crate::planning::reach::World;
 use formwork_core_model::OperationErrorCode;
 use formwork_plugin_fake_cloud::{Outcome, Rule, Script, Told};
 use std::fs;

@@ -2,7 +2,7 @@
 
 use super::{PASSWORD, Server, TOKEN, declare, reject_once};
 use crate::common::{Home, canary, wait_for};
-use crate::plugins::reach::World;
+use crate::planning::reach::World;
 use formwork_core_model::OperationErrorCode;
 use formwork_secret::hex;
 use formwork_test_server::{Request, Response};

@@ -1,0 +1,8 @@
+//! Drift of formae: reading it, absorbing it, and the syncs and policies of an agent.
+
+mod absorb;
+pub(crate) mod policies;
+mod refresh;
+mod storm;
+mod unread;
+mod upkeep;

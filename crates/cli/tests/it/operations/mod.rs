@@ -1,0 +1,8 @@
+//! Running operations: locks, cancels, parallelism, limited keys and unattended runs.
+
+mod cancel_after_crash;
+mod effects;
+mod locks;
+mod parallelism;
+mod stopped;
+mod unattended;

@@ -1,0 +1,14 @@
+//! Planning rules through the binary: moves, replacements, adoption, patches, safeguards and changed targets.
+
+mod becoming;
+mod co_owned;
+mod containment;
+mod documents;
+mod imports_on_new_targets;
+mod lifecycle;
+mod moves;
+mod overwriting;
+mod patches;
+mod places;
+pub(crate) mod reach;
+mod safeguards;

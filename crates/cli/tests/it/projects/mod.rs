@@ -1,0 +1,7 @@
+//! Projects through the binary: `init`, their types, their environments, and a shared data directory.
+
+mod data_directory;
+mod environments;
+mod init;
+pub(crate) mod named_environments;
+mod types;

@@ -1,0 +1,22 @@
+//! Terraform providers and modules, and `import terraform`, through the binary.
+
+mod bridged;
+#[cfg(feature = "terraform")]
+mod credentials;
+#[cfg(feature = "terraform")]
+mod lookups;
+#[cfg(feature = "terraform")]
+mod module_commands;
+#[cfg(feature = "terraform")]
+mod module_runs;
+#[cfg(feature = "terraform")]
+mod opinions;
+mod overlaps;
+#[cfg(feature = "terraform")]
+mod provider_commands;
+#[cfg(feature = "terraform")]
+mod provider_validation;
+#[cfg(feature = "terraform")]
+mod provider_versions;
+#[cfg(feature = "terraform")]
+mod terraform_import;

@@ -1,0 +1,7 @@
+//! Secret values in formae: variables, write-only properties, masks, and canaries that must not leak.
+
+mod canaries;
+mod live_secrets;
+mod masks;
+mod variables;
+pub(crate) mod write_only;
