@@ -181,12 +181,14 @@ impl TypeCatalog {
         self.names().into_iter().filter(is_in_namespace).filter(is_discoverable_there).collect()
     }
 
+    /// The rules of a custom type, or else of a plugin's type.
     fn outside(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
         self.custom.get(name).or_else(|| self.plugins.as_ref()?.get(name))
     }
 }
 
 impl Catalog for TypeCatalog {
+    /// Looks a type up in order: `target`, generators, platform types, custom types, plugin types.
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
         if name.as_str() == TARGET_TYPE {
             return Some(self.target.clone());
@@ -197,6 +199,7 @@ impl Catalog for TypeCatalog {
         self.platform.get(name).or_else(|| self.outside(name))
     }
 
+    /// The names of the platform, custom and plugin types. Generators are not listed.
     fn names(&self) -> Vec<TypeName> {
         let mut names = self.platform.names();
         names.extend(self.custom.names());
@@ -211,10 +214,12 @@ impl Catalog for TypeCatalog {
         names
     }
 
+    /// Asks the plugins whether a key of a target's configuration may change.
     fn config_may_change(&self, namespace: &str, key: &str) -> bool {
         self.plugins.as_ref().is_some_and(|plugins| plugins.config_may_change(namespace, key))
     }
 
+    /// The shapes of configuration that the targets of a namespace accept.
     fn configs(&self, namespace: &str) -> Vec<ConfigShape> {
         self.plugins.as_ref().map(|plugins| plugins.configs(namespace)).unwrap_or_default()
     }

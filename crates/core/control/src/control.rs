@@ -1,4 +1,7 @@
 //! The composition root: builds the engine, the deploy pipeline and every use case, and hands the use cases out.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *formation* is one named deployment of a YAML
+//! or JSON template.
 
 use crate::access::sign_on::{IdentityProviders, SignIn, SignOnRules};
 use crate::access::{
@@ -120,10 +123,12 @@ impl Control {
         Box::pin(async move {
             let OutsideTypes { custom, plugins, host, rules } = outside;
             let host = host.map(Arc::new);
+            // Refuse a store that belongs to another instance key before anything is read or written.
             instance::claim(&*store, &key).await?;
             store.bind_to_key(key.id().to_string());
             let reader = store.reader();
             let key = instance::with_inheritance(&*reader, key).await?;
+            // The work in a restored backup must be paused before any use case can act on it.
             pause_restored(&*store, &key).await?;
             let platform = Platform::new(store.clone(), key.clone());
             let PluginTypes {

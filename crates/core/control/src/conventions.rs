@@ -25,6 +25,7 @@ impl StackConventions for FrontEndConventions {
         is_forma_stack(stack)
     }
 
+    /// Whether this is the placeholder in the plan of a formation that has no id or name yet.
     fn is_unnamed(&self, stack: &PlannedStack) -> bool {
         // The plan of a review has the name already.
         stack.id.as_str() == crate::formation::PLACEHOLDER_ID && &*stack.key.name == crate::formation::UNNAMED
@@ -38,6 +39,7 @@ impl StackConventions for FrontEndConventions {
         stack_ids(reader, project).await
     }
 
+    /// The environment, such as `prod`, of each forma stack that has one on record.
     async fn stack_environments(
         &self,
         reader: &dyn Reader,
@@ -66,12 +68,14 @@ impl StackConventions for FrontEndConventions {
         stack_id(project, name)
     }
 
+    /// The labels of the stacks that use a named policy which the plan changes.
     async fn stacks_with_changed_policies(
         &self,
         reader: &dyn Reader,
         plan: &Plan,
     ) -> Result<Vec<String>, ControlError> {
         let mut changed = SettingChange::of_plan(plan);
+        // A setting that belongs to no stack is a named policy.
         changed.retain(|change| change.stack.is_none());
         if changed.is_empty() {
             return Ok(Vec::new());
@@ -81,6 +85,7 @@ impl StackConventions for FrontEndConventions {
         Ok(changed.iter().flat_map(|change| users_of(&change.name, &stacks)).map(str::to_owned).collect())
     }
 
+    /// The old and the new label of each stack that the plan renames.
     fn renamed_stacks(&self, plan: &Plan) -> Vec<(String, String)> {
         let renames = SettingChange::of_plan(plan).into_iter().filter(|change| change.kind == "label");
         renames.filter_map(|change| Some((change.before?.as_str()?.to_owned(), change.stack?))).collect()
@@ -98,6 +103,7 @@ impl StackConventions for FrontEndConventions {
         Some(metadata)
     }
 
+    /// From a forma resource's old and new metadata, the ways of writing its values that differ.
     fn changed_forms(&self, stack: &StackId, metadata: [Option<&Json>; 2]) -> [Option<Json>; 2] {
         if is_forma_stack(stack) { Annotations::changed_forms(metadata) } else { [None, None] }
     }

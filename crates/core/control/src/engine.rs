@@ -29,6 +29,7 @@ impl RunningOperations {
         self.0.cancel(id, force).await
     }
 
+    /// Takes over the unfinished operations of owners that have died.
     pub(crate) async fn recover(
         &self,
         is_dead: &(dyn Fn(&OwnerId) -> bool + Send + Sync),
@@ -40,6 +41,7 @@ impl RunningOperations {
         self.0.interrupted().await
     }
 
+    /// An operation's plan, with the steps that its rollback has yet to undo.
     pub(crate) async fn pending_undos(
         &self,
         id: &OperationId,
@@ -55,6 +57,7 @@ impl RunningOperations {
         self.0.resume(id, resumption).await
     }
 
+    /// Whether the process that holds a lease is known to have ended.
     pub(crate) fn is_gone(&self, holder: &LeaseHolder) -> bool {
         self.0.is_gone(holder)
     }
@@ -73,6 +76,7 @@ impl ProviderReads {
         Self(engine)
     }
 
+    /// Observes objects by list calls instead of single reads. The rows that it omits must still be read.
     pub(crate) async fn confirm(&self, request: &ObserveRequest) -> BTreeMap<RowId, Observation> {
         self.0.confirm(request).await
     }

@@ -122,6 +122,7 @@ impl ControlError {
         Self::validation(format!("'{label}' can't adopt the object: {why}."))
     }
 
+    /// An internal error with its cause, or a request to retry if the cause is an unavailable database.
     fn internal(message: &str, source: impl std::error::Error + Send + Sync + 'static) -> Self {
         let error = if Unavailable::caused(&source) {
             let message = "The database that stores the state is unavailable. Try again later; a change that was \

@@ -1,4 +1,7 @@
 //! Updates the records of stacks, formations and targets when an operation ends, in the same transaction.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *formation* is one named deployment of a YAML
+//! or JSON template.
 
 use crate::Notifier;
 use crate::attendance::Attendance;
@@ -30,11 +33,13 @@ pub(crate) struct Finisher {
 
 #[async_trait]
 impl Hooks for Finisher {
+    /// The record writes that are committed together with the end of an operation.
     async fn finishing(&self, ending: &Ending<'_>) -> Result<Vec<ObjectWrite>, StoreError> {
         let mut writes = Vec::new();
         for stack in &ending.plan.stacks {
             let Some(object) = self.reader.object(stack.id.as_str()).await? else { continue };
             if object.type_name == forma::STACK {
+                // A forma's stack that the operation has emptied is deleted, with all records about it.
                 if let Some(deletion) = forma::emptied(&*self.reader, &stack.id, ending).await? {
                     writes.extend([deletion, crate::deploy::forgotten_guest(&stack.id)]);
                     writes.extend([
@@ -49,6 +54,7 @@ impl Hooks for Finisher {
                 }
                 continue;
             }
+            // Any other stack is a formation.
             let StoredRecord { mut doc, project, original, .. } = FormationDoc::decode(object)?;
             // If this operation is not the pending one, its end has already been recorded.
             let Some(pending) = doc.pending.take().filter(|pending| pending.operation == *ending.operation)
@@ -61,6 +67,7 @@ impl Hooks for Finisher {
             writes
                 .push(ObjectWrite::Update(ObjectChange { expected_version: None, ..doc.change(&original) }));
         }
+        // The rest concerns the whole operation: its temporary records, its targets and its notifications.
         writes.extend(forget_adopted(ending));
         writes.extend(crate::deploy::restore::ending_write(&*self.reader, &self.attendance, ending).await?);
         writes.extend(crate::deploy::host::host_check_done(ending));
@@ -72,6 +79,7 @@ impl Hooks for Finisher {
         Ok(writes)
     }
 
+    /// The ids of a project's forma stacks and of its formations that are not deleted.
     async fn stacks(&self, project: &ProjectId) -> Result<Vec<StackId>, StoreError> {
         let mut stacks = Vec::new();
         for (type_name, linked) in [(forma::STACK, None), (FORMATION, Some(live_link()))] {
@@ -83,6 +91,7 @@ impl Hooks for Finisher {
         Ok(stacks)
     }
 
+    /// Loads the stored limits on what an operation may access.
     async fn reach(&self, operation: &OperationId) -> Result<Reach, StoreError> {
         crate::deploy::stored_reach(&*self.reader, operation).await
     }

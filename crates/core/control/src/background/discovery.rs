@@ -1,5 +1,8 @@
 //! Discovery: lists the unmanaged objects on the targets of a project and records them, so that declaring one
 //! imports it.
+//!
+//! A *target* is a provider configuration. A *row* is the stored state of one resource. A *reaped* target stayed
+//! unreachable, so its resources are not managed. An object is *unmanaged* if no resource declares it.
 
 use super::HealthMonitor;
 use super::nested_roots::NestedRoots;
@@ -60,6 +63,7 @@ pub struct DiscoveryReport {
 }
 
 impl DiscoveryReport {
+    /// Reports that a whole target was not scanned.
     fn leave_out(&mut self, target: &Row, failure: Failure) {
         self.left_out.push((target.label.to_string(), Undiscovered { type_name: "*".into(), failure }));
     }
@@ -114,6 +118,7 @@ impl Discovery {
             access::check_allowed(p, &stack_request(ACTION, &project, "*"))?;
             let named: Effects = target.iter().map(|name| Effect::UseTarget((*name).to_owned())).collect();
             let cleared = self.pipeline.authoriser.clear(p, &project, Purpose::Apply, named).await?;
+            // The targets that the caller may not use are treated as if they did not exist.
             let mut closed = cleared.closed_targets(Purpose::Apply).await?;
             if target.is_none() {
                 closed.extend(crate::selection::targets_of_others(&*self.reader, p, &project).await?);
@@ -163,6 +168,7 @@ impl Discovery {
                 let mut targets = self.reader.rows(&target_stack(&project)).await?;
                 targets.retain(|row| row.current.is_some() && is_discoverable(row) && !row.is_reaped());
                 for target in targets {
+                    // A changed target has a new generation, and so no timer: it is scanned soon.
                     let key = (target.id.clone(), target.generation);
                     let now = self.clock.now();
                     let mut due =
@@ -222,6 +228,7 @@ impl Discovery {
                 continue;
             }
             let location = Location { project, stack: &target.stack, target: &doc.target };
+            // A stack on a target with an enclosing directory may manage the object under another id.
             if !nested.has_outer
                 || scopes.owners_under_other_roots(location, &doc.type_name, &doc.native_id).await?.is_empty()
             {
@@ -278,7 +285,7 @@ impl Discovery {
             .versions
             .adopt(rows.iter().filter(is_on_target).map(|row| row.stack.clone()).collect())
             .await?;
-        // After the rows: an object that they lack has its record by then.
+        // Load the former secret paths after the rows: if an object has just left the rows, its record exists by then.
         let mut secret_paths = former_secrets::load(&*self.reader, project).await?;
         former_secrets::add_managed(&mut secret_paths, &rows, self.catalog.hints());
         Ok(DiscoverRequest {
@@ -321,6 +328,7 @@ impl Discovery {
                         continue;
                     }
                 }
+                // Delete a record that is damaged, that this scan supersedes, or whose content must not be kept.
                 let stored = reported(UnmanagedDoc::from_document(&record.id, &record.doc));
                 if stored.is_none_or(|mut doc| {
                     complete.contains(&doc.type_name) || withhold_content(&mut doc, catalog.hints())

@@ -92,6 +92,7 @@ impl Samples {
     /// Folds in the next sample. A gap counts for at most half of `outage_limit`, so two unlucky calls never reap a
     /// target.
     fn and(self, next: Self, outage_limit: Option<u64>) -> Self {
+        // Drop a sample that arrives late.
         if (next.generation, next.last_at) < (self.generation, self.last_at) {
             return self;
         }
@@ -109,6 +110,7 @@ impl Samples {
         }
     }
 
+    /// The health that the samples show. A target is due for reaping only if its last sample is recent.
     fn state(self, outage_limit: Option<u64>, now: Timestamp) -> HealthState {
         let Some(outage) = self.outage else { return HealthState::Reachable };
         let is_watched = now.since(self.last_at) <= MAX_SAMPLE_GAP;
@@ -220,7 +222,7 @@ impl HealthMonitor {
         Ok(())
     }
 
-    /// A sync replaces a damaged record, and so must get rid of it also when it has no sample for the target.
+    /// Deletes a target's health record if it is damaged. A sync must repair the record even without a new sample.
     async fn delete_if_damaged(&self, target: &Row) -> Result<(), ControlError> {
         if self.is_damaged(target).await? {
             let id = record_id(&target.id);

@@ -1,4 +1,6 @@
 //! Records the drift that a sync has found in a stack, and announces what is new in the same transaction.
+//!
+//! A *row* is the stored state of one resource. *Drift* is a change to an object that was made outside Formwork.
 
 use super::watched_stacks::StackRef;
 use crate::access::notifier::{Notifier, some_names};
@@ -48,10 +50,12 @@ pub(super) async fn record(
         let data = &event_data(&stack.name, &new);
         let event = Event { project, name: "stacks.drift.detected", resource_type, resource_id, data };
         let audience = notifier.audience(event, now).await?;
+        // Only subscribers who may plan the stack are told of its drift.
         deliveries = audience.writes(|p| access::may(p, &request).then(|| data.clone()));
     }
     let stack = stack.id.clone();
     let job = Box::new(move |tx: &mut dyn DomainTx| {
+        // The stack was destroyed during the sync.
         if tx.get(stack.as_str())?.is_none() {
             return Ok(Json::Null);
         }

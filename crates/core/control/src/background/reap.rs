@@ -2,6 +2,8 @@
 //!
 //! It is an operation of one step, which marks the target. The rows on the target stay and are skipped, so
 //! declaring the target again loses nothing, and no late write can restore an abandoned resource.
+//!
+//! A *target* is a provider configuration. A *row* is the stored state of one resource.
 
 use super::health::HealthState;
 use super::{HealthMonitor, Redeclarer};
@@ -106,6 +108,7 @@ impl Reaper {
             access::check_allowed(p, &stack_request(DESTROY, &project, "*"))?;
             let p =
                 &self.pipeline.authoriser.clear(p, &project, Purpose::Destroy, Effects::default()).await?;
+            // Skip the targets that the caller may not use.
             let closed = p.closed_targets(Purpose::Destroy).await?;
             let mut targets = self.reader.rows(&target_stack(&project)).await?;
             targets.retain(|row| !closed.contains(row.label.as_str()));
@@ -125,7 +128,7 @@ impl Reaper {
                 .redeclarer
                 .redeclare(
                     p,
-                    marked(&project, self.stacks.all_following(&project, &due).await?),
+                    marked_as_reaped(&project, self.stacks.all_following(&project, &due).await?),
                     &due,
                     &named,
                 )
@@ -141,7 +144,7 @@ impl Reaper {
         project: &ProjectId,
         target: &Row,
     ) -> Result<bool, ControlError> {
-        // Such a target is not known to be unreachable, and must not keep the others from being reaped.
+        // A target with a damaged health record is not known to be unreachable. Failing would block all reaping.
         if self.health.is_damaged(target).await? {
             return Ok(false);
         }
@@ -164,7 +167,7 @@ impl Reaper {
             .await?;
         let reachability = seen.values().map(Reachability::from).max();
         self.health.sample(project, target, reachability.unwrap_or_default()).await?;
-        // A target that rejects the probes, or leads to another place, says nothing about the one with the resources.
+        // Rejected probes, or a target that points at another location, do not show that the resources are unreachable.
         if reachability == Some(Reachability::Unknown) {
             return Ok(false);
         }
@@ -179,7 +182,7 @@ impl Reaper {
 }
 
 /// The desired state that marks these targets as reaped and leaves them otherwise unchanged.
-fn marked(project: &ProjectId, targets: Vec<ResourceDesired>) -> Desired {
+fn marked_as_reaped(project: &ProjectId, targets: Vec<ResourceDesired>) -> Desired {
     let marked = targets.into_iter().map(|mut target| {
         let mark = (Arc::from(REAPED), Expr::Plain(Json::Bool(true)));
         target.properties =

@@ -181,6 +181,7 @@ pub fn pause_restored<'a>(
         };
         let key = key.clone();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
+            // Only the first process to get here pauses the work. The others just list it.
             if advance(tx, RestoreStage::Unpaused, RestoreStage::Paused)? {
                 for stack in stacks::readable(tx)? {
                     if !stack.doc.policies.is_empty() {
@@ -212,6 +213,7 @@ fn advance(tx: &mut dyn DomainTx, from: RestoreStage, to: RestoreStage) -> Resul
     Ok(true)
 }
 
+/// Lists the paused work: stacks with paused policies or rotations, then the platform's paused records.
 fn paused(tx: &mut dyn DomainTx) -> Result<Vec<PausedWork>, DomainError> {
     let mut stacks = stacks::readable(tx)?;
     stacks.retain(|stack| {
@@ -262,6 +264,7 @@ fn apply_decision(
     }
 }
 
+/// Decodes the list that a transaction returns as JSON.
 fn decoded(list: Json) -> Result<Vec<PausedWork>, ControlError> {
     serde_json::from_value(list).map_err(|error| DomainError::Fault(Box::new(error)).into())
 }

@@ -138,6 +138,7 @@ impl RotationSchedules {
             if watched.operations == Some(total) {
                 continue;
             }
+            // Leave a stack for a later call while its last operation runs.
             let last = self.reader.operations(&stack.id, 1, total.saturating_sub(1)).await?.items.pop();
             if last.is_some_and(|last| last.finished_at.is_none()) {
                 is_idle = false;
@@ -146,6 +147,7 @@ impl RotationSchedules {
             let mut earlier = std::mem::take(&mut watched.generators);
             for row in self.reader.rows(&stack.id).await? {
                 if is_generator(&row.type_name) && row.current.is_some() {
+                    // Keep a generator's back-off until it draws a new value.
                     let known = earlier.remove(&row.id).filter(|known| draws(&known.row) == draws(&row));
                     let attempts = known.as_ref().map_or(0, |known| known.attempts);
                     let not_before = known.map(|known| known.not_before).unwrap_or_default();
@@ -181,6 +183,7 @@ impl RotationSchedules {
         let now = self.clock.now();
         let Some(object) = &generator.row.current else { return Ok(None) };
         let is_due = due_at(&object.sent, object).is_some_and(|due| due <= now);
+        // An operator discarded the schedule after a backup was restored: it rests until the next draw.
         let is_discarded = stack.doc.rotations_discarded_at.is_some_and(|time| drawn_at(object) < Some(time));
         if stack.doc.rotations_paused
             || is_discarded

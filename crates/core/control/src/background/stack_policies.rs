@@ -1,4 +1,8 @@
 //! Runs TTL and auto-reconcile policies that are due. Each run is an ordinary operation with its own actor.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. A
+//! *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them. A TTL policy destroys its stack
+//! when it expires; an auto-reconcile policy reverts the stack's drift.
 
 use super::policy_schedule::{PolicyTimers, interval};
 use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
@@ -189,6 +193,7 @@ impl StackPolicies {
         if timers.is_backing_off(&stack.id, now) {
             return Ok(None);
         }
+        // Expiry takes precedence over reconciling.
         let end = end(policies, stack.created_at).filter(|end| end.at <= now);
         let (actor, outcome) = match (end, interval(policies)) {
             (Some(end), _) => (EXPIRER, self.expire(project, stack, end.cascade).await),
@@ -309,6 +314,8 @@ impl Redeclarer {
         input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
         self.planner.load(p, &mut input).await?;
         check_unchanged(made_from, &input.rows)?;
+        // Plan again without the resources that cannot be restored: first those that lack a secret, then those
+        // whose update may lose data.
         let mut planning = match self.planner.consulted_plan(p, &mut input).await {
             Err(error) if leave_out_lost(&mut input.desired, &error) => {
                 self.planner.consulted_plan(p, &mut input).await
@@ -323,6 +330,7 @@ impl Redeclarer {
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         // The cascade reloads the rows, so check them again.
         check_unchanged(made_from, &input.rows)?;
+        // Fail if the plan cascades beyond `own`; `false` means that no cascade was requested.
         check_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
         let prepared = self.pipeline.assessor.prepare(planning, input.rows).await?;
         let prepared = PreparedPlan { observed: input.observed, is_unattended: true, ..prepared };

@@ -1,5 +1,8 @@
 //! Sync: reads the objects of all stacks in chunks and records what it sees, so that drift is known before the
 //! next plan. It starts no operation and affects no plan.
+//!
+//! A *row* is the stored state of one resource. A *target* is a provider configuration. A *reaped* target stayed
+//! unreachable, so its resources are not managed.
 
 use super::sync_report::{SkipScope, Synchronized};
 use super::sync_schedule::{Cadence, Candidate, SyncTimers};
@@ -77,6 +80,7 @@ struct Group<'a> {
 }
 
 impl Group<'_> {
+    /// The scope under which the report lists the group's unread objects.
     fn place(&self) -> SkipScope {
         let (_, target, namespace) = &self.key;
         SkipScope::Target(target.to_string(), namespace.clone())
@@ -221,6 +225,7 @@ impl Syncer {
         Ok((stacks, candidates))
     }
 
+    /// A row as input to the schedule; `None` for a target, or if it has no object that can be read.
     fn candidate(&self, row: &Row) -> Option<Candidate> {
         let object = row.current.as_ref()?;
         if row.type_name.as_str() == TARGET_TYPE || !self.pipeline.locator.can_be_read(row) {
@@ -288,6 +293,7 @@ impl Syncer {
         if !rows.is_empty() {
             self.pipeline.versions.follow([stack.id.clone()].into()).await?;
         }
+        // Stacks of formae (Pkl files) share the project's targets. A formation (a template) has its own.
         let (owner, targets) = if is_forma_stack(&stack.id) {
             (target_stack(sync.project), &sync.targets)
         } else {
@@ -347,10 +353,12 @@ impl Syncer {
         let _forecast = formwork_engine::progress::forecast_reads(&request.rows, &*request.types);
         let should_list =
             sync.outage(&group.key).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
+        // An object that a list call confirms needs no read of its own.
         let confirmed = if should_list { self.providers.confirm(&request).await } else { BTreeMap::new() };
         let (listed, mut rows): (Vec<Row>, Vec<Row>) =
             request.rows.into_iter().partition(|row| confirmed.contains_key(&row.id));
         let mut report = self.store_seen(sync, &group, &listed, confirmed).await?;
+        // The first chunk is small, to detect an outage cheaply.
         one_of_each_type_first(&mut rows);
         let mut rest = &rows[..];
         let mut size = PROBE_SIZE;

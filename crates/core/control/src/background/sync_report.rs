@@ -87,6 +87,7 @@ impl Synchronized {
         }
     }
 
+    /// Merges another report into this one.
     pub(super) fn add(&mut self, other: Self) {
         self.checked += other.checked;
         self.as_left += other.as_left;
@@ -105,6 +106,7 @@ impl Synchronized {
         self.reached.extend(other.reached);
     }
 
+    /// Sorts the drifted and the skipped objects, which concurrent reads add in any order.
     pub(super) fn sorted(mut self) -> Self {
         let key = |(stack, drift): &(String, ResourceDrift)| {
             (stack.clone(), drift.resource_type.clone(), drift.logical_id.clone())
@@ -114,6 +116,7 @@ impl Synchronized {
         self
     }
 
+    /// Records objects that were skipped because an operation is changing their stack.
     pub(super) fn skip_busy(&mut self, stack: &StackRef, resources: usize) {
         self.skipped += resources;
         self.unseen(SkipScope::Stack(stack.name.clone()), resources, "an operation is changing it");

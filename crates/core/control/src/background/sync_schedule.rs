@@ -25,6 +25,7 @@ impl Cadence {
         self.others.is_some() || self.by_type.iter().any(|(_, interval)| interval.is_some())
     }
 
+    /// The sync interval of a type.
     fn of(&self, type_name: &TypeName) -> Option<u64> {
         let fits = |pattern: &str| Wildcards::TrailingStar.matches(pattern, type_name.as_str());
         let own = self.by_type.iter().find(|(pattern, _)| fits(pattern));
@@ -127,6 +128,7 @@ impl SyncTimers {
         *times = times.saturating_add(1);
     }
 
+    /// Drops the entries of rows that are not candidates, once there are more entries than candidates.
     fn keep_only(&mut self, candidates: &[Candidate]) {
         if self.looked_at.len() + self.backoffs.len() <= candidates.len() {
             return;

@@ -22,6 +22,7 @@ pub(crate) async fn target_records(
         match (&step.action, &step.row) {
             (Action::Delete { .. }, RowRef::Existing(id)) if is_target_stack(&step.stack) => {
                 writes.push(health::forgotten(id));
+                // The record of who configured the target stays unless the delete took effect.
                 if (ending.rows)(&step.row).is_some_and(|row| !row.is_live()) {
                     writes.push(forgotten_keeper(&ending.plan.project, step.label.as_str()));
                 }

@@ -1,4 +1,7 @@
 //! The stacks and formations that syncs and drift reports cover.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *formation* is one named deployment of a YAML
+//! or JSON template.
 
 use crate::access::stacks::{PLAN, stack_request};
 use crate::damaged::reported;
@@ -22,7 +25,7 @@ pub(crate) struct StackRef {
 }
 
 impl StackRef {
-    /// The effect of reading its objects.
+    /// The action that must be authorised before the stack's objects are read.
     pub(crate) fn effect(&self) -> Effect {
         if is_forma_stack(&self.id) {
             Effect::Stack(self.name.clone())

@@ -1,4 +1,6 @@
 //! Applying a forma.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::Formae;
 use super::stacks::origin::Origin;
@@ -27,6 +29,7 @@ pub struct ApplyForma {
 }
 
 impl ApplyForma {
+    /// The project directory, file and environment that the request comes from.
     pub(super) fn origin(&self) -> Origin {
         Origin::of(&self.options)
     }
@@ -57,12 +60,16 @@ impl Formae {
         })
     }
 
+    /// One attempt: authorises, plans and checks the forma, and starts the operation if there is work to do.
     async fn apply_once(&self, p: &Principal, request: &ApplyForma) -> Result<AppliedForma, ControlError> {
         let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
         let p = &self.planner.clear(p, &project, Purpose::Apply, &request.forma).await?;
         let assessed = self.assess_forma(p, &project, request, Intent::Run).await?;
         let mut applied = show_or_start(&self.pipeline, assessed, OperationKind::Update).await?;
+        // Watch the operation, in order to restore the previous state if it fails and the request asks for
+        // that.
         self.restorer.attend_started(&applied);
+        // An apply without changes starts no operation, so record here that it has confirmed the declarations.
         if applied.operation.is_none() && !request.options.dry_run {
             let parts = super::stacks::confirmed_parts::of(request, &applied.planned.plan);
             self.pipeline.assessor.confirm(&project, parts).await?;

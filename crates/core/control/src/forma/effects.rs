@@ -1,5 +1,8 @@
 //! Authorises the effects of a forma that its desired state does not show: its outputs, and the later actions of its
 //! stack policies. An *effect* is an action that needs a permission; to *cover* it is to check that the caller has that.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A caller is *limited* if there are stacks that
+//! they may not destroy.
 
 use super::plan::stack_labels;
 use super::stacks::StackDoc;
@@ -99,6 +102,7 @@ impl FormaStacks {
         let mut named = self.named_policies(project).await?;
         let mut effects = Effects::default();
         for (label, after) in edits.named {
+            // An unchanged policy needs no permission.
             if stored
                 .get(&label)
                 .zip(after.as_ref())
@@ -115,6 +119,7 @@ impl FormaStacks {
                 .iter()
                 .find(|stack| stack.doc.label == label)
                 .map_or(&[][..], |stack| &stack.doc.policies);
+            // Only newly attached policies count. A TTL needs the right to destroy all that it will destroy.
             policies.retain(|policy| !before.iter().any(|existing| same(existing, policy)));
             let id = stack_id(project, &label);
             let added = effective(&policies, &named);
@@ -126,6 +131,7 @@ impl FormaStacks {
                     effects.add(Effect::Expire(stack));
                 }
             }
+            // Auto-reconcile also applies the stored resources that a patch does not declare.
             if edits.is_patch && added.iter().any(|policy| policy["Type"] == "auto-reconcile") {
                 effects.add_stored(&label, &self.reader.rows(&id).await?);
             }
@@ -219,6 +225,7 @@ impl FormaStacks {
             let before = stacks.iter().find(|record| record.doc.label == stack.label);
             let mut labels: BTreeSet<String> = stack.shared_policies().map(str::to_owned).collect();
             stack.guest_of.retain(|label, _| labels.contains(label));
+            // Keep the named policies that the stack begins to use, unless this request also declares them.
             labels.retain(|label| {
                 !(stack.guest_of.contains_key(label)
                     || edits.named.contains_key(label)

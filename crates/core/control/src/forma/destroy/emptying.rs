@@ -2,6 +2,9 @@
 //!
 //! That means one of three things. The stack's last resource was removed, and is deleted like any other. Or the file
 //! holds only the stack's policies. Or it declares a stack for each environment, and fills one of them at a time.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *reconcile* deletes the undeclared resources
+//! of its stacks; a *patch* keeps them.
 
 use crate::forma::FormaStacks;
 use crate::forma::plan::left_behind::destroy_command;
@@ -93,6 +96,7 @@ impl FormaStacks {
         }
         // The stacks of different environments are never filled at the same time.
         let is_together = filled.is_empty() || self.planned_together(&operations, id, filled).await?;
+        // Other input variables suggest another environment, not a removal.
         let has_same_inputs = doc.source_inputs == self.inputs_digest(&request.forma);
         Ok(match (is_together, has_same_inputs) {
             (true, true) if had_resources && origin.has_applied(doc) => EmptyStackMeaning::Emptied,

@@ -1,6 +1,9 @@
 //! Destroying the resources of a forma, a query or a stack.
 //!
 //! The submodules hold saved destroys, and the stacks that a forma declares without resources.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. A
+//! *target* is a provider configuration.
 
 pub(super) mod emptying;
 pub(crate) mod saved_destroy;
@@ -99,6 +102,7 @@ impl RowFilter<'_> {
 }
 
 impl DestroySelector {
+    /// Parses the selector. Rejects an empty query, which would match everything.
     fn row_filter(&self) -> Result<RowFilter<'_>, ControlError> {
         match self {
             Self::Declared(forma) => {
@@ -156,6 +160,7 @@ struct DestroySet {
 }
 
 impl DestroySet {
+    /// Selects the live rows of a request in `all`, the rows by stack label, and follows the references to them.
     fn of(
         request: &DestroyForma,
         stacks: &[StackRecord],
@@ -198,6 +203,7 @@ impl DestroySet {
 
 /// The error for a destroy that has dependents and may not cascade.
 fn still_referenced(p: &Clearance, what: &DestroySelector, mut dependents: Vec<Json>) -> ControlError {
+    // Do not name the dependents in stacks that the caller may not see.
     let is_hidden = |dependent: &&mut Json| {
         dependent["stack"].as_str().is_some_and(|stack| stack != TARGET_STACK && !p.sees_stack(stack))
     };
@@ -234,6 +240,7 @@ struct DestroyChecks<'a> {
 
 #[async_trait]
 impl FrontEndChecks for DestroyChecks<'_> {
+    /// Rejects the deletion of a resource that the forma declares as protected, and adds the collected warnings.
     async fn check_request(
         &self,
         context: &GuardContext<'_>,
@@ -289,6 +296,7 @@ impl Formae {
             }
             // A preview shows the dependents instead of failing on them.
             let may_cascade = request.options.cascade || intent == Intent::Preview;
+            // Authorise every stack that is named or loses a row.
             let going = if may_cascade { &to_delete } else { &selected };
             let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
             let mut named = request.what.named();
@@ -310,6 +318,7 @@ impl Formae {
                 let targets: Vec<_> = rows.filter_map(Row::target).collect();
                 self.stacks.reaped(&project).await?.check_none_of(targets)?;
             }
+            // The forma's named policies are deleted too, unless a remaining stack uses them.
             let RecordChanges { writes: records, settings } = match &request.what {
                 DestroySelector::Declared(forma) => {
                     // A stack whose first apply has only just begun has no resources yet, and survives too.
@@ -324,6 +333,7 @@ impl Formae {
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
             };
             self.stacks.cover_policies(p, &project, PolicyEdits::deleting(&settings)).await?;
+            // Plan the deletions, with the forma's credentials where the stored ones do not work.
             let mut known_places = Places::default();
             let credentials = match &request.what {
                 DestroySelector::Declared(forma) => {
@@ -344,6 +354,7 @@ impl Formae {
                 warnings.extend(self.stacks.left_by_destroy(p, run, &all, &prepared.plan).await?);
                 prepared.notes = self.planner.notes(forma, &prepared.plan);
             }
+            // The deleted policies are part of the plan, and so of its hash.
             if !settings.is_empty() {
                 super::stacks::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
                 prepared.hash = prepared.plan.hash();
@@ -373,6 +384,7 @@ impl Formae {
         let stored = || all.iter().flat_map(|(_, rows)| rows);
         let mut rows: Vec<Row> = stored().filter(|row| is_target_stack(&row.stack)).cloned().collect();
         super::secrets::secret_settings::seal(&mut declared, forma, &rows);
+        // A target's configuration may refer to resources, so their rows are needed too.
         let referred: BTreeSet<RowId> = rows.iter().flat_map(|row| &row.references).cloned().collect();
         rows.extend(
             stored().filter(|row| referred.contains(&row.id) && !is_target_stack(&row.stack)).cloned(),
@@ -391,6 +403,7 @@ impl Formae {
         all: &[(String, Vec<Row>)],
         going: &BTreeSet<RowId>,
     ) -> Result<Clearance, ControlError> {
+        // The cascade of a TTL policy reaches only the stacks that the policy's authors may destroy.
         if let (DestroySelector::Stack(expired), EXPIRER) = (&request.what, p.actor.as_str()) {
             let others: Vec<String> = stacks.iter().filter(|stack| *stack != expired).cloned().collect();
             self.stacks.cover_expiry(&self.pipeline, p, project, expired, &others).await?;
@@ -398,6 +411,7 @@ impl Formae {
         let ids = |labels: &BTreeSet<String>| -> BTreeSet<StackId> {
             labels.iter().map(|label| stack_id(project, label)).collect()
         };
+        // Choose the versions of providers before planning.
         match request.what.forma() {
             Some(forma) => self.pipeline.versions.adopt(ids(&stack_labels(forma))).await?,
             None => self.pipeline.versions.follow(ids(&stacks)).await?,

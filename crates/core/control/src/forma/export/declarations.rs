@@ -1,4 +1,6 @@
 //! Converts stored properties and outputs to the declarations of a snapshot.
+//!
+//! A *row* is the stored state of one resource. A *snapshot* is the input of an exporter.
 
 use crate::forma::stacks::outputs::{StackRows, row_of};
 use formwork_core_model::{
@@ -30,6 +32,8 @@ impl ReferenceResolver {
         Self { label: label.to_owned(), stacks, revealed: HashMap::new(), failures: Vec::new() }
     }
 
+    /// Resolves a reference: the position of its resource in the snapshot, and its value if that is public or
+    /// fetched.
     pub(super) fn reference(&self, reference: &Ref) -> Reference {
         let row = row_of(&self.stacks, reference);
         let is_own = matches!(&reference.to, RefTarget::Resource { stack: Some(stack), .. } if *stack.name == *self.label);
@@ -62,6 +66,8 @@ impl ReferenceResolver {
         self.of_sent(properties, &object.sent, secrets)
     }
 
+    /// Converts properties leaf by leaf. `sent` is their stored form, which names the slot of each secret in
+    /// `secrets`.
     fn of_sent(&self, properties: &Observed, sent: &Stored, secrets: &SecretSlots) -> Declaration {
         let Ok(declaration) = properties.try_map::<_, Infallible>(&mut |path, leaf| {
             Ok(Some(match leaf {
@@ -151,6 +157,7 @@ fn with_secret_texts(term: Term, parts: &mut [Part]) -> Term {
     Term::Call(Function::Text, pieces)
 }
 
+/// Replaces each operand that stands for plain text with that text as a literal.
 fn with_texts(term: Term, parts: &[Part]) -> Term {
     match term {
         Term::Operand(position) => match parts.get(position) {

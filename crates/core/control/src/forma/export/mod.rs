@@ -2,6 +2,9 @@
 //!
 //! The caller needs the right to read the secrets of the stack, and of every other stack whose secrets it was sent. The
 //! secrets of a target need the right to send them elsewhere; without that they are left out.
+//!
+//! A *row* is the stored state of one resource. An *effect* is an action that needs a permission; to *clear* or *cover*
+//! it is to check that permission. An object's *private bytes* are the encrypted state that its plugin keeps with it.
 
 mod declarations;
 
@@ -82,6 +85,8 @@ impl State {
         })
     }
 
+    /// Reads a stack's record, its live rows and the targets that they need. Fails while an operation holds the
+    /// stack.
     async fn records(
         &self,
         p: &Clearance,
@@ -127,6 +132,7 @@ impl State {
         let closed = p.closed_targets(Purpose::List).await?;
         for target in &records.targets {
             let name = target.label.as_str();
+            // Asking for a target that the caller may not use makes the check below fail.
             if closed.contains(name) {
                 effects.add_use(name);
             } else if p.would_allow(Effect::UseTarget(name.to_owned())).await?
@@ -136,6 +142,7 @@ impl State {
                 effects.add(secret_of(label, format!("target {name}")));
             }
         }
+        // Private bytes may contain the secrets that a resource was sent from other stacks.
         let own: BTreeSet<&RowId> = records.rows.iter().chain(&records.targets).map(|row| &row.id).collect();
         for row in &records.rows {
             for id in secret_sources(row) {
@@ -157,6 +164,7 @@ impl State {
         Ok(readable)
     }
 
+    /// Builds the exporter's input: resources, targets and outputs, with the secrets that the caller may read.
     async fn snapshot(
         &self,
         p: &Clearance,
@@ -266,10 +274,12 @@ impl State {
     }
 }
 
+/// The effect of reading a secret of a stack. `reference` names the secret.
 fn secret_of(stack: &str, reference: String) -> Effect {
     Effect::Secret { stack: stack.to_owned(), reference }
 }
 
+/// The secrets that a row's objects were sent and of which the row stores only a reference or a digest.
 fn secret_leaves(row: &Row) -> Vec<StoredLeaf> {
     let mut leaves = Vec::new();
     for object in row.current.iter().chain(&row.deposed) {

@@ -1,4 +1,6 @@
 //! Rejects a rotating value in a create-only property, because a rotation must never replace an object.
+//!
+//! A *generator* is a resource that produces a random secret; it *draws* when it produces a new value.
 
 use super::rotating::scheduled;
 use super::{key_of_resource, locate, referent};
@@ -73,6 +75,7 @@ fn rotated_on_schedule(input: &FormaPlanInput, catalog: &TypeCatalog) -> Finding
 /// Follows the plan's rotations through its steps. This also finds the properties of which only a provider knows that they
 /// are create-only. Replacing a generator on request is no rotation.
 fn rotated_in_plan(plan: &Plan, catalog: &TypeCatalog) -> Findings {
+    // The resources that get a new value so far, each with the generator that it comes from.
     let mut reached: BTreeMap<ResourceKey, Label> = BTreeMap::new();
     let mut findings = Findings::new();
     for step in plan.steps.iter().filter(|step| matches!(step.action, Action::Update | Action::Replace)) {

@@ -1,4 +1,8 @@
 //! Finds the resources that use a generated value, directly or through the secrets of others, in any stack.
+//!
+//! A *row* is the stored state of one resource. A *generator* is a resource that produces a random secret; it *draws*
+//! when it produces a new value. These resources are the generator's *followers*. One is *behind* if it has an older
+//! value.
 
 use super::{key_of_resource, key_of_row, referent};
 use crate::ControlError;
@@ -54,6 +58,7 @@ impl FormaPlanner {
         if users.is_empty() {
             return Ok(BTreeSet::new());
         }
+        // Plan the users as they are stored, without reading or asking any provider.
         let nothing = Desired { project: project.clone(), stacks: Vec::new(), source_map: Arc::default() };
         let mut input = FormaPlanInput::new(nothing);
         self.add_following(p, &mut input, users.values().cloned().collect(), OnFailure::Continue).await?;
@@ -75,6 +80,8 @@ impl FormaPlanner {
             }
         }
         let rows: BTreeMap<ResourceKey, &Row> = users.values().map(|row| (key_of_row(row), row)).collect();
+        // A row is behind if a secret that is bound to the generator is planned with another value than was
+        // sent.
         let mut behind = BTreeSet::new();
         for stack in &input.desired.stacks {
             for resource in &stack.resources {

@@ -1,4 +1,6 @@
 //! Finds the properties that are bound to a generator but keep their first value, by `setOnce` or `ignoreChanges`.
+//!
+//! A *generator* is a resource that produces a random secret; it *draws* when it produces a new value.
 
 use super::{locate, references, referent};
 use crate::deploy::key_of;
@@ -14,6 +16,8 @@ use std::convert::Infallible;
 /// The paths at or below which an update sends a resource no new value.
 pub(super) fn kept_paths(resource: &ResourceDesired) -> Vec<Path> {
     let mut paths = Vec::new();
+    // Collect the `setOnce` paths, and build a value of the same shape to match `ignoreChanges` patterns
+    // against.
     let Ok(outline) = resource.properties.try_map(&mut |path, leaf| {
         if matches!(leaf, ExprLeaf::Once(_)) {
             paths.push(path.clone());

@@ -113,8 +113,9 @@ impl FormaPlanner {
     }
 }
 
-/// Sets each generation from the generator's row, whatever the declaration has. So a rollback, whose declarations are
-/// from the past, keeps the present value.
+/// Sets each generator's generation, which counts its draws: the stored one, or the next if it must draw. The
+/// declaration's is ignored, so a rollback keeps the present value. `matched` has the index of each resource's
+/// row.
 fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
     let FormaPlanInput { desired, rows, observed, rotations, view, .. } = input;
     let resources = desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources);
@@ -140,6 +141,7 @@ fn set_generations(input: &mut FormaPlanInput, matched: &[Option<usize>]) {
             Some(Observation::Present { properties, .. }) => generator::generation(properties),
             _ => None,
         };
+        // An interrupted draw may have got further than the state says, and its generation must not be reused.
         let latest = stored.max(attempted.unwrap_or_default()).max(seen.unwrap_or_default());
         let settings = |properties: &Json| Settings::read(&row.type_name, properties).ok();
         let reason = if let Some(reason) = rotations.draws.get(&row.id) {

@@ -17,6 +17,8 @@ use std::collections::BTreeMap;
 /// # Errors
 /// `VALIDATION_FAILED`, with the location of each such property.
 pub(super) fn check_no_lockout(input: &FormaPlanInput, plan: &Plan) -> Result<(), ControlError> {
+    // Check this plan's rotations for all resources, and future rotations only for those that are
+    // declared.
     for (rotating, rotates_in_plan) in [(drawn(input, plan), true), (scheduled(input), false)] {
         if rotating.is_empty() {
             continue;

@@ -1,4 +1,6 @@
 //! Follows the values of generators through the declarations.
+//!
+//! A *generator* is a resource that produces a random secret; it *draws* when it produces a new value.
 
 use super::keepers::kept_paths;
 use super::{key_of_resource, key_of_row, references, referent};
@@ -21,6 +23,7 @@ pub(super) fn scheduled(input: &FormaPlanInput) -> Rotating {
     }
     for stack in &input.desired.stacks {
         for resource in stack.resources.iter().filter(|resource| is_generator(&resource.type_name)) {
+            // A declaration overrides the stored schedule.
             generators.remove(&key_of_resource(&stack.id, resource));
             if lifetime_millis(&resource.properties).is_some() {
                 generators.insert(key_of_resource(&stack.id, resource), resource.label.clone());
@@ -40,6 +43,7 @@ pub(super) fn drawn(input: &FormaPlanInput, plan: &Plan) -> Rotating {
 fn follow(desired: &Desired, generators: BTreeMap<ResourceKey, Label>) -> Rotating {
     let at_root = |(key, label)| (key, BTreeMap::from([(Path::root(), label)]));
     let mut rotating: Rotating = generators.into_iter().map(at_root).collect();
+    // Propagate along references until no further path is reached.
     let mut has_grown = !rotating.is_empty();
     while std::mem::take(&mut has_grown) {
         for stack in &desired.stacks {
