@@ -76,7 +76,7 @@ impl ProviderReads {
         Self(engine)
     }
 
-    /// Observes objects by list calls instead of single reads. The rows that it omits must still be read.
+    /// Observes the objects that list calls show to be unchanged. The rows that it omits must still be read.
     pub(crate) async fn confirm(&self, request: &ObserveRequest) -> BTreeMap<RowId, Observation> {
         self.0.confirm(request).await
     }

@@ -91,7 +91,7 @@ impl Hooks for Finisher {
         Ok(stacks)
     }
 
-    /// Loads the stored limits on what an operation may access.
+    /// Loads the other stacks whose targets an operation may connect to, which were stored when it started.
     async fn reach(&self, operation: &OperationId) -> Result<Reach, StoreError> {
         crate::deploy::stored_reach(&*self.reader, operation).await
     }

@@ -57,6 +57,7 @@ fn beside<L: Clone>(properties: &Tree<L>, path: &Path) -> BTreeMap<String, Json>
 
 /// Names the texts of each desired resource in its metadata, and returns their slots.
 pub(super) fn record(desired: &mut Desired, rows: &[Row], key: &InstanceKey) -> SecretSlots {
+    // Only a resource that a rotation can reach needs its texts.
     let carriers = SecretCarriers::of(desired, rows);
     let mut slots = SecretSlots::new();
     for stack in &mut desired.stacks {
@@ -83,6 +84,7 @@ pub(super) fn record(desired: &mut Desired, rows: &[Row], key: &InstanceKey) -> 
             }
             texts.sort_by(|left, right| left.path.cmp(&right.path));
             let texts = Secret::new(serde_json::json!(texts));
+            // The metadata holds only a digest, which names the slot.
             resource.metadata = with_texts(&resource.metadata, Some(digest_of(key, texts.expose())));
             slots.extend(texts_slot(&resource.metadata).map(|slot| (slot, texts)));
         }
@@ -94,6 +96,7 @@ pub(super) fn record(desired: &mut Desired, rows: &[Row], key: &InstanceKey) -> 
 struct SecretCarriers(BTreeMap<ResourceKey, Vec<Path>>);
 
 impl SecretCarriers {
+    /// Finds them among the declared resources and the undeclared rows, by following references from the generators.
     fn of(desired: &Desired, rows: &[Row]) -> Self {
         let mut carriers = Self(BTreeMap::new());
         let mut declared = BTreeSet::new();
@@ -195,6 +198,7 @@ impl FormaPlanner {
         row: &Row,
         addresses: &PlannedAddresses,
     ) -> Result<Option<Vec<(StoredText, Expr)>>, ControlError> {
+        // Decrypt the row's slot.
         let wanted = texts_slot(row.declared_metadata());
         let slots = self.reader.row_slots(&row.id).await?;
         let found = slots.iter().find(|(slot, _)| Some(slot) == wanted.as_ref());
@@ -206,6 +210,7 @@ impl FormaPlanner {
         else {
             return Ok(None);
         };
+        // The referred resources may have been renamed or moved since the texts were stored.
         let mut referred = Vec::new();
         for id in &row.references {
             if let Some(row) = self.reader.row(id).await?.filter(Row::is_live) {
@@ -241,6 +246,7 @@ struct PlannedAddresses {
 }
 
 impl PlannedAddresses {
+    /// `matched` has the index of each desired resource's row.
     fn of(input: &FormaPlanInput, matched: &[Option<usize>]) -> Self {
         let stacks = &input.desired.stacks;
         let resources =
@@ -283,7 +289,8 @@ fn is_kept(leaf: &ExprLeaf) -> bool {
     }
 }
 
-/// A value at a path, with the texts in the places of its kept secrets.
+/// Rewrites `value`, which is at the path `at`, replacing each placeholder for a kept secret with its stored
+/// text.
 fn restored(value: &Expr, at: &Path, texts: &[(StoredText, Expr)], sent: &Stored) -> Expr {
     rewritten(value, at, &mut |path, part| {
         if !matches!(part, Expr::Leaf(leaf) if is_kept(leaf)) {

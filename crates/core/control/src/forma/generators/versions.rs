@@ -37,6 +37,7 @@ pub(super) fn check_values_taken(
     let mut found = Diagnostics::default();
     for stack in &input.desired.stacks {
         for resource in &stack.resources {
+            // Only a plugin that plans by itself, as a Terraform provider does, has such attributes.
             if !catalog.get(&resource.type_name).is_some_and(|rules| rules.abilities().plans) {
                 continue;
             }
@@ -45,6 +46,7 @@ pub(super) fn check_values_taken(
             let paths = |rotating: &Rotating| rotating.get(&key).cloned().unwrap_or_default();
             let mut ignored = paths(&drawn);
             ignored.retain(|path, _| is_ignored(steps, fixed_version(&resource.properties, path)));
+            // For a resource that the source declares, check future rotations too.
             if resource.handling.follows.is_none() {
                 let mut later = paths(&scheduled);
                 later.retain(|path, _| fixed_version(&resource.properties, path).is_some());

@@ -25,6 +25,7 @@ pub(super) fn has_changed(saved: &Json, first: &Json, second: &Json) -> bool {
     }
 }
 
+/// [`has_changed`] for lists. A length or an order that differs between the two present answers is not compared.
 fn has_list_changed(saved: &[Json], first: &[Json], second: &[Json]) -> bool {
     if first.len() != second.len() {
         return false;

@@ -2,6 +2,9 @@
 //!
 //! No forma asks for it, so its failure stops no command: the target may not exist yet. The source then guesses, and a plan
 //! that would lose one of its objects by that is rejected.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *source* is a part of a forma that the client
+//! expands into resources.
 
 use super::LookUp;
 use crate::ControlError;
@@ -55,7 +58,7 @@ pub(in crate::forma) fn check_no_loss_by_guess(
                 && step.label.as_str() == target
                 && step.action == Action::Replace
         };
-        // Its objects go whatever the source has seen.
+        // Replacing the target loses its objects in any case, so the guess is not the cause.
         if plan.steps.iter().any(is_replaced) {
             continue;
         }

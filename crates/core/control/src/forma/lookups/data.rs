@@ -1,5 +1,8 @@
 //! Looks up a data source. It is planned as the only resource of a stack that is never stored, so its target, references
 //! and secrets are resolved exactly as those of a declared one.
+//!
+//! A *lookup* reads a data source or another stack's outputs while a forma is evaluated. A *target* is a provider
+//! configuration.
 
 use super::{LookUp, failed, too_early, values};
 use crate::ControlError;
@@ -66,6 +69,7 @@ impl FormaPlanner {
         };
         let desired = desired(&forma, &how);
         let mut all = Vec::new();
+        // The references whose values can change the answer.
         let mut decisive = Vec::new();
         let mut arguments = Json::Null;
         let mut is_masked = false;
@@ -115,6 +119,7 @@ impl FormaPlanner {
         let stored =
             targets.iter().find(|row| row.label.as_str() == target).and_then(|row| row.current.as_ref());
         let is_stored = stored.is_some_and(|object| self.is_declared_as(&desired, &object.sent));
+        // A target that is declared as it is stored needs no planning, and no permission to change it.
         if is_stored {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         }
@@ -127,6 +132,7 @@ impl FormaPlanner {
         (input.rows, input.known) = self.stored_rows(&input).await?;
         let own = stack_id(project, STACK);
         input.rows.retain(|row| row.stack != own);
+        // Authorise again, since the loaded rows show what the references lead to.
         p.cover_lookup(&input.desired, &input.rows).await?;
         // As in a plan: a caller who may only plan must not make a provider read with inputs that were never applied.
         let has_no_inputs = asked.is_of_capabilities() && asked.arguments == json!({});
@@ -138,6 +144,8 @@ impl FormaPlanner {
         }
         check_references_exist(&asked, &input)?;
         self.check_valid(&forma, &input.desired, &targets)?;
+        // Tell the check below whether the target is allowed to lead to another location than the recorded
+        // one.
         let place = match (self.replacements(&forma, &targets)?.is_empty(), request.take_over) {
             (false, _) => LookupPlace::Replaced,
             (true, true) => LookupPlace::TakenOver,
@@ -151,7 +159,7 @@ impl FormaPlanner {
             return Err(failed(&asked, &why, "make the target reachable, and try again"));
         }
         let values = self.ask(p, &asked, input).await?;
-        values::answered(asked, &values)
+        values::complete_lookup(asked, &values)
     }
 
     /// Plans the lookup's stack, which makes the provider read the data source, and returns its values.
@@ -178,6 +186,8 @@ impl FormaPlanner {
         })
     }
 
+    /// Fails unless the type is a data source. A type whose plugin is unavailable passes, since its kind is not
+    /// known.
     pub(super) fn check_data_source(&self, asked: &Lookup) -> Result<(), ControlError> {
         match self.catalog.get(&asked.name.as_str().into()) {
             Some(rules) if rules.abilities().data_source || rules.unavailable().is_some() => Ok(()),
@@ -221,8 +231,8 @@ impl FormaPlanner {
 const USE_A_REFERENCE: &str = "apply it first, from another forma or before you add the lookup. Or list the data source \
      in `forma` and use its `.res`, which is read during the apply";
 
-/// The forma is not evaluated yet, so it cannot say which stack a resource is in. A guess could send one environment's
-/// credentials to another.
+/// Fails if a reference names no stack. The forma is not evaluated yet, so it cannot say which stack a resource
+/// is in, and a guess could send one environment's credentials to another.
 fn check_references_name_stacks(asked: &Lookup, references: &[Ref]) -> Result<(), ControlError> {
     for reference in references {
         if let RefTarget::Resource { stack, label, .. } = &reference.to

@@ -1,4 +1,6 @@
 //! Rejects a saved plan that would change an existing object if outputs that it looked up have changed since.
+//!
+//! A *lookup* reads a data source or another stack's outputs while a forma is evaluated.
 
 use super::WantedOutputs;
 use crate::ControlError;
@@ -19,9 +21,9 @@ impl Formae {
         lookups: &[Lookup],
     ) -> Result<(), ControlError> {
         let mut actions = plan.steps.iter().map(|step| &step.action);
-        if !actions
-            .any(|action| *action == Action::Forget || action.has_effect() && *action != Action::Create)
-        {
+        let changes_existing_object = actions
+            .any(|action| *action == Action::Forget || action.has_effect() && *action != Action::Create);
+        if !changes_existing_object {
             return Ok(());
         }
         for lookup in lookups.iter().filter(|lookup| lookup.kind != LookupKind::Data) {

@@ -1,4 +1,9 @@
-//! Looks up the outputs of a stack.
+//! Answers a lookup of the outputs of a stack or a formation. A secret output is *withheld*: the answer has a
+//! placeholder instead of its value.
+//!
+//! A *lookup* is a read that a forma (a Pkl file) makes while it is evaluated. A *formation* is a deployed template. A
+//! stack stores its outputs as declarations, whose references are resolved here against *rows*, the stored state of
+//! resources. An output that is declared as a secret is stored *sealed*, which means encrypted.
 
 use super::{LookUp, failed, too_early, values};
 use crate::ControlError;
@@ -27,6 +32,7 @@ impl WantedOutputs {
         Self::new(request.kind, &request.name, request.arguments.expose())
     }
 
+    /// Parses `arguments`: a list of the names of outputs, or null for all.
     pub(super) fn new(kind: LookupKind, name: &str, arguments: &Json) -> Result<Self, ControlError> {
         let names = Option::<BTreeSet<String>>::deserialize(arguments)
             .map_err(|_| ControlError::validation("`arguments` must be a list of the names of outputs."))?;
@@ -45,8 +51,11 @@ impl WantedOutputs {
         self.names.as_ref().is_none_or(|names| names.contains(name))
     }
 
-    fn answered(self, outputs: &Stored, references: Vec<Json>) -> Result<Lookup, ControlError> {
-        values::answered(Lookup { references, ..self.asked }, outputs)
+    /// Builds the answer from `outputs`, with each secret replaced by a marker. Fails if it is too large, or contains
+    /// data that would be read as a reference. `references` are those to other stacks that the values depend on, in
+    /// wire format; a plan that would change one of them is rejected.
+    fn into_answer(self, outputs: &Stored, references: Vec<Json>) -> Result<Lookup, ControlError> {
+        values::complete_lookup(Lookup { references, ..self.asked }, outputs)
     }
 }
 
@@ -68,7 +77,7 @@ impl FormaStacks {
         let outputs = outputs.into_iter().filter(|(name, _)| wanted.has(name));
         let answer = |value: Json| if value == MASK { self.withheld_output() } else { Stored::Plain(value) };
         let outputs = outputs.map(|(name, value)| (name.into(), answer(value))).collect();
-        wanted.answered(&Stored::object(outputs), Vec::new())
+        wanted.into_answer(&Stored::object(outputs), Vec::new())
     }
 
     /// Resolves the wanted outputs of a stack against the state.
@@ -100,10 +109,9 @@ impl FormaStacks {
             return Err(too_early(&wanted.asked, "the stack was never applied, or was destroyed", hint));
         };
         let doc = record.doc;
-        let secret = Stored::Leaf(StoredLeaf::Digest(digest_of(&self.key, &Json::Null)));
         let mut outputs = IndexMap::new();
         let mut rows = StackRows::new();
-        let mut elsewhere = Vec::new();
+        let mut cross_stack_references = Vec::new();
         for (name, stored) in
             doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && !is_sealed(stored))
         {
@@ -113,6 +121,7 @@ impl FormaStacks {
                 failed(&wanted.asked, &why, &hint)
             };
             let declared = wire::read_value(stored.clone(), project).map_err(|_| unavailable())?;
+            // An output may reveal values of other stacks, so the caller must be allowed to refer to those too.
             if let Some(p) = reader {
                 let mut effects = Effects::default();
                 effects.add_shown(label, &declared);
@@ -126,12 +135,13 @@ impl FormaStacks {
                         self.reader.rows(&stack_id(project, &stack.name)).await?,
                     );
                 }
-                // A default must not stand in for a resource that is only not there yet.
+                // Fail if the resource is missing, or has an `intent`: a provider call whose outcome is not known yet.
+                // Otherwise a default in the output's expression could hide that the value is only pending.
                 if row_of(&rows, &reference).is_none_or(|row| row.intent.is_some()) {
                     return Err(unavailable());
                 }
                 if *stack.name != **label {
-                    elsewhere.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference))));
+                    cross_stack_references.push(wire::write_value(&Expr::Leaf(ExprLeaf::Ref(reference))));
                 }
             }
             if doc.unconfirmed_outputs.contains(name) {
@@ -139,16 +149,19 @@ impl FormaStacks {
                 let hint = format!("apply `{label}` to the end, or read the other outputs with `outputsAs`");
                 return Err(failed(&wanted.asked, &why, &hint));
             }
+            // An output that is not declared as a secret is withheld too if it refers to one.
             if refers_to_secret(&rows, &declared) {
-                outputs.insert(name.as_str().into(), secret.clone());
+                outputs.insert(name.as_str().into(), self.withheld_output());
                 continue;
             }
+            // Evaluate the declaration with the non-secret values of the rows.
             let value = resolved(&declared, &|reference: &Ref| shown(&rows, reference));
             outputs.insert(name.as_str().into(), Stored::Plain(value.ok_or_else(unavailable)?));
         }
+        // Sealed outputs are never decrypted here.
         for (name, _) in doc.outputs.iter().filter(|(name, stored)| wanted.has(name) && is_sealed(stored)) {
             outputs.insert(name.as_str().into(), self.withheld_output());
         }
-        wanted.answered(&Stored::object(outputs), elsewhere)
+        wanted.into_answer(&Stored::object(outputs), cross_stack_references)
     }
 }

@@ -1,4 +1,7 @@
 //! The lookups that a forma was evaluated with: their checks in a plan, and their record in a stack.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *lookup* reads a data source or another
+//! stack's outputs while a forma is evaluated.
 
 use super::too_early;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
@@ -18,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The most bytes of lookups that the record of a stack keeps. Every list of stacks reads them.
 const MAX_KEPT_BYTES: usize = 256 << 10;
 
+/// Decodes the references that a lookup's answer depends on, as one list.
 fn referred(lookup: &Lookup, project: &ProjectId) -> Expr {
     wire::read_value(Json::Array(lookup.references.clone()), project).unwrap_or_default()
 }
@@ -37,7 +41,7 @@ pub(in crate::forma) async fn cover(p: &Clearance, forma: &Forma) -> Result<(), 
     let mut own = stack_labels(forma);
     own.extend(forma.stacks.iter().filter_map(|stack| Some(stack.alias.as_ref()?.to_string())));
     let mut effects = Effects::default();
-    // The resources of a source need their target anyway.
+    // A lookup of a target's capabilities needs no check: the resources that it is made for use that target anyway.
     for lookup in forma.lookups.iter().filter(|lookup| !lookup.is_of_capabilities()) {
         if lookup.kind == LookupKind::Stack {
             if own.contains(&lookup.name) {

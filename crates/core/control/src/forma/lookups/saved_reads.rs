@@ -2,6 +2,9 @@
 //!
 //! They are its forma's lookups, and the declared data sources whose values can reach a replacement. Which attributes of a
 //! lookup the forma has used is not known, so nearly all count.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *lookup* reads a data source or another
+//! stack's outputs while a forma is evaluated.
 
 use super::LookUp;
 use super::answers::has_changed;
@@ -72,7 +75,7 @@ impl Formae {
         let forma = &request.forma;
         let take_over = request.options.take_over || !forma.selection.readdress.is_empty();
         for (lookup, question) in forma.lookups.iter().zip(&forma.lookup_questions) {
-            // Any new API of a target would outdate the plan, which has shown all that its sources made of the answer.
+            // Capabilities are skipped: any new API of the target would outdate the plan, which already shows their effect.
             if lookup.kind != LookupKind::Data || lookup.is_of_capabilities() {
                 continue;
             }
@@ -85,9 +88,11 @@ impl Formae {
                 values: Json::Null,
             };
             read.values = read.counted(lookup.values.clone());
+            // Only to check that the caller may make this read.
             self.present_answer(p, &plan.project, &read).await?;
             reads.push(read);
         }
+        // The declared data sources count only if their values reach a step that loses data.
         let causes = ValueSources::of(plan).behind(destroying.iter().map(|step| &step.row).collect());
         for mut read in declared_reads(forma, plan, &causes, take_over) {
             match self.present_answer(p, &plan.project, &read).await {
@@ -123,6 +128,7 @@ impl Formae {
                 Err(error) => return Err(error),
             }
         }
+        // Read each differing answer once more, to tell real changes from parts that differ at every read.
         if !differing.is_empty() {
             tokio::time::sleep(PAUSE).await;
         }
@@ -138,6 +144,7 @@ impl Formae {
         Ok(())
     }
 
+    /// Reads the data source again, and returns the part of its answer that is compared.
     async fn present_answer(
         &self,
         p: &Principal,

@@ -10,6 +10,7 @@ use serde_json::json;
 /// The keys that make an object a reference or a secret when a forma is read from JSON.
 const RESERVED_KEYS: [&str; 4] = ["$res", "$gen", "$embed", "$value"];
 
+/// The marker that replaces a secret.
 fn secret() -> Json {
     json!({ "$secret": 0 })
 }
@@ -40,7 +41,7 @@ pub(super) fn arguments(properties: &Expr) -> Json {
 /// # Errors
 /// They are too large, or would be taken for references. Whoever controls a provider's answer or an output could
 /// otherwise make the forma send a secret somewhere.
-pub(super) fn answered(asked: Lookup, values: &Stored) -> Result<Lookup, ControlError> {
+pub(super) fn complete_lookup(asked: Lookup, values: &Stored) -> Result<Lookup, ControlError> {
     let values = encoded(values, &|leaf| match leaf {
         StoredLeaf::Resolved { sent, .. } => escaped(sent),
         StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) | StoredLeaf::Held { .. } => secret(),
@@ -60,6 +61,7 @@ pub(super) fn answered(asked: Lookup, values: &Stored) -> Result<Lookup, Control
     Ok(lookup)
 }
 
+/// Whether an escaped value has a key or a string that a forma would read as a reference or a secret.
 fn imitates_reference(value: &Json) -> bool {
     let is_reserved = |key: &str| key.strip_prefix('$').is_some_and(|key| RESERVED_KEYS.contains(&key));
     match value {
@@ -72,6 +74,7 @@ fn imitates_reference(value: &Json) -> bool {
     }
 }
 
+/// Converts a tree to JSON with escaped keys. `leaf` converts its references and secrets.
 fn encoded<L>(value: &Tree<L>, leaf: &dyn Fn(&L) -> Json) -> Json {
     match value {
         Tree::Plain(value) => escaped(value),
@@ -83,6 +86,7 @@ fn encoded<L>(value: &Tree<L>, leaf: &dyn Fn(&L) -> Json) -> Json {
     }
 }
 
+/// Escapes all keys in a value.
 fn escaped(value: &Json) -> Json {
     match value {
         Json::Array(items) => items.iter().map(escaped).collect(),
@@ -91,6 +95,7 @@ fn escaped(value: &Json) -> Json {
     }
 }
 
+/// Doubles the leading `$` of a key, so that data cannot imitate a marker such as `$secret`.
 fn key(name: &str) -> String {
     if name.starts_with('$') { format!("${name}") } else { name.to_owned() }
 }

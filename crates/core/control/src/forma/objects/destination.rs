@@ -1,4 +1,6 @@
 //! Reads the destination of a move whose source or destination may be in a group. No I/O.
+//!
+//! A *group* is one resource that stands for many objects, such as a *call* of a Terraform module.
 
 use crate::ControlError;
 use crate::forma::state::address::{Address, destination, find, is_named};
@@ -38,6 +40,7 @@ impl<'r> KnownNames<'_, 'r> {
                 return Ok(Some(found));
             }
         }
+        // No existing group has the name, so the text may name a new one.
         let Some((call, address)) = splits.into_iter().next() else { return Ok(None) };
         let group_type = borrowing_type();
         let names_other_type = call.contains("::") && !call.contains(group_type.as_str());

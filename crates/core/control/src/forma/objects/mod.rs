@@ -39,6 +39,7 @@ fn split(
     if let Some((call, address)) = ObjectAddress::splits(name).find(|(call, _)| is_named(call, groups)) {
         return Ok(Some((find(call, groups, among)?, address)));
     }
+    // Explain a name that begins with a call and goes on with a malformed address.
     let mut halves = name.match_indices('/').map(|(at, _)| (&name[..at], &name[at + 1..]));
     match halves.rfind(|(call, rest)| rest.contains(['.', '[']) && is_named(call, groups)) {
         Some((call, rest)) => Err(ControlError::validation(format!(
@@ -92,7 +93,7 @@ fn refused(subject: &str, reason: &str) -> ControlError {
 }
 
 /// A plugin's answer, or the error for its failure.
-fn answered<T>(subject: &str, answer: Result<T, Failure>) -> Result<T, ControlError> {
+fn check_answer<T>(subject: &str, answer: Result<T, Failure>) -> Result<T, ControlError> {
     answer.map_err(|failure| refused(subject, &failure.message))
 }
 

@@ -1,7 +1,8 @@
-//! `state rm CALL/ADDRESS`.
+//! `state rm CALL/ADDRESS`: stops managing single objects of a *group*, which is one resource that stands for many
+//! objects, such as a call of a Terraform module.
 
 use super::steps::{EditedRow, edited_group, without_target};
-use super::{NamedObjects, answered, settled_object};
+use super::{NamedObjects, check_answer, settled_object};
 use crate::ControlError;
 use crate::deploy::import::group_edits::EditContext;
 use crate::deploy::{Clearance, PreparedPlan};
@@ -37,7 +38,7 @@ impl State {
             let question = EditQuestion { edit: &edit, row: Some(row), parcel: None };
             let answer =
                 self.pipeline.importer.edit_group(context, without_target(listed, group), question).await?;
-            let answer = answered(&format!("Cannot remove objects of `{}`", row.label), answer)?;
+            let answer = check_answer(&format!("Cannot remove objects of `{}`", row.label), answer)?;
 
             let cause = format!(
                 "objects of `{}` are removed from the state; they stay at their providers",

@@ -1,4 +1,5 @@
-//! `state show CALL/ADDRESS`.
+//! `state show CALL/ADDRESS`: shows one object of a *group*, which is one resource that stands for many objects, such as a
+//! call of a Terraform module.
 
 use super::steps::without_target;
 use super::{NamedObjects, find_objects};
@@ -45,6 +46,7 @@ impl State {
         let effects = Effects::on_stacks([stack.clone()]);
         let clearance = &self.pipeline.authoriser.clear(p, project, Purpose::Plan, effects).await?;
         let context = EditContext { clearance, project, targets: &[] };
+        // Removing nothing makes the plugin list the objects in its state.
         let unchanged = Edit::Remove(Vec::new());
         let question = EditQuestion { edit: &unchanged, row: Some(row), parcel: None };
         let answer =
@@ -74,6 +76,7 @@ pub(in crate::forma) fn entry_of(
             format!("Showing the objects of `{}` needs the permission to plan `{stack}`.", row.label);
         return Err(ControlError::new(WireCode::Forbidden, message));
     }
+    // Search the response to the last write, and then the last read.
     let responses = row
         .current
         .iter()
@@ -98,6 +101,7 @@ pub(in crate::forma) fn entry_of(
         )));
     };
 
+    // The response omits secret attributes. Show their names, with masks.
     let omitted = omitted_secrets(response).and_then(|all| all.at(&Path::of([RESOURCES, address.as_str()])));
     let names = omitted.and_then(|omitted| omitted.members()).unwrap_or_default();
     let mut attributes = shown_inner_attributes(response, address, catalog.hints()).unwrap_or_default();

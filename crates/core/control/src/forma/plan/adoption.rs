@@ -1,5 +1,7 @@
 //! Imports in a forma: an apply that only adopts the objects of a Terraform state, and each `importId` whose object has
 //! already been imported.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource.
 
 use super::FormaPlanInput;
 use crate::ControlError;
@@ -83,6 +85,7 @@ impl FormaPlanner {
                 *import = None;
             }
         }
+        // Without its `importId`, a resource may be a move to another target, which loading checks.
         if may_move { self.load(p, input).await } else { Ok(()) }
     }
 
@@ -108,6 +111,7 @@ pub(in crate::forma) fn possible_keys(
     let mut keys = vec![key(stack.clone(), resource.label.as_str())];
     if let Some(alias) = resource.alias.as_ref().map(Label::as_str) {
         keys.push(key(stack.clone(), alias));
+        // An alias may be `STACK/LABEL`, and both parts may contain slashes.
         let slashes = alias.match_indices('/');
         keys.extend(slashes.map(|(at, _)| key(stack_id(project, &alias[..at]), &alias[at + 1..])));
     }
@@ -169,6 +173,7 @@ pub(in crate::forma) fn prepare(
     Ok(instances)
 }
 
+/// Converts an instance of a Terraform state to the importer's input.
 fn instance(of: &TerraformInstance) -> Instance {
     Instance {
         source: ImportSource::TerraformState(Secret::new(of.expose().clone())),

@@ -26,6 +26,8 @@ pub(in crate::forma) struct ApplyChecks<'a> {
 
 #[async_trait]
 impl FrontEndChecks for ApplyChecks<'_> {
+    /// Adds the warnings of the apply, and refuses a cascade to other stacks or an overwrite of drift that no flag
+    /// allows.
     async fn check_request(
         &self,
         context: &GuardContext<'_>,
@@ -34,10 +36,13 @@ impl FrontEndChecks for ApplyChecks<'_> {
         let plan = context.plan;
         let mut warnings = self.warnings.clone();
         warnings.extend(self.planner.managed_elsewhere(context.clearance, plan).await?);
+        // Find the drift that the plan would overwrite, and the part of it that `--force` does not cover.
         let overwrites = context.overwrites().await?;
         let unforced = self.forced.unforced(plan, &overwrites, &mut warnings);
         let causes = self.planner.process_state_warnings(context.prepared, &overwrites);
         warnings.extend(causes.iter().cloned());
+        // Check that the other stacks and the shared targets that the plan changes are not another project's
+        // or environment's.
         let cascaded = self.planner.cascaded(plan, &self.scope).await?;
         let narrowed = self.narrowed.as_ref().unwrap_or(self.request);
         let foreign = self.planner.stacks.check_reached_stacks(narrowed, plan, &cascaded).await?;
@@ -62,6 +67,7 @@ impl FrontEndChecks for ApplyChecks<'_> {
         Ok(())
     }
 
+    /// Refuses a plan that loses data or relabels a stack because of how a whole number is formatted.
     async fn check_blockers(
         &self,
         context: &GuardContext<'_>,

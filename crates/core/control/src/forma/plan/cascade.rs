@@ -1,5 +1,7 @@
 //! Cascades: changes to resources that the forma does not declare, because their target or a resource that they
 //! refer to is replaced or deleted. They are re-applied from their rows, or deleted.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource.
 
 use super::targets::TargetReplacements;
 use super::{FormaPlanInput, stack_labels};
@@ -61,6 +63,7 @@ impl RequestScope {
         }
     }
 
+    /// Whether the request asks for a step, so that it is not a cascade.
     fn is_named(&self, step: &Step) -> bool {
         self.stacks.contains(&step.stack)
             || is_target_stack(&step.stack) && self.targets.contains(step.label.as_str())
@@ -131,6 +134,8 @@ impl FormaPlanner {
         self.add_dependents(p, input, &dependents, on_failure).await
     }
 
+    /// Adds each dependent to `input`: as a row to delete, or with a declaration rebuilt from its row. Fails for one
+    /// that belongs to a formation (a deployed template), or that has no object to rebuild it from.
     async fn add_dependents(
         &self,
         p: &Clearance,
@@ -153,6 +158,7 @@ impl FormaPlanner {
             let resource = self.stacks.following(&desired.project, row, &mut known).await?;
             let is_new = desired.stacks.iter().all(|stack| stack.id != row.stack);
             let stack = find_or_add_stack(desired, &row.stack, key, on_failure);
+            // `protect` and `retain` apply even if the apply that declared them has not succeeded yet.
             if is_new && let Some(record) = StackDoc::load(&*self.reader, row.stack.as_str()).await? {
                 stack.gained.policy = record.doc.unconfirmed_flags().policy();
             }
@@ -186,6 +192,7 @@ impl FormaPlanner {
         rows: &[Row],
         cascade: &Cascade,
     ) -> Result<Vec<Dependent>, ControlError> {
+        // The rows whose dependents are affected: `true` if deleted, `false` if replaced or renamed.
         let mut changing = BTreeMap::new();
         let mut stacks = BTreeSet::new();
         let mut planned = Vec::new();
@@ -223,6 +230,7 @@ impl FormaPlanner {
         }
         let mut dependents = Vec::with_capacity(reached.len());
         for row in reached.into_values() {
+            // A dependent survives a deletion if its `dependsOn` is the only link.
             let ordering = self.stacks.ordering_references(&plan.project, &row).await?;
             let is_deleted =
                 row.references.iter().any(|on| changing.get(on) == Some(&true) && !ordering.contains(on));
@@ -332,6 +340,7 @@ impl FormaStacks {
         Ok(record.map(|record| StackKey::new(desired.project.clone(), record.doc.label)))
     }
 
+    /// The label of a stack or the name of a formation; the id if it has no record.
     pub(in crate::forma) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
         if is_target_stack(stack) {
             return Ok(TARGET_STACK.to_owned());

@@ -43,6 +43,7 @@ impl Formae {
         })
     }
 
+    /// Describes the first difference between a saved plan and a new one: in steps, settings or secret outputs.
     fn difference(&self, saved: &SavedChanges, planned: &PreparedPlan) -> Option<String> {
         if let Some(difference) = first_difference(&saved.plan, &planned.plan) {
             return Some(difference);

@@ -2,6 +2,8 @@
 //!
 //! The excluded declarations are dropped and their rows are set aside, so the planner sees neither and plans the rest as
 //! usual, with its moves and deletions. The safety check sees the rows again.
+//!
+//! A *row* is the stored state of one resource.
 
 use super::FormaPlanInput;
 use super::selection::{as_references, partial_plan, referred_by};
@@ -98,6 +100,7 @@ impl FormaPlanner {
         let moves = possible_moves(&input.request(self));
         let rows = std::mem::take(&mut input.rows);
         let desired = &mut input.desired;
+        // Find the excluded resources: the named ones, declared or about to be deleted, and their dependents.
         let owners = owners(desired, &rows, &moves);
         let dropped: Vec<&Row> = rows.iter().filter(|row| is_dropped(desired, row, &owners)).collect();
         let keys = with_dependents(desired, named(desired, &dropped, &selection.exclude)?);
@@ -115,6 +118,7 @@ impl FormaPlanner {
                 return Err(ControlError::validation(message));
             }
         }
+        // Hide their rows from the planner, which would otherwise delete them as undeclared.
         let aside = rows_to_keep(desired, &rows, &owners, &dropped, &keys);
         let labels =
             keys.iter().map(|(_, _, label)| label.as_str()).chain(aside.iter().map(|row| row.label.as_str()));
@@ -262,6 +266,7 @@ fn rows_to_keep<'r>(
     for row in &open {
         dropped.remove(&row.id);
     }
+    // A dropped row stays as long as a kept row refers to it.
     let mut kept = Vec::new();
     while let Some(row) = open.pop() {
         open.extend(row.references.iter().filter_map(|id| dropped.remove(id)));
@@ -272,6 +277,7 @@ fn rows_to_keep<'r>(
     kept
 }
 
+/// The warning that lists the excluded resources.
 fn warning(labels: &BTreeSet<&str>) -> Diagnostic {
     let mut listed: Vec<String> = labels.iter().take(MAX_LISTED).map(|label| format!("`{label}`")).collect();
     if labels.len() > MAX_LISTED {

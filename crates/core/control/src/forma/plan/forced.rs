@@ -1,4 +1,6 @@
 //! `--force`, `--force=LABEL` and `--update-adopted`: which objects a request may overwrite.
+//!
+//! A *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them.
 
 use crate::deploy::{Overwrite, ResourceKey, key_of};
 use crate::forma::state::address::{Address, find};
@@ -97,6 +99,8 @@ impl<'r> Forced<'r> {
         unforced
     }
 
+    /// Whether the request allows an overwrite: by patch mode, by `--replace` of a deleted object, or by
+    /// `--force=LABEL`.
     fn allows(&self, overwrite: &Overwrite) -> bool {
         // A patch sets exactly what it declares, whatever the live value is.
         let is_patched = self.request.mode == Mode::Patch && !overwrite.is_undeclared;

@@ -1,4 +1,7 @@
 //! Warnings about resources that a request leaves in the state although its forma does not declare them.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *reconcile* deletes the undeclared resources
+//! of its stacks; a *patch* keeps them.
 
 use super::stack_labels;
 use crate::access::stacks::stack_request;
@@ -143,6 +146,7 @@ impl FormaStacks {
         let mut warnings = Vec::new();
         for record in records.iter().filter(|record| run.origin.has_applied(&record.doc)) {
             let label = record.doc.label.as_str();
+            // A new stack that may be this one under another label.
             let similar = new.iter().copied().find(|stack| {
                 stack
                     .alias
@@ -166,7 +170,8 @@ impl FormaStacks {
     }
 }
 
-/// `successor` is a new stack that may be the same one under another label.
+/// The warning for a stack that its file has stopped declaring. `successor` is a new stack that may be the same
+/// one under another label.
 fn undeclared_stack(
     run: FormaRun<'_>,
     label: &str,
@@ -204,10 +209,12 @@ fn untouched<'r>(rows: &'r [Row], plan: &Plan) -> Vec<&'r Row> {
     rows.iter().filter(|row| row.is_live() && !planned.contains(&row.id)).collect()
 }
 
+/// A count with its noun, such as "2 resources".
 fn resources(count: usize) -> String {
     format!("{count} resource{}", if count == 1 { "" } else { "s" })
 }
 
+/// The sorted labels of some rows, for a message.
 fn names(rows: &[&Row]) -> String {
     let mut labels: Vec<&str> = rows.iter().map(|row| row.label.as_str()).collect();
     labels.sort_unstable();

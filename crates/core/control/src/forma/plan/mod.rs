@@ -2,6 +2,9 @@
 //!
 //! The submodules hold the stages of planning, the options that narrow or force a plan, and the checks and warnings
 //! for its result.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. A
+//! *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them.
 
 mod adoption;
 pub(crate) mod api_versions;
@@ -187,6 +190,7 @@ impl FormaPlanInput {
         }
     }
 
+    /// Borrows these inputs as a request to the planner.
     pub(super) fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
         PlanRequest {
             kind: OperationKind::Update,
@@ -243,6 +247,8 @@ impl Formae {
     ) -> Result<AssessedPlan<'a>, ControlError> {
         self.projects.check_project_exists(project).await?;
         let (mut prepared, checks) = self.planner.prepare_forma(p, project, request).await?;
+        // The notes are the source lines and variables for the history. Only a run records the authors of
+        // policies.
         match intent {
             Intent::Preview => prepared.notes = FormaPlanner::lines(&request.forma, &prepared.plan),
             Intent::Save | Intent::Review => {
@@ -254,6 +260,7 @@ impl Formae {
                 self.stacks.sign_policies(p, project, &mut prepared.records).await?;
             }
         }
+        // If the request asks for a restore after a failure, prepare what that needs.
         Box::pin(self.restorer.arm(p, &mut prepared, &request.options, intent)).await?;
         let request = AssessRequest { clearance: p, options: &request.options, intent };
         self.pipeline.assessor.assess(prepared, request, &checks).await
@@ -275,6 +282,7 @@ impl FormaPlanner {
         validate::check_no_repetition(&request.forma)?;
         let renames = self.stacks.renames(p, project, request).await?;
         named.stacks.extend(renames.iter().map(|rename| rename.from.id.clone()));
+        // From here on, `request` has only the resources of `--only`, and `whole` has all.
         let whole = request;
         let narrowed = selection::narrowed(&request.forma, &request.options.decisions)?;
         let narrowed = narrowed.map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
@@ -300,6 +308,8 @@ impl FormaPlanner {
             &NamedStack::docs(&stacks),
             Some(&request.forma),
         )?);
+        // `doubtful` has the stacks without declared resources that the forma may or may not be meant to
+        // empty.
         let doubtful = self.stacks.add_emptied(request, &stacks, &mut desired).await?;
         let replacements = self.prepare_targets(&request.forma, &mut desired, targets).await?;
         // Load the rows, pair them with the declarations, and read their objects.
@@ -310,6 +320,7 @@ impl FormaPlanner {
         self.stacks.add_renames(&renames, &mut stacks, &mut input).await?;
         warnings.extend(self.exclude(&request.forma.selection, &mut input).await?);
         self.load_with_former_rows(p, &whole.forma, &stacks, &mut input).await?;
+        // Complete `protect` and `retain`, and the properties that a patch omits, from the state.
         safeguards::extend_gained(request, &stacks, &mut input)?;
         let replacements = still_replaced(replacements, &input.desired);
         warnings.extend(safeguards::inherit(request, &stacks, &mut input));
@@ -326,6 +337,7 @@ impl FormaPlanner {
         if self.read_imports(p, &mut input, &instances).await? {
             self.complete_patch(&mut input).await?;
         }
+        // A partial apply or an import starts no rotation of generated secrets.
         let is_whole = whole.forma.selection.only.is_empty() && whole.forma.selection.exclude.is_empty();
         if is_whole && instances.is_empty() {
             Box::pin(self.add_due_rotations(p, &mut input, self.stacks.clock.now())).await?;
@@ -349,6 +361,7 @@ impl FormaPlanner {
         let forced = Forced::of(whole, &planning.plan)?;
         let adopt_unchanged = forced.adopt_unchanged(&input.desired);
         let FormaPlanInput { mut rows, observed, exclusion, mut consultation, relocations, .. } = input;
+        // The safety checks must see the excluded rows too.
         rows.extend(exclusion.into_rows());
         // Add the changes to the records of stacks and policies, which have no steps.
         let mut changes = self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
@@ -368,6 +381,7 @@ impl FormaPlanner {
         planning.plan.restore = request.options.restores.then_some(RestoreRole::Apply);
         let mut prepared = self.pipeline.assessor.prepare(planning, rows).await?;
         self.pipeline.observer.report_unread(&mut consultation, &mut prepared).await?;
+        // Cache the providers' answers for the apply of this plan.
         self.pipeline.consultant.keep_reads(p, prepared.hash, consultation);
         let mut prepared =
             PreparedPlan { observed, records, known_places: relocations.places, adopt_unchanged, ..prepared };
@@ -461,6 +475,7 @@ impl FormaPlanner {
         input: &mut FormaPlanInput,
     ) -> Result<PlanOutput, ControlError> {
         Box::pin(self.prepare_generated(input)).await?;
+        // Planning may find that it needs objects whose reads were deferred. Read those, and plan again.
         let planned = loop {
             let mut consultation = std::mem::take(&mut input.consultation);
             let consulted =
@@ -529,6 +544,7 @@ impl FormaPlanner {
         p.audit_secrets().await?;
         input.relocations.may_connect &= p.may_connect();
         input.consultation.opinions.restricted = !p.may_connect();
+        // Find the rows that move to another stack, label or target.
         let reads = RelocationReads { observed: &mut input.observed, fresh: &input.consultation.fresh };
         self.pipeline
             .observer
@@ -536,6 +552,7 @@ impl FormaPlanner {
             .await?;
         let desired = &input.desired;
         let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|row_move| &row_move.row).collect();
+        // The stacks that the forma itself may change, as opposed to those that only a cascade reaches.
         let declares: BTreeSet<&StackId> = (desired.stacks.iter())
             .filter(|stack| {
                 stack.mode == Mode::Reconcile
@@ -543,6 +560,7 @@ impl FormaPlanner {
             })
             .map(|stack| &stack.id)
             .collect();
+        // Objects on a reaped (abandoned) target are not read, unless the forma declares that target again.
         let reaped =
             ReapedTargets::among(rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)));
         let to_see = |row: &&Row| {
@@ -614,6 +632,7 @@ impl FormaPlanner {
     }
 }
 
+/// The targets that a request declares, and whether it has `--take-over`.
 fn target_consent(request: &ApplyForma) -> crate::deploy::TargetConsent {
     let declared = request.forma.targets.iter().map(|target| target.label.to_string()).collect();
     crate::deploy::TargetConsent { declared, takes_over: request.options.take_over }

@@ -2,6 +2,8 @@
 //!
 //! The source is most likely reverted, and the create would put an empty object in the place of the real one. That one
 //! cannot be taken back on a guess, since another forma may declare it.
+//!
+//! A *row* is the stored state of one resource. A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::FormaPlanInput;
 use super::former_rows::declares;
@@ -44,6 +46,7 @@ impl FormaPlanner {
         input: &FormaPlanInput,
     ) -> Result<(), ControlError> {
         let desired = &input.desired;
+        // Search the recent operations of each stack with a new label for rows that were moved out of it.
         let mut moved: HashMap<(&StackId, TypeName, Label), MovedRow> = HashMap::new();
         for stack in &desired.stacks {
             if is_target_stack(&stack.id) || !has_new_label(stack, &input.rows) {
@@ -64,6 +67,8 @@ impl FormaPlanner {
         if moved.is_empty() {
             return Ok(());
         }
+        // An alias or an `importId` says which object is meant, so only declarations without either are
+        // rejected.
         let mut matched = matched_rows(&input.request(self)).into_iter();
         let mut found = Diagnostics::default();
         for stack in &desired.stacks {
@@ -113,6 +118,7 @@ impl FormaPlanner {
             if unconfirmed.is_none() && operation.status.is_final() {
                 continue;
             }
+            // The history has the labels that the rows had before the operation.
             let entry = self.reader.history_of(&operation.id, &Subject::Earlier(from).key()).await?;
             let earlier = entry.and_then(|body| read_entry::<EarlierRows>(body).ok()).unwrap_or_default();
             let mut labels = HashMap::new();

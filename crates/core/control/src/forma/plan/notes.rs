@@ -7,7 +7,8 @@ use formwork_forma_model::{DesireRequest, Forma, desired, properties_path, stack
 use std::collections::{BTreeMap, HashMap};
 
 impl FormaPlanner {
-    /// `forma` must be the whole one: a variable may reach a secret of a resource that the plan leaves out.
+    /// The source lines and the variables of a plan. `forma` must not be narrowed by `--only`: a variable may reach a
+    /// secret of a resource that the plan leaves out.
     pub(in crate::forma) fn notes(&self, forma: &Forma, plan: &Plan) -> Notes {
         Notes { variables: self.variables(forma, plan), ..Self::lines(forma, plan) }
     }
@@ -33,6 +34,8 @@ impl FormaPlanner {
         notes
     }
 
+    /// The forma's input variables as the history shows them: masked if sensitive, or if they may be part of a
+    /// secret.
     fn variables(&self, forma: &Forma, plan: &Plan) -> BTreeMap<String, Json> {
         if forma.properties.is_empty() {
             return BTreeMap::new();
@@ -44,6 +47,8 @@ impl FormaPlanner {
         let project = &plan.project;
         let catalog = &*self.catalog;
         let request = DesireRequest { project, mode: Mode::Patch, on_failure: OnFailure::Continue, catalog };
+        // Secret settings of targets are plain values in the forma. Mark them, so that their variables are
+        // masked.
         let mut settings = Vec::new();
         for target in &forma.targets {
             let path =

@@ -48,6 +48,7 @@ impl FormaPlanner {
         let FormaPlanInput { desired, rows, observed, imports, relocations, .. } = input;
         let mut known = Rows::new();
         let mut warnings = Vec::new();
+        // The row of each resource, also under the label and stack that it moves to.
         let mut own = BTreeMap::new();
         // Once imports have been read, only the resources that adopt an object are completed.
         if imports.is_empty() {
@@ -77,6 +78,7 @@ impl FormaPlanner {
                 lifecycle.depends_on.extend(own.depends_on);
                 lifecycle.ignore_changes.extend(own.ignore_changes);
                 let ignored = IgnoredChanges::of(&Metadata::new(None, lifecycle.clone()));
+                // Changes that are ignored are not drift, and so are not taken over.
                 let seen = observed
                     .get(&row.id)
                     .map(|seen| self.pipeline.describer.quietly(ignored.as_ref(), row, seen));
@@ -110,6 +112,7 @@ impl FormaPlanner {
         };
         Annotations::of_row(row).patch(patch);
         let mut members: IndexMap<_, _> = named.into_iter().collect();
+        // Nested write-only members cannot be read back, so they come from the previous declaration.
         let follows_hints = !rules.abilities().plans && rules.tier(&|_| None).is_none();
         for (name, property) in &rules.schema().properties {
             let key = Segment::Key(name.clone());
@@ -136,6 +139,7 @@ impl FormaPlanner {
                 }
             }
         }
+        // Keep the values that have appeared outside Formwork in properties that were unset.
         if let (Some(object), Some(Observation::Present { properties, .. })) = (&row.current, seen) {
             for name in appeared(rules.schema(), object, properties) {
                 let live = properties.child(&Segment::Key(name.clone())).and_then(Stored::into_plain);

@@ -14,6 +14,7 @@ impl FormaPlanner {
         prepared: &PreparedPlan,
         overwrites: &[Overwrite],
     ) -> Vec<Diagnostic> {
+        // For each suspect namespace: whether one of its objects is gone.
         let mut causes = BTreeMap::new();
         for Overwrite { drift, .. } in
             overwrites.iter().filter(|overwrite| overwrite.drift.changed_after.is_none())

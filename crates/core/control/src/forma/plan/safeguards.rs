@@ -1,4 +1,8 @@
 //! Protection, retention and imports of a forma's resources. The planner enforces them, as it does for templates.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *reconcile* deletes the undeclared resources
+//! of its stacks; a *patch* keeps them. A *safeguard* or *flag* is `protect` or `retain`. A stack's flags are
+//! *unconfirmed* until an apply has given them to all of its resources.
 
 use super::FormaPlanInput;
 use crate::deploy::Clearance;
@@ -38,6 +42,8 @@ pub(in crate::forma) fn inherit(
         }
         let stored = known.doc().map(|doc| doc.safeguards).unwrap_or_default();
         let unconfirmed = known.doc().map(StackDoc::unconfirmed_flags).unwrap_or_default();
+        // Only a patch inherits from rows. Matched rows are removed, which leaves those that it does not
+        // declare.
         let rows = input.rows.iter().filter(|row| is_patch && row.stack == stack.id && row.current.is_some());
         let mut rows: HashMap<_, &Row> = rows.map(|row| ((&row.type_name, row.label.clone()), row)).collect();
         for resource in &mut stack.resources {
@@ -54,6 +60,7 @@ pub(in crate::forma) fn inherit(
             });
             let object = row.and_then(|row| row.current.as_ref());
             let before = object.map(|object| Safeguards::from(object.deletion_policy).or(unconfirmed));
+            // The declaration wins over the stored object, and that over the stored flags of the stack.
             resource.deletion_policy = forma.safeguards_of(declaration).or(before.unwrap_or(stored)).policy();
         }
         if let Some(own) = own.filter(|own| own.safeguards.or(stored) != stored && !rows.is_empty()) {
@@ -207,6 +214,7 @@ impl FormaPlanner {
         {
             return Ok(false);
         }
+        // Add placeholder rows for the new targets, only for the duration of the reads.
         let stored = input.rows.len();
         let (new_targets, redactor) = self.new_targets(&input.desired, &input.rows);
         input.rows.extend(new_targets);
@@ -217,6 +225,7 @@ impl FormaPlanner {
             .await;
         input.rows.truncate(stored);
         input.imports = imports?;
+        // Neither the values that were read nor the error messages may reveal a secret.
         crate::forma::secrets::import_secrets::conceal(&mut input.imports, &input.desired, &self.key);
         for import in input.imports.values_mut() {
             if let Import::Refused(why) = import {

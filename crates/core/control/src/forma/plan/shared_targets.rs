@@ -37,6 +37,7 @@ impl FormaStacks {
         let mut found = Vec::new();
         for stack in &stacks {
             let rows = self.reader.rows(&stack.id).await?;
+            // Report each target once, with the first stack that uses it.
             changed.retain(|step| {
                 let is_there =
                     |row: &&Row| row.target().is_some_and(|target| target.as_str() == step.label.as_str());
@@ -64,6 +65,7 @@ fn changes_target(step: &Step) -> bool {
         && !only_returns
 }
 
+/// Reports that a step changes a target which `stack` uses: a warning with `--take-over`, otherwise an error.
 fn finding(p: &Clearance, origin: &Origin, step: &Step, stack: &StackRecord) -> Diagnostic {
     let target = &step.label;
     let user = match &stack.doc.source_environment {

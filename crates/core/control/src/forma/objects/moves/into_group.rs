@@ -1,4 +1,7 @@
 //! The steps of a move whose destination is in a group.
+//!
+//! A *row* is the stored state of one resource. A *group* is one resource that stands for many objects, such as a call
+//! of a Terraform module. `taken` is the plugin's answer that holds the moving objects.
 
 use super::ObjectMove;
 use crate::ControlError;
@@ -25,6 +28,7 @@ impl ObjectMove<'_> {
     ) -> Result<RowRef, ControlError> {
         let row = to.row.map(|(_, row)| row);
         let existing = to.row.map(settled_object).transpose()?;
+        // The targets to try. An existing group keeps its own; the empty name means none.
         let candidates = if let Some((row, group)) = row.zip(existing) {
             self.check_named_target(row)?;
             self.check_safeguard_kept(row, group)?;
@@ -41,6 +45,7 @@ impl ObjectMove<'_> {
             self.deliver(&Edit::Put(to.address.to_string()), row, &candidates, taken).await?;
 
         let label = Label::from(to.label.as_str());
+        // A new group has no stored object yet, so start from a placeholder.
         let new = stand_in("".into(), &"".into(), &borrowing_type(), &label, &target, self.seed()).current;
         let new = new.map(|group| Object { deletion_policy: self.policy_of_new_call(taken), ..group });
         let group = existing.or(new.as_ref()).unwrap_or(self.object);
@@ -84,7 +89,7 @@ impl ObjectMove<'_> {
         let all = self.state.stacks.stack_rows(self.context.project).await?;
         let by_id: BTreeMap<&RowId, &Row> =
             all.iter().flat_map(|(_, rows)| rows).map(|row| (&row.id, row)).collect();
-        // A reference from one of these to the receiver would close a cycle.
+        // Collect the rows that the receiver depends on. A reference from one of them to it would close a cycle.
         let mut awaited = BTreeSet::new();
         let mut open = Vec::from_iter(receiver.existing());
         while let Some(id) = open.pop() {

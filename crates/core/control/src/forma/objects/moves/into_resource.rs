@@ -1,11 +1,14 @@
 //! The step of a move whose destination is a plain resource.
+//!
+//! Its source is in a *group*: one resource that stands for many objects, such as a call of a Terraform module. `taken`
+//! is the plugin's answer that holds the moving object.
 
 use super::ObjectMove;
 use crate::ControlError;
 use crate::deploy::import::stand_in;
 use crate::deploy::locate::scopes::{Location, ScopeSource, Scopes};
 use crate::deploy::{HIDDEN_RESOURCE, PreparedPlan, Purpose};
-use crate::forma::objects::answered;
+use crate::forma::objects::check_answer;
 use crate::forma::objects::steps::EditedRow;
 use crate::forma::state::address;
 use crate::forma::state::address::Address;
@@ -38,16 +41,18 @@ impl ObjectMove<'_> {
             return Err(ControlError::new(WireCode::NameConflict, message));
         }
         let candidates = self.resource_targets(&type_name, &neighbours, taken).await?;
+        // The group's plugin converts the object, and the resource's own plugin then reads it.
         let (target, answer) = self.deliver(&Edit::Convert, None, &candidates, taken).await?;
         let resource = stand_in("moved".into(), &stack, &type_name, &label, &target, "".into());
         let converted =
             self.state.pipeline.importer.read_converted(self.context, &resource, &answer.parcel).await?;
-        let mut converted = answered(&self.subject, converted)?;
+        let mut converted = check_answer(&self.subject, converted)?;
         converted.object.deletion_policy = self.policy_of_resource(taken);
         if taken.edited.is_tainted {
             converted.object.certainty = Certainty::Tainted;
         }
 
+        // One object must not be managed by two resources.
         let mut scopes = Scopes::new(&self.state.pipeline.locator, ScopeSource::Records);
         let location = Location { project, stack: &stack, target: &target };
         if let Some(owner) = scopes.owners(location, &type_name, &converted.object.native_id).await?.first() {
@@ -102,6 +107,7 @@ impl ObjectMove<'_> {
         }
         let closed = self.context.clearance.closed_targets(Purpose::Apply).await?;
         all.retain(|name| !closed.contains(name.as_str()));
+        // Prefer the targets that the stack already uses.
         all.sort_by_cached_key(|name| {
             (neighbours.iter().all(|row| row.target() != Some(name)), name.clone())
         });

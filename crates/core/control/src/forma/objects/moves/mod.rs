@@ -2,6 +2,9 @@
 //!
 //! The source's objects are taken into a *parcel*, which only the group's plugin reads. It accepts them at another target
 //! only if that is known to lead to the same place.
+//!
+//! A *row* is the stored state of one resource. A *group* is one resource that stands for many objects, such as a
+//! *call* of a Terraform module.
 
 mod into_group;
 mod into_resource;
@@ -9,7 +12,7 @@ mod safeguards;
 
 use super::destination::{InGroup, KnownNames};
 use super::steps::{EditedRow, edited_group};
-use super::{answered, find_objects, groups_among, refused, settled_object};
+use super::{check_answer, find_objects, groups_among, refused, settled_object};
 use crate::deploy::import::group_edits::EditContext;
 use crate::deploy::import::stand_in;
 use crate::deploy::locate::scopes::is_target_named;
@@ -92,6 +95,8 @@ impl State {
             return Ok(None);
         }
 
+        // Authorise the source first. The destination can be parsed only once the plugin has described the
+        // objects.
         let effects = Effects::on_stacks([source.0.clone()]);
         let clearance = &self.pipeline.authoriser.clear(p, project, Purpose::Apply, effects).await?;
         self.pipeline.locks.ensure_idle(clearance, &source.1.stack).await?;
@@ -115,6 +120,7 @@ impl State {
         self.pipeline.versions.follow([new_stack].into()).await?;
         let mut prepared = moving.plan(&to, &taken).await?;
 
+        // Check the stacks that the plan touches, and update their records.
         let labels: BTreeSet<String> =
             prepared.plan.stacks.iter().map(|stack| stack.key.name.to_string()).collect();
         let known = self.stacks.stacks_labelled(project, &labels).await?;
@@ -207,7 +213,7 @@ impl ObjectMove<'_> {
     /// Asks for an edit of the source's own private bytes.
     async fn edit_source(&self, edit: &Edit) -> Result<EditAnswer, ControlError> {
         let question = EditQuestion { edit, row: Some(&self.source.1), parcel: None };
-        answered(&self.subject, self.ask(&self.object.native_id, &"".into(), question).await?)
+        check_answer(&self.subject, self.ask(&self.object.native_id, &"".into(), question).await?)
     }
 
     /// Asks the plugin to put the source's objects into a parcel.
@@ -231,12 +237,15 @@ impl ObjectMove<'_> {
         taken: &EditAnswer,
     ) -> Result<Option<Destination<'r>>, ControlError> {
         let edited = &taken.edited;
+        // A plain resource can only enter a group here. An ambiguous text counts if it names the resource's
+        // type.
         let Some(from) = &self.address else {
             let is_meant = |to: &InGroup<'_>| {
                 !to.is_ambiguous || to.address.resource_type() == Some(edited.provider_type.as_str())
             };
             return Ok(names.in_group(text)?.filter(is_meant).map(Destination::Group));
         };
+        // For objects of a group, try in order: an address in a call, a call alone, and a plain resource.
         if let Some(to) = names.in_group(text)? {
             return Ok(Some(Destination::Group(to)));
         }
@@ -309,6 +318,7 @@ impl ObjectMove<'_> {
         Ok(prepared)
     }
 
+    /// Adds the step that gives objects another address within their group.
     async fn add_rename(&self, to: &ObjectAddress, prepared: &mut PreparedPlan) -> Result<(), ControlError> {
         let (stack, row) = self.source;
         self.check_named_target(row)?;
@@ -325,6 +335,7 @@ impl ObjectMove<'_> {
         Ok(())
     }
 
+    /// Fails if the destination's `@TARGET` is not the target of the existing group.
     fn check_named_target(&self, group: &Row) -> Result<(), ControlError> {
         match &self.named_target {
             Some(named) if group.target() != Some(named) => Err(self
@@ -378,11 +389,12 @@ impl ObjectMove<'_> {
         let mut located: Option<Secret<Json>> = None;
         let mut first_failure = None;
         for target in candidates {
+            // For another target, the parcel must first record where its objects are.
             if target != own && located.is_none() {
                 // Such providers have no place that a target could tell.
                 let origin = if taken.edited.needs_no_target { "".into() } else { own.clone() };
                 let question = EditQuestion { edit: &Edit::Locate, row: None, parcel: Some(&taken.parcel) };
-                located = Some(answered(&self.subject, self.ask(&id, &origin, question).await?)?.parcel);
+                located = Some(check_answer(&self.subject, self.ask(&id, &origin, question).await?)?.parcel);
             }
             let parcel = if target == own { Some(&taken.parcel) } else { located.as_ref() };
             // Between two calls on one target, nothing depends on where that leads.
@@ -396,11 +408,13 @@ impl ObjectMove<'_> {
         Err(self.refusal(&first_failure.unwrap_or_default()))
     }
 
+    /// The role of the destination's step, which names the source, and its stack if that is not `stack`.
     fn receives(&self, stack: &str) -> EditRole {
         let stack = (stack != self.source.0).then(|| self.source.0.clone());
         EditRole::Receives(Box::new(EditSource { stack, name: self.source_name() }))
     }
 
+    /// The reference to a target's row that a new row needs; none for the empty name.
     fn target_references(&self, target: &TargetName) -> Vec<RowRef> {
         let rows = self.context.targets.iter().filter(|row| is_target_named(row, target.as_str()));
         rows.map(|row| RowRef::Existing(row.id.clone())).collect()
