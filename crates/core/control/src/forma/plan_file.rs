@@ -3,6 +3,9 @@
 //! The plan itself is readable. Its secrets and the other inputs for starting it are encrypted with the
 //! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
 //! by another instance is rejected.
+//!
+//! A *sealed* value is stored encrypted. To *confirm* a part of a stack is to record that an apply without changes has
+//! found it to match its source.
 
 use super::Formae;
 use super::destroy::saved_destroy::SavedDestroy;
@@ -282,6 +285,7 @@ impl Formae {
         })
     }
 
+    /// The latest confirmations of the parts that a plan changes. A later one makes the saved plan outdated.
     async fn confirmations_before(
         &self,
         plan: &Plan,
@@ -291,6 +295,7 @@ impl Formae {
         assessor.latest_confirmations(&plan.project, &assessor.changed_parts(plan, changes)).await
     }
 
+    /// Writes the text of a plan file: the public part, then each secret and the rest, encrypted.
     fn seal_parts(
         &self,
         public: PublicPart,
@@ -335,6 +340,7 @@ impl Formae {
                 dry_run: request.simulate || request.options.dry_run,
                 ..request.options.for_saved_plan()
             };
+            // A saved destroy is planned again, and must come to the same hash.
             if let Some(saved) = rest.destroy {
                 self.pipeline.versions.restore(saved.versions.as_ref()).await?;
                 let options = RequestOptions { plan_hash: Some(public.plan_hash), ..options };
@@ -350,11 +356,13 @@ impl Formae {
                 .authoriser
                 .clear(p, &project, purpose, Effects::on_stacks(labels.clone()))
                 .await?;
+            // Whoever applies the file needs all permissions that its plan needed.
             p.cover(rest.effects).await?;
             self.pipeline.versions.restore_plan(&public.plan, rest.versions, &rest.provider_versions).await?;
             let mut records = rest.records;
             self.stacks.sign_policies(p, &project, &mut records).await?;
             self.projects.check_project_exists(&project).await?;
+            // Reject the plan if anything that it was based on has changed: owners, targets, rows or lookups.
             if let Some(owners) = &rest.owners {
                 owners.check_unchanged(&NamedStack::docs(
                     &self.stacks.stacks_labelled(&project, &labels).await?,
@@ -385,6 +393,7 @@ impl Formae {
                 ..PreparedPlan::new(public.plan.into(), public.plan_hash, rows)
             };
             let intent = Intent::of_simulation(request.simulate);
+            // If the plan asks for a restore after a failure, prepare what that needs.
             Box::pin(self.restorer.arm(p, &mut prepared, &options, intent)).await?;
             let request = AssessRequest { clearance: p, options: &options, intent };
             let assessed =
@@ -432,11 +441,13 @@ impl Formae {
         })
     }
 
+    /// Opens a plan file, and returns the parts that a comparison with a new plan needs.
     pub(super) fn saved_changes(&self, text: &str) -> Result<SavedChanges, ControlError> {
         let PlanFile { public, rest, .. } = self.decode_plan_file(text)?;
         Ok(SavedChanges { plan: public.plan, records: rest.records, may_connect: rest.may_connect })
     }
 
+    /// Parses a plan file, checks its version, instance and integrity, and decrypts its secret parts.
     fn decode_plan_file(&self, text: &str) -> Result<PlanFile, ControlError> {
         let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
         let format = document[MARK].as_u64();
@@ -483,6 +494,7 @@ impl Formae {
     }
 }
 
+/// The oldest file format that can express a request.
 fn format_of(request: &ApplyForma) -> u64 {
     if request.options.restores {
         FORMAT_WITH_RESTORE

@@ -80,6 +80,7 @@ impl FormaPlanner {
         let problems = rule_violations(desired, &namespaces(forma, targets), &*self.catalog);
         found
             .extend(problems.iter().map(|problem| problem.clone().at(forma.source_map.place(&problem.path))));
+        // Report the values that are a secret's mask instead of the secret.
         found.extend(forma.masks());
         found.extend(declared_twice(desired, &*self.catalog));
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
@@ -188,7 +189,8 @@ fn misplaced(
     Some(error(format!("`{label}` needs a target of `{needs}`, but {but}")).hint(hint))
 }
 
-/// Says how a resource gets a target of a namespace. The code works whether or not the target is a `local`.
+/// The hint that says how a resource gets a target of a namespace. Its Pkl snippet works whether or not the
+/// target is declared `local`.
 fn target_hint(needs: &str, namespaces: &BTreeMap<&str, String>) -> String {
     let fitting = namespaces.iter().filter(|(_, has)| has.eq_ignore_ascii_case(needs));
     let labels: Vec<&str> = fitting.map(|(label, _)| *label).collect();

@@ -44,6 +44,7 @@ impl<'f> WholeNumber<'f> {
         all
     }
 
+    /// The value as earlier releases formatted it, such as `3.0`.
     fn with_point(&self) -> String {
         format!("{}.0", self.value)
     }
@@ -93,6 +94,7 @@ impl FormaStacks {
         let mut errors = Vec::new();
         for step in destroying {
             let Some(variables) = recorded.get(&step.stack) else { continue };
+            // Collect the old and new strings of this step and of the steps that pass values to it.
             let mut texts = Vec::new();
             for cause in sources.behind(vec![&step.row]) {
                 let row = cause.row.existing().and_then(|id| rows.get(id));
@@ -194,6 +196,7 @@ fn add_changed_texts(step: &Step, row: &Row, creates: &Creates<'_>, texts: &mut 
 
 /// Whether two texts differ as two digests do, or by a `0` whose point was replaced, as in `db-3-0`.
 fn looks_computed(old: &str, new: &str) -> bool {
+    // Strip the common prefix and suffix.
     let mut old = old.as_bytes();
     let mut new = new.as_bytes();
     while !old.is_empty() && old.first() == new.first() {
@@ -215,6 +218,8 @@ fn has_digit(text: &str) -> bool {
     text.contains(|letter: char| letter.is_ascii_digit())
 }
 
+/// Adds each pair of differing strings at the same path of two values. A removed key is paired with each added
+/// one.
 fn add_differences(old: &Json, new: &Json, texts: &mut Vec<(String, String)>) {
     match (old, new) {
         (Json::String(old), Json::String(new)) if old != new => texts.push((old.clone(), new.clone())),
@@ -249,6 +254,7 @@ fn without_points(text: &str) -> String {
     result
 }
 
+/// The error for one step that loses data, with the way to make that change on purpose.
 fn loss_error(plan: &Plan, step: &Step, suspects: &[&WholeNumber<'_>]) -> Diagnostic {
     let stack = plan.stacks.iter().find(|stack| stack.id == step.stack).map_or("", |stack| &*stack.key.name);
     let label = &step.label;
@@ -268,6 +274,8 @@ fn loss_error(plan: &Plan, step: &Step, suspects: &[&WholeNumber<'_>]) -> Diagno
     error.at(step.place.clone())
 }
 
+/// Builds an error that names the suspect variables and says how to avoid the `loss`. `other_way` says how to
+/// accept it.
 fn diagnostic(loss: &str, suspects: &[&WholeNumber<'_>], other_way: &str) -> Diagnostic {
     let mut values = Vec::new();
     let mut flags = Vec::new();
@@ -283,6 +291,7 @@ fn diagnostic(loss: &str, suspects: &[&WholeNumber<'_>], other_way: &str) -> Dia
     Diagnostic::error(DiagnosticCode::BlockedDeletion, Path::root(), message).hint(hint)
 }
 
+/// Wraps the errors in one refusal; `None` if there are none.
 fn refusal(errors: Vec<Diagnostic>) -> Option<ControlError> {
     if errors.is_empty() {
         return None;

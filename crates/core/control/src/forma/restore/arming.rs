@@ -1,4 +1,6 @@
 //! Prepares an apply for its restore: warns of the steps that cannot be undone, and keeps the facts that it will overwrite.
+//!
+//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource.
 
 use super::records::EarlierRecords;
 use super::{Restorer, limits};
@@ -33,6 +35,7 @@ struct StoredInputs {
 }
 
 impl RestoreInputs {
+    /// Decrypts the inputs from the note that an apply has stored for its restore.
     pub(super) fn open(key: &InstanceKey, note: &RestoreNote) -> Result<Self, ControlError> {
         let unreadable =
             || ControlError::new(WireCode::SecretNotDecryptable, "Its record cannot be decrypted.");
@@ -51,6 +54,7 @@ impl RestoreInputs {
         })
     }
 
+    /// Encrypts the inputs, bound to their project.
     fn seal(self, key: &InstanceKey, project: &ProjectId) -> Sealed {
         let stored = StoredInputs {
             secrets: self
@@ -69,7 +73,8 @@ impl RestoreInputs {
 }
 
 impl Restorer {
-    /// Completes the plan of an apply that asks for a restore. Any other stays as it is.
+    /// If an apply asks for a restore, adds the warnings of what cannot be undone and, for a run, the encrypted
+    /// [`RestoreInputs`]. Any other plan stays as it is.
     pub(in crate::forma) async fn arm(
         &self,
         p: &Clearance,
@@ -94,6 +99,7 @@ impl Restorer {
     }
 }
 
+/// The present rows of the data sources that a plan reads again.
 fn data_sources(prepared: &PreparedPlan) -> Vec<Row> {
     let reads = prepared.plan.steps.iter().filter(|step| step.action == Action::Read && step.has_inputs());
     let read: BTreeSet<&RowId> = reads.filter_map(|step| step.row.existing()).collect();

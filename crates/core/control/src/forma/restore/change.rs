@@ -1,4 +1,7 @@
 //! One resource that a failed apply has changed, and the action that the restore intends for it.
+//!
+//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource. A *deposed*
+//! object was replaced, and is not deleted yet.
 
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Object, Row, StepId, TARGET_TYPE, TargetName};
@@ -88,6 +91,7 @@ impl ChangedResource {
         })
     }
 
+    /// Whether its object is on another target than `then` because it was moved, not because it was replaced.
     fn has_other_target(&self, then: &Row) -> bool {
         let is_by_move = self.moved_to.is_some() || !self.is_replaced();
         self.now.current.is_some() && is_by_move && then.target() != self.now.target()

@@ -1,5 +1,7 @@
 //! The checks that are specific to a restore. No user reviews its plan, so it refuses changes of which an apply would
 //! only warn.
+//!
+//! A *restore* is the operation that undoes a failed apply.
 
 use super::change::RestoreAction;
 use super::refusals::{refuse, refuse_as, refuse_with};
@@ -19,6 +21,7 @@ pub(super) struct RestoreChecks<'a>(pub(super) &'a Survey);
 
 #[async_trait]
 impl FrontEndChecks for RestoreChecks<'_> {
+    /// Refuses the resources whose drift the restore would overwrite, and deletes of objects with unmanaged contents.
     async fn check_request(
         &self,
         context: &GuardContext<'_>,
@@ -29,7 +32,8 @@ impl FrontEndChecks for RestoreChecks<'_> {
         for step in &context.plan.steps {
             let Some(change) = step.row.existing().and_then(|row| self.0.changes.get(row)) else { continue };
             let row = &change.now;
-            // The drift check knows the values that were sent to an unready object, and those of no other failed write.
+            // A failed write may have left its values behind, which look like drift. The drift check recognises them
+            // only for an object that never became ready.
             let may_be_own = change.has_failed && !row.is_unready() && change.reinstatement().is_none();
             if !may_be_own && overwrites.iter().any(|overwrite| overwrite.resource == key_of(step)) {
                 reasons.push((row.id.clone(), "it was changed outside Formwork meanwhile".to_owned()));
@@ -102,6 +106,8 @@ impl Survey {
                 "only a replacement would undo its change, and that would delete its data".to_owned(),
             );
         }
+        // In a group, such as a module call, the restore may delete only inner objects that the apply has
+        // created.
         let applied = change.write.and_then(|step| GroupChanges::of(&self.plan, self.plan.step(step)?));
         let is_new = |address: &str| {
             applied.iter().flat_map(|group| &group.objects).any(|object| {

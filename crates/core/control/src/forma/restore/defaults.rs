@@ -1,5 +1,7 @@
 //! Finds the provider defaults that an apply overrides. The earlier declaration omits those properties, and omitting one
 //! does not reset it, so a restore must declare its earlier value.
+//!
+//! A *restore* is the operation that undoes a failed apply.
 
 use crate::deploy::kept_secrecy::rewritten;
 use formwork_core_model::{
@@ -44,6 +46,7 @@ struct DefaultsSearch<'a> {
 }
 
 impl DefaultsSearch<'_> {
+    /// Records `path` if it has a default and was not sent before. Otherwise searches its members.
     fn visit(&mut self, path: Path, value: &Planned, hint: &FieldHint, within: Option<&NestedHints>) {
         if hint.write_only || hint.opaque || hint.create_only || value.as_plain().is_some_and(Json::is_null) {
             return;
@@ -78,6 +81,7 @@ impl DefaultsSearch<'_> {
     }
 }
 
+/// Whether a step may change a path. It may if its changes are not known until it runs.
 fn may_change(step: &Step, path: &Path) -> bool {
     let Patch::Final(changes) = &step.patch else { return true };
     changes.iter().any(|change| change.path.contains(path) || path.contains(&change.path))

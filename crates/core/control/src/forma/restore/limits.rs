@@ -1,4 +1,6 @@
 //! The steps of an apply that a restore cannot undo.
+//!
+//! A *restore* is the operation that undoes a failed apply. The plan of the apply warns of each such step.
 
 use super::defaults::{Overridden, overridden};
 use super::survey::stack_name;
@@ -22,6 +24,8 @@ pub(super) fn warnings(
 ) -> Vec<Diagnostic> {
     let plan = &*prepared.plan;
     let rows = by_id(&prepared.rows);
+    // The last steps, such as deletes, run only once all others have succeeded, so no restore follows
+    // them.
     let last = LastSteps::of(plan);
     let adoptions = plan.steps.iter().filter(|step| matches!(step.action, Action::Adopt { .. }));
     let adopted: BTreeSet<&RowRef> = adoptions.map(|step| &step.row).collect();
@@ -119,6 +123,7 @@ fn limit_of_row(step: &Step, row: &Row, catalog: &TypeCatalog) -> Option<String>
     if gains_safeguard(row, step.deletion_policy, &step.metadata) {
         return Some("its new safeguard stays, since only an edit of the source lifts one".to_owned());
     }
+    // `name` is the property that allows an update of this type to drop data.
     let name = catalog.hints().loss_consent(&step.type_name)?;
     let stays_allowed =
         is_set(&object.sent, name) && step.after.as_ref().is_some_and(|after| is_set(after, name));

@@ -3,6 +3,9 @@
 //! Before the apply, `arming.rs` keeps the facts that it is about to overwrite, and `limits.rs` names the steps that cannot be
 //! undone. After its failure, `survey.rs` picks an action for each resource that it has changed, and `planning.rs` plans those and
 //! passes them through the guards. A resource that a guard refuses stays, and the rest is planned again (`refusals.rs`).
+//!
+//! To *attend* an apply is to be the task that restores it if it fails. Its *note* is the stored record that it wants a
+//! restore.
 
 mod arming;
 mod change;
@@ -152,6 +155,7 @@ impl Restorer {
         Ok(applies)
     }
 
+    /// The apply of a note, if it has ended and no living process attends it.
     async fn abandoned_apply(&self, note: &RestoreNote) -> Result<Option<OperationRecord>, ControlError> {
         if self.attendance.has(&note.apply) {
             return Ok(None);
@@ -163,6 +167,7 @@ impl Restorer {
         let Some(owner) = note.doc.attendant.filter(|owner| *owner != self.attendance.owner) else {
             return Ok(Some(apply));
         };
+        // Attendance has no lease. Describe it as one, to reuse the engine's test for a dead process.
         let holder = LeaseHolder {
             stack: "".into(),
             operation: apply.id.clone(),
@@ -187,6 +192,8 @@ impl Restorer {
     pub(crate) async fn pending_deletes(&self, id: &OperationId) -> Result<PendingRollback, ControlError> {
         let mut pending = PendingRollback::default();
         let Some(plan) = self.reader.plan(id).await? else { return Ok(pending) };
+        // `id` is that of a restore: list its deletes that have not run. For an apply, work out what its
+        // restore would delete.
         if restored_apply(id).is_some() {
             if self.reader.cancel_request(id).await?.is_some() {
                 return Ok(pending);
@@ -239,6 +246,7 @@ impl Restorer {
                 {
                     return Err(error);
                 }
+                // Give up once the retries are spent. Unreachable objects have their own number of attempts.
                 if round >= max_retries(&error) && !(is_unreachable && unreachable == Unreachable::Retry) {
                     let reason = format!("the restore could not start: {}", error.message);
                     return close(&*self.store, apply, &ReportDoc::skipped(reason), Vec::new()).await;
@@ -249,6 +257,7 @@ impl Restorer {
         })
     }
 
+    /// One attempt to start a restore, as the caller of the apply. It narrows the restore until no guard refuses it.
     async fn restore_once(
         &self,
         apply: &OperationId,
@@ -273,6 +282,7 @@ impl Restorer {
         loop {
             let Err(error) = self.start(&clearance, &survey, &inputs).await else { return Ok(()) };
             let is_unreachable = is_about_access(&error);
+            // A temporary error goes to the caller, which retries. Only a refusal narrows the restore.
             if max_retries(&error) > 0
                 || !survey.has_work()
                 || is_unreachable && unreachable == Unreachable::Retry

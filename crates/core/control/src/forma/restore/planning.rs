@@ -1,4 +1,8 @@
 //! Plans a restore as a patch of the resources that the apply has changed, and starts it.
+//!
+//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource. A *reconcile*
+//! deletes the undeclared resources of its stacks; a *patch* keeps them. A *survey* lists the changed resources, each
+//! with its intended action.
 
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};
@@ -62,6 +66,7 @@ impl Restorer {
         let report = report(survey, &declarations, prepared.as_ref().map(|prepared| &*prepared.plan));
         let reinstates =
             survey.changes.values().any(|change| !change.is_staying() && change.reinstatement().is_some());
+        // Giving a row its replaced object back needs an operation, even if no step has anything to do.
         let Some(mut prepared) = prepared.filter(|prepared| reinstates || !prepared.plan.is_no_op()) else {
             return close(&*self.store, &survey.apply, &report, records).await;
         };
@@ -130,7 +135,8 @@ impl Restorer {
         Ok(declarations)
     }
 
-    /// The alias that keeps a declaration with its row.
+    /// The alias that makes the planner pair a declaration with its row. A row that changes its stack or label is
+    /// addressed by its [mask](mask_of), since another row may have its label.
     fn alias(&self, survey: &Survey, change: &ChangedResource, destination: &Row) -> Option<Label> {
         let now = &change.now;
         now.current.as_ref()?;
@@ -186,11 +192,13 @@ impl Restorer {
         if !change.replacements.is_empty() && !change.has_lost_object() {
             return Vec::new();
         }
+        // The history has only the digests of the earlier secrets.
         let mut own = own_secrets(&resource.properties, &earlier.sent);
         if let Some(then) = &change.then {
             let kept_texts = then.texts_kept_by(change.now.declared_metadata());
             own.retain(|(path, _)| !kept_texts.contains(path));
         }
+        // Keep present secrets as a rollback does. Each path that newly keeps its value is not restored.
         let kept_before = kept_paths(&resource.properties);
         let now = Some(change.now.clone()).filter(|now| now.current.is_some());
         let undone = Undone { then: change.then.clone(), now, last_sent: None, obstacle: None };
@@ -199,6 +207,7 @@ impl Restorer {
         let mut lost = kept_paths(&resource.properties);
         lost.retain(|path| !kept_before.contains(path));
         let write = change.write.and_then(|step| survey.plan.step(step));
+        // Put back the plaintexts that were collected before the apply. Any other changed secret is lost.
         let mut found = Vec::new();
         for (path, digest) in own {
             if let Some(value) = inputs.secrets.get(&digest.hex()) {
@@ -224,6 +233,7 @@ impl Restorer {
         input.consultation = self.pipeline.consultant.consultation(p, None);
         input.consultation.opinions.ignores_dry_runs = true;
         input.relocations.may_connect = p.may_connect();
+        // The planner gets adjusted rows, so that it plans nothing but the restore.
         let mut view = RowView { masked: vacating(survey), ..RowView::default() };
         for (id, change) in survey.changes.iter().filter(|(_, change)| !change.is_staying()) {
             let deleted = if change.is_losing_object() { change.replacements.clone() } else { Vec::new() };
@@ -239,6 +249,7 @@ impl Restorer {
             }
         }
         let (rows, _) = self.planner.stored_rows(&input).await?;
+        // Read only the objects that the restore changes.
         input.exclusion.unread =
             rows.into_iter().map(|row| row.id).filter(|id| !view.changed.contains_key(id)).collect();
         input.view = Some(view);
@@ -246,6 +257,7 @@ impl Restorer {
         survey.check_all_read(&input)?;
         let matched = matched_rows(&input.request(&self.planner));
         check_rows_matched(&input, declarations, &matched)?;
+        // A restore never lifts a safeguard such as `protect`.
         keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
         let mut planning = self.planner.consulted_plan(p, &mut input).await?;
         let view = input.view.take().unwrap_or_default();
@@ -349,6 +361,7 @@ fn check_rows_matched(
 fn report(survey: &Survey, declarations: &[Declaration], plan: Option<&Plan>) -> ReportDoc {
     let declared: BTreeMap<&RowId, &Declaration> =
         declarations.iter().map(|declaration| (&declaration.row, declaration)).collect();
+    // Group the steps by resource. A step that creates a new row is matched through its declaration.
     let mut by_row: BTreeMap<&RowId, Vec<&Step>> = BTreeMap::new();
     for step in plan.iter().flat_map(|plan| &plan.steps).filter(|step| changes_state(step)) {
         let is_declared_by = |declaration: &&Declaration| {

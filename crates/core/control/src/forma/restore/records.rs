@@ -1,4 +1,6 @@
 //! Restores the records of stacks and named policies, which an apply writes when it begins.
+//!
+//! A *restore* is the operation that undoes a failed apply.
 
 use crate::ControlError;
 use crate::deploy::PreparedPlan;
@@ -26,6 +28,7 @@ struct EarlierPolicy {
 }
 
 impl EarlierRecords {
+    /// Reads the present records of the stacks and named policies that a plan may change.
     pub(super) async fn before(reader: &dyn Reader, prepared: &PreparedPlan) -> Result<Self, ControlError> {
         let mut records = Self::default();
         let mut stacks: BTreeSet<StackId> =
@@ -80,6 +83,7 @@ impl EarlierRecords {
             docs.insert(id.clone(), doc);
         }
         for (id, earlier) in &self.policies {
+            // Leave a policy that another apply has changed since. A new one is deleted unless a stack uses it.
             let present = PolicyDoc::load(reader, id).await?;
             let Some(present) = present.filter(|present| present.doc.policy == earlier.applied) else {
                 continue;
@@ -96,7 +100,7 @@ impl EarlierRecords {
     }
 }
 
-/// A stack's record with its earlier settings. Only an edit of the source lifts a safeguard.
+/// A stack's record with its earlier settings. New safeguards stay, since only an edit of the source lifts one.
 fn returned(present: &StackDoc, earlier: Option<&StackDoc>) -> StackDoc {
     let mut doc = present.clone();
     match earlier {

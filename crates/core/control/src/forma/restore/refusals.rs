@@ -1,4 +1,6 @@
 //! Narrows a restore until nothing refuses it, and keeps the objects that the remaining ones may use.
+//!
+//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource.
 
 use super::change::{ChangedResource, RestoreAction};
 use super::survey::Survey;
@@ -68,10 +70,12 @@ impl Survey {
     pub(super) fn narrow_after(&mut self, error: &ControlError) {
         let subjects = subjects(error);
         let count = |subject: &RefusedResource| subjects.iter().filter(|other| *other == subject).count();
+        // If the refusal that a trial is about persists, its last suspect was the wrong one.
         if let Some(trial) = self.trial.take().filter(|trial| count(&trial.subject) >= trial.count) {
             return self.advance(trial);
         }
         let suspects: Vec<Vec<RowId>> = subjects.iter().map(|subject| self.suspects(&subject.path)).collect();
+        // First reduce the resources that a refusal identifies beyond doubt.
         let mut named = BTreeSet::new();
         for (subject, suspects) in subjects.iter().zip(&suspects) {
             if let [only] = suspects.as_slice()
@@ -124,6 +128,7 @@ impl Survey {
         self.keep_used();
     }
 
+    /// Drops the smallest part of a row's restore that may satisfy a refusal.
     fn reduce_restore(&mut self, row: &RowId, reason: &str) {
         if let Some(change) = self.changes.get_mut(row) {
             change.reduce_restore(reason);
@@ -194,7 +199,7 @@ fn is_used_by(change: &ChangedResource, user: &ChangedResource, properties: &[St
     if user.intended == RestoreAction::Release && user.write.is_none() {
         return false;
     }
-    // An object without a row has no use for an order, or for the source of a secret that it has a copy of.
+    // A released object has no row, so only a value that it took counts: not `dependsOn`, nor the copy of a secret.
     let is_referred = user.now.references.contains(&change.now.id)
         && (user.intended != RestoreAction::Release || has_value_of(properties, &change.now));
     let is_named = || {
@@ -232,6 +237,7 @@ fn has_value_of(properties: &[Stored], row: &Row) -> bool {
     has_value
 }
 
+/// The resources that an error is about: by its diagnostics, and by the labels in its details.
 fn subjects(error: &ControlError) -> Vec<RefusedResource> {
     let subject = |diagnostic: &Diagnostic| RefusedResource {
         path: diagnostic.path.clone(),
@@ -262,6 +268,7 @@ fn reason_of(diagnostic: &Diagnostic) -> String {
     }
 }
 
+/// Whether the path of a diagnostic names a resource: by its row's id, its mask, or its earlier or present label.
 fn is_named(change: &ChangedResource, path: &Path) -> bool {
     match path.segments() {
         [Segment::Key(first), Segment::Key(row), ..] if &**first == ROWS => change.now.id.as_str() == &**row,

@@ -1,4 +1,6 @@
 //! The secrets in a restore. The history has only their digests, so their plaintexts are collected before the apply.
+//!
+//! A *restore* is the operation that undoes a failed apply.
 
 use super::Restorer;
 use crate::ControlError;
@@ -50,6 +52,7 @@ impl Restorer {
             let mut replaced = own_secrets(&resource.properties, &object.sent);
             let kept_texts = row.texts_kept_by(&step.metadata);
             replaced.retain(|(path, _)| !kept_texts.contains(path));
+            // The request may still declare the same value.
             for (_, digest) in &replaced {
                 if let Some(value) = declared.get(&digest.hex()) {
                     secrets.add(*digest, Secret::clone(value));
@@ -59,6 +62,7 @@ impl Restorer {
                 !secrets.found.contains_key(&digest.hex())
                     && !is_unchanged(step.after.as_ref(), path, *digest, &self.key)
             });
+            // Look for the other changed secrets in the state, or read them from the provider.
             let wanted: Vec<Digest> = replaced.iter().map(|(_, digest)| *digest).collect();
             if !wanted.is_empty() {
                 for (digest, value) in

@@ -1,4 +1,6 @@
 //! Finds the resources that a failed apply has changed, from its plan, its journal and its history entries.
+//!
+//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource.
 
 use super::arming::RestoreInputs;
 use super::change::{ChangedResource, RestoreAction};
@@ -34,6 +36,7 @@ pub(super) struct Survey {
 /// The journal's facts about the apply's steps.
 #[derive(Default)]
 struct ApplyProgress {
+    /// The ids of the rows that the apply has created.
     minted: Vec<RowId>,
     /// The steps that have made a call.
     called: BTreeSet<StepId>,
@@ -60,6 +63,7 @@ impl Restorer {
         deletes: RestoreDeletes,
     ) -> Result<Survey, ControlError> {
         let progress = ApplyProgress::of(&plan, &self.reader.journal(apply).await?);
+        // The history has the rows as they were before the apply.
         let mut earlier = EarlierRows { rows: inputs.data_sources.clone(), ..EarlierRows::default() };
         let mut rows = HashMap::new();
         for stack in &plan.stacks {
@@ -74,6 +78,7 @@ impl Restorer {
         }
         let changes = self.changes(&plan, &progress, earlier, rows);
         let mut survey = Survey { apply: apply.clone(), plan, deletes, changes, trial: None };
+        // Each action so far was chosen for one resource alone. Now keep what others need.
         survey.leave_replaced_targets();
         if deletes == RestoreDeletes::Withheld {
             survey.withhold_deletes(UNCONFIRMED);
@@ -94,6 +99,7 @@ impl Restorer {
         let begun_groups = self.begun_groups(plan, progress, &rows);
         let mut then: HashMap<RowId, Row> =
             earlier.rows.into_iter().map(|row| (row.id.clone(), row)).collect();
+        // Pair the earlier and the present row of each resource with its steps.
         let mut planned: BTreeMap<RowId, PlannedRow<'_>> = BTreeMap::new();
         for step in plan.steps.iter().filter(|step| changes_state(step) || step.has_inputs()) {
             let Some(id) = step.row.id(&progress.minted) else { continue };
@@ -119,6 +125,7 @@ impl Restorer {
             let rewrites = row.then.is_some() && groups.any(|group| begun_groups.contains(&group));
             let is_taken_over =
                 row.now.current.as_ref().and_then(|object| Takeover::of(object, &self.catalog));
+            // A create may have taken over an existing object, which the restore must not delete.
             let is_taken_over = is_taken_over.is_some_and(|takeover| {
                 !takeover.goes_with(&row.now, &new_rows)
                     && !earlier_objects.iter().any(|object| takeover.is_recorded_as(object))
@@ -158,8 +165,9 @@ impl Restorer {
         changes
     }
 
-    /// The groups of objects of which the apply has begun to update one. A step with hooks for a failure stands for the
-    /// objects that only it waits for: a dependency of the whole group comes before all of it.
+    /// The [restore groups](Self::restore_group) in which the apply has begun to update an object. An uncalled step
+    /// with failure hooks counts too, if a dependency of its own was called. A dependency that the group shares runs
+    /// before all of the group, and so does not count.
     fn begun_groups(
         &self,
         plan: &Plan,
@@ -242,6 +250,7 @@ fn action_for(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_o
     let PlannedRow { then, now, .. } = row;
     let has = |is_such: fn(&Action) -> bool| effective.iter().any(|step| is_such(&step.action));
     let stay = |reason: &str| RestoreAction::Stay(reason.to_owned());
+    // A resource that existed returns to its earlier declaration, unless that is impossible.
     if let Some(earlier) = then.as_ref().and_then(|then| then.current.as_ref()) {
         return if now.intent.as_ref().is_some_and(|intent| intent.kind == IntentKind::Create) {
             stay("the outcome of its create is unknown")
@@ -257,6 +266,7 @@ fn action_for(plan: &Plan, row: &PlannedRow<'_>, effective: &[&Step], is_taken_o
             RestoreAction::Return
         };
     }
+    // A new resource is deleted, unless its object may be older or a safeguard keeps it.
     if plan.types.get(&now.type_name).is_some_and(|pinned| pinned.abilities.data_source) {
         return RestoreAction::Delete;
     }
@@ -289,6 +299,7 @@ fn needs_lookup(row: &Row) -> bool {
 }
 
 impl ApplyProgress {
+    /// Replays the journal of an apply.
     fn of(plan: &Plan, journal: &[JournalEntry]) -> Self {
         let mut progress = Self { succeeded: succeeded_steps(journal), ..Self::default() };
         for entry in journal {

@@ -1,4 +1,7 @@
 //! The rows as the planner of a restore sees them.
+//!
+//! A *restore* is the operation that undoes a failed apply. A *row* is the stored state of one resource. A *deposed*
+//! object was replaced, and is not deleted yet.
 
 use formwork_core_model::restore::Reinstatement;
 use formwork_core_model::{Action, DeletionPolicy, Label, Plan, Row, RowId, StackId};
@@ -79,6 +82,8 @@ impl RowView {
                 link.text = link.text.replace(mask_of(id).as_str(), address.label.as_str());
             }
         }
+        // A base is a precondition of the plan. A new row may share its label with a masked one that is about
+        // to leave.
         for base in &mut plan.bases {
             unmask(&mut base.label);
             if base.row.is_none() {

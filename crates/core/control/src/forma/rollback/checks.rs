@@ -25,6 +25,7 @@ pub(super) struct RollBackChecks<'a> {
 
 #[async_trait]
 impl FrontEndChecks for RollBackChecks<'_> {
+    /// Adds the warnings of the rollback, and refuses a cascade or an overwrite of drift that no flag allows.
     async fn check_request(
         &self,
         context: &GuardContext<'_>,
@@ -94,6 +95,7 @@ fn rollback_drift_error(prepared: &PreparedPlan, unforced: &[Unforced]) -> Contr
     error
 }
 
+/// The warning that the next apply of the unchanged source undoes the rollback.
 fn source_differs(request: &RollBack) -> Diagnostic {
     let message = format!(
         "After this rollback, the source of `{}` differs from its resources, and the next apply undoes the rollback",

@@ -2,6 +2,8 @@
 //!
 //! The source still has the later label. If the rollback restored the object's name too, or the provider chose its id,
 //! nothing else pairs the two, and the next apply would delete the object.
+//!
+//! A *row* is the stored state of one resource.
 
 use crate::ControlError;
 use crate::deploy::history::{Provenance, Subject, read_entry};
@@ -35,6 +37,7 @@ impl FormaPlanner {
             return Ok(false);
         }
         let matched = matched_rows(&input.request(self));
+        // The live rows that no declaration is paired with.
         let mut free: HashMap<&RowId, &Row> =
             input.rows.iter().filter(|row| row.is_live()).map(|row| (&row.id, row)).collect();
         for row in matched.iter().flatten() {

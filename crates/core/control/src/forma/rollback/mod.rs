@@ -1,6 +1,8 @@
 //! Plans a stack's resources as they were declared after an earlier operation.
 //!
 //! The declarations are rebuilt from rows, so a rollback also undoes patches, partial applies and destroys.
+//!
+//! A *row* is the stored state of one resource.
 
 mod checks;
 mod former_labels;
@@ -90,6 +92,7 @@ impl Formae {
         show_or_start(&self.pipeline, assessed, OperationKind::Update).await
     }
 
+    /// Rebuilds the earlier declarations and plans them. Returns the plan, and the checks that it has yet to pass.
     async fn prepare_rollback<'a>(
         &'a self,
         p: &Clearance,
@@ -113,6 +116,7 @@ impl Formae {
         let targets: Vec<_> = resources.iter().filter_map(|resource| resource.target.clone()).collect();
         self.stacks.reaped(project).await?.check_none_of(&targets)?;
         let mut records = Vec::new();
+        // The stack was destroyed since, so it needs a new record.
         if stack.record.is_none() && !resources.is_empty() {
             let mut doc = StackDoc { label: stack.label.clone(), ..StackDoc::default() };
             origin.record(&mut doc);
@@ -136,6 +140,7 @@ impl Formae {
         check_stack_unchanged(&now, &input.rows, &stack)?;
         references::check_references(&input)?;
         let matched = matched_rows(&input.request(&self.planner));
+        // A rollback never lifts a safeguard such as `protect`.
         keep_safeguards(&mut input.desired, &input.rows, matched, &self.catalog, |_, _| false);
         let planning = self.plan_around_excluded(p, &mut input).await?;
         let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
@@ -188,6 +193,7 @@ impl Formae {
             .iter()
             .filter_map(|resource| Some((resource.then.clone()?, resource.now.as_ref())))
             .collect();
+        // References resolve against the earlier rows wherever there are any.
         let mut known = by_id(now);
         known.extend(restored.iter().map(|(row, _)| (&row.id, std::borrow::Cow::Borrowed(row))));
         let mut resources = Vec::new();
@@ -205,6 +211,7 @@ impl Formae {
             });
             resource.alias =
                 successor.map(|now| now.label.clone()).filter(|label| may_rename || *label != row.label);
+            // A resource that is created again gets the present safeguards of its stack.
             if successor.is_none() {
                 resource.deletion_policy = stricter(resource.deletion_policy, stack_policy);
             }

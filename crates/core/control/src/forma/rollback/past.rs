@@ -1,4 +1,6 @@
 //! Finds the resources of a stack that have changed since an operation, with their rows as they were then.
+//!
+//! A *row* is the stored state of one resource.
 
 use super::secrets::lost_secret;
 use crate::ControlError;
@@ -67,6 +69,7 @@ pub(super) async fn undone(
     let is_new = |row: &&&Row| matches!(rows.get(&row.id), Some(None));
     let mut new: HashMap<_, &Row> =
         live.values().filter(is_new).map(|row| ((&row.type_name, &row.label, row.target()), *row)).collect();
+    // The row that has each type, label and target now.
     let holders: HashMap<_, &RowId> =
         live.values().map(|row| ((&row.type_name, &row.label, row.target()), &row.id)).collect();
     let mut all = Vec::new();
@@ -103,6 +106,7 @@ pub(super) async fn undone(
             obstacle,
         });
     }
+    // The remaining changed rows are new since the operation, so the rollback deletes them.
     let paired: BTreeSet<RowId> =
         all.iter().filter_map(|resource| Some(resource.now.as_ref()?.id.clone())).collect();
     for row in
@@ -185,6 +189,7 @@ async fn since(
                 let Some(object) = &row.current else { continue };
                 since.last_sent.entry(row.id.clone()).or_insert_with(|| object.sent.clone());
             }
+            // The history is newest first, so older entries overwrite newer ones.
             since.rows.extend(earlier.rows.into_iter().map(|row| (row.id.clone(), Some(row))));
             since.rows.extend(earlier.absent.into_iter().map(|id| (id, None)));
             since.adopted.extend(earlier.adopted);
@@ -211,6 +216,7 @@ async fn check_history_complete(
     )))
 }
 
+/// The error for a history that lacks the earlier rows of some operation.
 fn unrecorded(to: &OperationId) -> ControlError {
     ControlError::validation(format!(
         "Cannot roll back to `{to}`: an older release of Formwork changed the stack after it, and did not record what \

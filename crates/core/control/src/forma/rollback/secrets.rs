@@ -34,6 +34,7 @@ struct SentVersions {
 }
 
 impl PresentSecrets {
+    /// Collects the earlier and the latest sent properties of the changed resources. `now` has all rows of the stack.
     pub(in crate::forma) fn of(undone: &[Undone], now: &[Row]) -> Self {
         let mut resources = BTreeMap::new();
         for resource in undone {
@@ -66,6 +67,7 @@ impl PresentSecrets {
     ) -> Vec<Diagnostic> {
         let mut warnings = Vec::new();
         for resource in resources.iter_mut().filter(|resource| resource.handling.follows.is_none()) {
+            // A declaration that was rebuilt from a row has the path `rows.ID`.
             let [_, Segment::Key(row)] = resource.path.segments() else { continue };
             let Some(versions) = self.resources.get(&RowId::from(&**row)) else { continue };
             let rules = catalog.get(&resource.type_name);
@@ -74,6 +76,8 @@ impl PresentSecrets {
             let mut not_undone = Vec::new();
             let present = versions.exists.then_some(&versions.latest);
             resource.properties = rewritten(&resource.properties, &Path::root(), &mut |path, value| {
+                // Not secret now. It becomes so if it was secret then, or has a present secret's value and does not
+                // identify the object.
                 if !is_secret_at(&versions.latest, path) {
                     let identifies = identity.iter().any(|own| own.contains(path));
                     return versions.unmarked(path).or_else(|| {
@@ -101,6 +105,7 @@ impl PresentSecrets {
             if has_secret_text {
                 Annotations::drop_secret_texts(resource);
             }
+            // A write-only property that was added since cannot be taken away, so it keeps its value.
             if let (Some(present), Some(rules)) = (present, &rules) {
                 let contents = catalog.hints().contents(&resource.type_name);
                 let later = undeclared_write_only(&resource.properties, present, &**rules, contents);
@@ -114,6 +119,7 @@ impl PresentSecrets {
 }
 
 impl SentVersions {
+    /// The digest of the secret that was at a path before, if there was one.
     fn earlier_secret(&self, path: &Path) -> Option<Digest> {
         let Stored::Leaf(leaf) = self.earlier.at(path)? else { return None };
         own_digest(&leaf)
@@ -148,10 +154,12 @@ pub(in crate::forma) fn lost_secret(then: &Row, now: Option<&Row>, key: &Instanc
     lost
 }
 
+/// The paths of the secret strings that are built from references and are declared alike in both rows.
 fn kept_texts(then: &Row, now: Option<&Row>) -> Vec<Path> {
     now.map(|now| then.texts_kept_by(now.declared_metadata())).unwrap_or_default()
 }
 
+/// The digest of the value at a path, whether it is stored as a secret or in the clear.
 fn digest_at(sent: &Stored, path: &Path, key: &InstanceKey) -> Option<Digest> {
     match sent.at(path)? {
         Stored::Leaf(leaf) => leaf.digest(),

@@ -33,6 +33,7 @@ pub(in crate::forma) fn conceal(imports: &mut Imports, desired: &Desired, key: &
     }
 }
 
+/// A copy of a value in which each string that contains one of the `secrets` is replaced by its digest.
 fn concealed(value: &Stored, secrets: &Redactor, key: &InstanceKey) -> Stored {
     match value {
         Stored::Plain(plain @ Json::String(text)) if matches!(secrets.redact(text), Cow::Owned(_)) => {

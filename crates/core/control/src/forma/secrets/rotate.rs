@@ -1,4 +1,7 @@
 //! Plans a generator's new value, and the updates of the resources that use it, from the state alone.
+//!
+//! A *generator* is a resource that produces a random secret; it *draws* when it produces a new value. A *row* is the
+//! stored state of one resource.
 
 use crate::access::stacks::APPLY;
 use crate::deploy::{
@@ -131,6 +134,7 @@ impl Formae {
         Ok(input)
     }
 
+    /// Plans the generator's new value, and as its cascade the updates of all resources that use it.
     async fn prepare_rotation(
         &self,
         p: &Clearance,
@@ -166,6 +170,8 @@ struct RotationChecks<'a> {
 
 #[async_trait]
 impl FrontEndChecks for RotationChecks<'_> {
+    /// Rejects a rotation that replaces a resource, reaches another environment, or overwrites drift without
+    /// `--force`.
     async fn check_request(
         &self,
         context: &GuardContext<'_>,
@@ -183,6 +189,7 @@ impl FrontEndChecks for RotationChecks<'_> {
             let stacks = self.planner.stacks.stacks_labelled(&plan.project, &labels_of(plan)).await?;
             Origin::of(context.options).check(Mode::Patch, &NamedStack::docs(&stacks), None)?;
         }
+        // The rules of `--force` are those of an apply, so describe the request as one with an empty forma.
         let as_apply = ApplyForma {
             project_id: None,
             forma: Arc::default(),

@@ -1,5 +1,7 @@
 //! Outputs that hold a secret. A stack's record keeps the whole declaration encrypted, and only
 //! [`State::secret_output`] opens it for a caller.
+//!
+//! A *sealed* value is stored encrypted.
 
 use crate::deploy::{Effect, Effects, Purpose};
 use crate::forma::stacks::outputs::{
@@ -50,6 +52,7 @@ pub(in crate::forma) fn is_storable(value: &Expr) -> bool {
     is_known
 }
 
+/// Binds a ciphertext to its stack and output, so that it cannot be decrypted as another.
 fn associated_data(stack: &StackId, name: &str) -> Vec<u8> {
     format!("stack-output:{stack}:{name}").into_bytes()
 }
@@ -170,9 +173,11 @@ impl State {
             let declared = declared.ok_or_else(|| unavailable("it cannot be decrypted"))?;
 
             let mut effects = Effects::default();
+            // The caller must be allowed to refer to every stack that the output shows a value of.
             effects.add_shown(stack, &declared);
             p.cover(effects).await?;
             let mut rows = StackRows::new();
+            // Find the references to secrets, each of which needs a permission. The `hidden` ones must be fetched.
             let mut hidden = Vec::new();
             let mut effects = Effects::default();
             for reference in references(&declared) {

@@ -1,5 +1,8 @@
 //! Finds the rows and settings that an apply [confirms](crate::deploy::confirmations). An apply that has nothing to
 //! change confirms that the parts which it declares match its source.
+//!
+//! A *row* is the stored state of one resource. A *reconcile* deletes the undeclared resources of its stacks; a *patch*
+//! keeps them.
 
 use crate::ApplyForma;
 use crate::deploy::confirmations::PartsByStack;
@@ -27,6 +30,7 @@ pub(in crate::forma) fn of(request: &ApplyForma, plan: &Plan) -> PartsByStack {
             of_stack.rows.insert(row.clone());
         }
     }
+    // A reconcile confirms the settings of all its stacks; a patch only where it declares some.
     let mut with_settings = Vec::new();
     if is_reconcile {
         with_settings.extend(stack_labels(forma));
@@ -43,6 +47,7 @@ pub(in crate::forma) fn of(request: &ApplyForma, plan: &Plan) -> PartsByStack {
     parts
 }
 
+/// Whether a stack declares a description, a policy, a safeguard or an output.
 fn has_settings(stack: &Stack) -> bool {
     stack.description.is_some()
         || stack.policies.as_ref().is_some_and(|policies| !policies.is_empty())

@@ -35,6 +35,8 @@ impl NamedPolicies {
         stack.policies.iter().filter_map(resolve).collect()
     }
 
+    /// The version of a named policy that acts on a stack: the present one or, for a guest, the latest that it
+    /// accepts.
     fn version_for<'a>(&'a self, stack: &'a StackDoc, label: &str) -> Option<&'a Json> {
         let doc = self.0.get(label)?;
         let Some(own) = stack.guest_of.get(label) else { return Some(&doc.policy) };
@@ -46,12 +48,14 @@ impl NamedPolicies {
         self.0.get(label)
     }
 
+    /// How many changes of a policy have applied to all of its guests.
     fn generation(&self, label: &str) -> u64 {
         self.get(label).and_then(|doc| doc.for_guests.as_ref()).map_or(0, |version| version.generation)
     }
 }
 
 impl FormaStacks {
+    /// Loads the named policies of a project.
     pub(crate) async fn policies_in(&self, project: &ProjectId) -> Result<NamedPolicies, ControlError> {
         let docs = self.policy_docs(project).await?;
         Ok(NamedPolicies(docs.into_iter().map(|doc| (doc.label.clone(), doc)).collect()))

@@ -2,6 +2,9 @@
 //!
 //! The submodules hold the parts of that record, and the changes to them: policies, outputs, origin, aliases and
 //! what an apply has yet to confirm.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource. A
+//! *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them.
 
 pub(super) mod confirmed_parts;
 pub(crate) mod expiry;
@@ -114,6 +117,7 @@ pub(super) struct FormerStack {
 }
 
 impl StackDoc {
+    /// The project directory and the environment that the stack belongs to.
     pub(crate) fn owner(&self) -> Owner {
         let environment = self.source_environment.as_ref().map(ToString::to_string);
         Owner { project: self.source_project.clone(), environment }
@@ -284,6 +288,7 @@ impl FormaStacks {
         Ok(records)
     }
 
+    /// The records of those of these labels that exist.
     async fn stacks_named(
         &self,
         project: &ProjectId,
@@ -319,6 +324,7 @@ impl FormaStacks {
         Ok(known)
     }
 
+    /// Loads a stack by its label. One that does not exist has no record.
     pub(crate) async fn known_stack(
         &self,
         project: &ProjectId,
@@ -335,6 +341,7 @@ impl FormaStacks {
         })
     }
 
+    /// Loads several stacks by label, including those that do not exist.
     pub(super) async fn stacks_labelled(
         &self,
         project: &ProjectId,
@@ -373,6 +380,8 @@ impl FormaStacks {
             after.outputs.extend(self.sealed_outputs(forma, label, id, before.as_ref()));
             let mut before = before.unwrap_or_default();
             outputs::check_none_lost(forma, label, [&before.outputs, &after.outputs])?;
+            // The record is written when the operation begins, so new outputs and safeguards are marked until it
+            // succeeds.
             unconfirmed_outputs::mark(&declared_outputs, &mut before, &mut after);
             unconfirmed_safeguards::mark(request, plan, id, &mut before, &mut after);
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));

@@ -1,6 +1,9 @@
 //! Which project of formae, and which file, a stack was applied from.
 //!
 //! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`] names.
+//!
+//! A *reconcile* deletes the undeclared resources of its stacks; a *patch* keeps them. A *forma* is a Pkl file that
+//! declares stacks; the plural is *formae*.
 
 use super::policies::rewrite;
 use super::{NamedStack, StackDoc};
@@ -126,6 +129,7 @@ impl Origin {
             let code = DiagnosticCode::AmbiguousName;
             let path = path.cloned().unwrap_or_default();
             let is_elsewhere = self.other_environment(stack).is_some();
+            // Another environment's stack is always refused, and another project's only in a reconcile.
             if (is_elsewhere || self.is_foreign(stack) && mode == Mode::Reconcile) && !self.take_over {
                 let hint = if is_elsewhere { environment_hint } else { project_hint };
                 owner = if is_elsewhere { "environment" } else { owner };
@@ -224,6 +228,7 @@ impl Origin {
         self.is_from(stack.resources_file.as_deref(), stack)
     }
 
+    /// Whether this origin has the recorded `file`, and the stack's project and environment.
     fn is_from(&self, file: Option<&str>, stack: &StackDoc) -> bool {
         self.file.is_some()
             && self.file.as_deref() == file

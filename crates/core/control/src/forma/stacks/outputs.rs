@@ -72,6 +72,7 @@ pub(in crate::forma) fn check_none_lost(
     Err(ControlError::invalid_template(&found))
 }
 
+/// Whether a declared value contains a secret, or a reference that is marked as opaque.
 pub(in crate::forma) fn is_secret(value: &Expr) -> bool {
     let mut found = false;
     value.for_each_leaf(&mut |_, leaf| {
@@ -208,6 +209,7 @@ fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
     changed.unwrap_or_default()
 }
 
+/// All references in a value.
 pub(in crate::forma) fn references(value: &Expr) -> Vec<Ref> {
     let mut found = Vec::new();
     value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| found.push(reference.clone())));
@@ -308,6 +310,7 @@ impl FormaStacks {
         } else {
             Ok(found.iter().cloned().collect())
         };
+        // Suggest a stack for each missing one, in the error or in the warnings.
         if !referred.is_empty() {
             let reported = match &mut outcome {
                 Ok(warnings) => warnings,

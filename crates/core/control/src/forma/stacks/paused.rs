@@ -1,5 +1,5 @@
-//! The pause of a stack's policies and rotations after a restore. It is part of the stack's record, so it follows a rename and ends
-//! with the stack.
+//! The pause of a stack's policies and rotations after the database is restored from a backup. It is part of the stack's
+//! record, so it follows a rename and ends with the stack.
 
 use super::{NamedStack, StackDoc, StackRecord};
 use crate::ControlError;
@@ -57,6 +57,7 @@ pub(crate) fn check_not_paused(stack: &StackRecord) -> Result<(), ControlError> 
 pub(in crate::forma) fn warnings(forma: &Forma, stacks: &[NamedStack]) -> Vec<Diagnostic> {
     let warning = |stack: &NamedStack| {
         let declared = forma.stacks.iter().find(|declared| *declared.label == *stack.label)?;
+        // Warn only if the forma declares policies, and the record says that they are paused.
         declared.policies.as_ref().filter(|policies| !policies.is_empty())?;
         stack.doc().or(stack.inherited.as_ref()).filter(|doc| doc.policies_paused)?;
         let message = format!("The policies of stack `{}` are paused since a restore", stack.label);

@@ -1,4 +1,7 @@
 //! The records of named policies, which the stacks of a project share.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *policy* is a TTL or an auto-reconcile
+//! schedule.
 
 use super::guests::GuestVersion;
 use super::settings::SettingChange;
@@ -136,6 +139,7 @@ impl FormaStacks {
         Ok(self.policy_docs(project).await?.into_iter().map(|doc| (doc.label, doc.policy)).collect())
     }
 
+    /// The records of all named policies of a project.
     pub(in crate::forma) async fn policy_docs(
         &self,
         project: &ProjectId,
@@ -190,6 +194,7 @@ fn listed() -> Link {
     Link { field: "live".to_owned(), to: "forma_policies".to_owned() }
 }
 
+/// The id of a named policy's record, derived from its project and label.
 fn id_of(project: &ProjectId, label: &str) -> String {
     format!("{POLICY_ID_PREFIX}{}", &sha256_hex(format!("{project}\n{label}").as_bytes())[..24])
 }

@@ -187,6 +187,7 @@ pub(in crate::forma) fn planned_stack<'p>(plan: &'p mut Plan, label: &str) -> &'
     &mut plan.stacks[at]
 }
 
+/// The name under which a plan shows a policy: the label that it refers to, its own label, or its type.
 fn name(policy: &Json) -> &str {
     let shared = policy["$ref"].as_str().map(|reference| reference.trim_start_matches("policy://"));
     shared.or(policy["Label"].as_str()).or(policy["Type"].as_str()).unwrap_or_default()

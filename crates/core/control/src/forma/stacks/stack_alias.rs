@@ -2,6 +2,8 @@
 //!
 //! The old stack joins the plan as a stack without resources, and each declared resource gets an alias for its row
 //! there. The planner then moves those rows and removes the others, as a reconcile under the old label would.
+//!
+//! A *row* is the stored state of one resource. A *forma* is a Pkl file that declares stacks, targets and resources.
 
 use super::{FormerStack, NamedStack, RecordChanges, StackDoc, StackRecord, all_stacks};
 use crate::deploy::{Clearance, Effect};
@@ -24,6 +26,7 @@ pub(in crate::forma) struct StackRename {
 }
 
 impl StackRename {
+    /// The old stack, as the new one's record remembers it.
     fn former(&self) -> FormerStack {
         FormerStack { label: self.from.doc.label.clone(), created_at: self.from.created_at }
     }
@@ -51,6 +54,7 @@ impl FormaStacks {
             let Some(old) = self.known_stack(project, alias).await?.record else { continue };
             let rename = StackRename { from: old, to: stack.label.to_string() };
             let new = self.known_stack(project, &stack.label).await?.record;
+            // The new stack may exist only as the result of this same, unfinished rename.
             let would_merge = match new.map(|record| record.doc.renamed_from) {
                 None => false,
                 Some(Some(former)) if former == rename.former() => false,
@@ -160,6 +164,7 @@ impl FormaStacks {
     }
 }
 
+/// The warning that a stack's outputs are rewritten for a rename.
 fn outputs_follow(stack: &str) -> Diagnostic {
     let message =
         format!("The outputs of stack `{stack}` refer to a renamed stack, and will use its new label");

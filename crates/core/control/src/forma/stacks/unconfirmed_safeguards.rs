@@ -3,6 +3,8 @@
 //! A stack's flags are stored when its operation begins, and each resource gets them in its own step. After a partial
 //! or failed apply, a row without them therefore proves nothing. Until a reconcile of the whole stack has succeeded, they count
 //! for every row that is removed.
+//!
+//! A *row* is the stored state of one resource. The *flags* are `protect` and `retain`.
 
 use super::StackDoc;
 use crate::ApplyForma;
@@ -45,6 +47,8 @@ pub(in crate::forma) fn mark(
     before: &mut StackDoc,
     after: &mut StackDoc,
 ) {
+    // The flags that are true after the apply. `a.added_to(b)` has the flags that are true in `a` and not
+    // in `b`.
     let kept = after.safeguards.added_to(Safeguards::default());
     if kept.is_unset() {
         after.unconfirmed_safeguards = None;

@@ -2,6 +2,9 @@
 //!
 //! A stored reference keeps the label and stack that it was sent with. After a rename or a move, only the row
 //! knows which resource it means.
+//!
+//! A *row* is the stored state of one resource. A rebuilt declaration *follows* its row. `known` is a cache of the rows
+//! that were read for it.
 
 use crate::ControlError;
 use crate::deploy::kept_secrecy::rewritten;
@@ -19,6 +22,7 @@ use std::convert::Infallible;
 /// A cache of rows, by id.
 pub(crate) type Rows<'r> = HashMap<&'r RowId, Cow<'r, Row>>;
 
+/// Starts a cache with these rows.
 pub(crate) fn by_id(rows: &[Row]) -> Rows<'_> {
     rows.iter().map(|row| (&row.id, Cow::Borrowed(row))).collect()
 }

@@ -1,4 +1,6 @@
 //! Compares a forma with the stored state and with what the last sync found. No provider is called, and no plan comes of it.
+//!
+//! A *forma* is a Pkl file that declares stacks, targets and resources. A *row* is the stored state of one resource.
 
 use crate::deploy::Purpose;
 use crate::deploy::describe::known_drift::KnownDrift;
@@ -59,7 +61,9 @@ impl Formae {
             p.cover_declared(&input.desired, &targets).await?;
             crate::forma::secrets::secret_settings::seal(&mut input.desired, forma, &targets);
             (input.rows, input.known) = self.planner.stored_rows(&input).await?;
+            // Authorise again, since the loaded rows show what the references lead to.
             p.cover_declared(&input.desired, &input.rows).await?;
+            // Use the last sync's observations in place of reads.
             for stack in input.desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
                 let known = KnownDrift::load(&*self.reader, &stack.id).await?;
                 let rows = input.rows.iter().filter(|row| row.stack == stack.id);
@@ -126,6 +130,8 @@ struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
+    /// A planned change as a divergence; `None` unless it is an existing resource that has drifted or would be
+    /// replaced.
     fn divergence(&self, change: PlanChange) -> Option<Divergence> {
         let is_for_change = |step: &&Step| {
             (&step.stack, &step.type_name, step.label.as_str())
